@@ -2,19 +2,33 @@
 
 use std::fmt;
 
-/// Host and port of one agent.
+/// Where one agent listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Address {
-    host: String,
-    port: u16,
-    /// Whether it is to be reached in TLS, when that was said.
-    secure: Option<bool>,
+pub(crate) enum Address {
+    Tcp {
+        host: String,
+        port: u16,
+        /// Whether it is to be reached in TLS, when that was said.
+        secure: Option<bool>,
+    },
+    /// The path of a socket.
+    Unix(String),
 }
 
 impl Address {
-    /// Reads `host:port`, `[v6]:port` or the same with `http://` or `https://` before it. The error says what is wrong.
+    /// Reads `host:port`, `[v6]:port`, the same after `http://` or `https://`, or `unix:PATH`.
+    /// The error says what is wrong.
     pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
         let text = text.trim();
+        // A host may be called "unix".
+        if let Some(path) = text.strip_prefix("unix:").filter(|path| path.parse::<u16>().is_err()) {
+            let path = path.strip_prefix("//").unwrap_or(path);
+            return if path.is_empty() {
+                Err("the path of the socket is missing")
+            } else {
+                Ok(Self::Unix(path.to_owned()))
+            };
+        }
         let (secure, bare) = match (text.strip_prefix("http://"), text.strip_prefix("https://")) {
             (Some(bare), _) => (Some(false), bare),
             (_, Some(bare)) => (Some(true), bare),
@@ -27,17 +41,28 @@ impl Address {
         if port == 0 {
             return Err("the port must be a number from 1 to 65535");
         }
-        Ok(Self { host: host.to_owned(), port, secure })
+        Ok(Self::Tcp { host: host.to_owned(), port, secure })
     }
 
     /// Whether it is to be reached in TLS; `default` where nothing was said.
     pub(crate) fn is_secure(&self, default: bool) -> bool {
-        self.secure.unwrap_or(default)
+        matches!(self, Self::Tcp { secure, .. } if secure.unwrap_or(default))
     }
 
-    /// The address as the transport wants it.
-    pub(crate) fn uri(&self, secure: bool) -> String {
-        format!("http{}://{self}", if secure { "s" } else { "" })
+    /// What the transport connects to.
+    pub(crate) fn target(&self) -> String {
+        match self {
+            Self::Tcp { .. } => self.origin(false),
+            Self::Unix(_) => self.to_string(),
+        }
+    }
+
+    /// What requests name as their server.
+    pub(crate) fn origin(&self, secure: bool) -> String {
+        match self {
+            Self::Tcp { .. } => format!("http{}://{self}", if secure { "s" } else { "" }),
+            Self::Unix(_) => "http://localhost".to_owned(),
+        }
     }
 }
 
@@ -55,7 +80,10 @@ fn check_host(host: &str) -> Result<(), &'static str> {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
+        match self {
+            Self::Tcp { host, port, .. } => write!(f, "{host}:{port}"),
+            Self::Unix(path) => write!(f, "unix:{path}"),
+        }
     }
 }
 
@@ -72,11 +100,12 @@ mod tests {
             (" n1.example:80 ", "n1.example:80"),
             ("http://n1:7401/", "n1:7401"),
             ("https://n1:7401", "n1:7401"),
+            ("unix:///run/a.sock", "unix:/run/a.sock"),
             ("[::1]:7401", "[::1]:7401"),
         ] {
             assert_eq!(Address::parse(text).unwrap().to_string(), shown);
         }
-        assert_eq!(Address::parse("[::1]:1").unwrap().uri(false), "http://[::1]:1");
+        assert_eq!(Address::parse("[::1]:1").unwrap().target(), "http://[::1]:1");
         for (text, otherwise_plain, otherwise_secure) in
             [("n1:1", false, true), ("http://n1:1", false, false), ("https://n1:1", true, true)]
         {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_proto::v1::access_service_client::AccessServiceClient;
 use quorate_proto::v1::admin_service_client::AdminServiceClient;
 use quorate_proto::v1::barrier_service_client::BarrierServiceClient;
 use quorate_proto::v1::election_service_client::ElectionServiceClient;
@@ -35,11 +36,13 @@ pub struct Attempt {
     pub(crate) limit: Option<Duration>,
     /// The level that the call is about; none for the agents' own cluster.
     pub(crate) at: Option<AsciiMetadataValue>,
+    /// The access key, as a bearer token.
+    pub(crate) key: Option<AsciiMetadataValue>,
     pub(crate) max_message_size: usize,
 }
 
 impl Attempt {
-    /// Wraps a message into a request that tells the agent how long it has, and which level it is about.
+    /// Wraps a message into a request that tells the agent how long it has, which level it is about, and who calls.
     pub fn request<M>(&self, message: M) -> tonic::Request<M> {
         let mut request = tonic::Request::new(message);
         if let Some(limit) = self.limit {
@@ -47,6 +50,9 @@ impl Attempt {
         }
         if let Some(at) = &self.at {
             request.metadata_mut().insert(AT, at.clone());
+        }
+        if let Some(key) = &self.key {
+            request.metadata_mut().insert("authorization", key.clone());
         }
         request
     }
@@ -74,6 +80,11 @@ impl Attempt {
     /// The stub of the service about the agent itself.
     pub fn admin(&self) -> AdminServiceClient<Channel> {
         AdminServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
+    }
+
+    /// The stub of the access service.
+    pub fn access(&self) -> AccessServiceClient<Channel> {
+        AccessServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }
 
     /// The stub of the service about sites.

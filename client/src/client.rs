@@ -46,8 +46,11 @@ impl Client {
     /// Blocks until then, with the default deadline of 5 s. Use [`Client::new`] when the agents may come later.
     pub async fn connect(endpoints: impl IntoIterator<Item = impl Into<String>>) -> Result<Self, Error> {
         let client = Self::new(ClientOptions::new(endpoints))?;
-        client.agent().await?;
-        Ok(client)
+        // An account without the right `see` has got an answer too.
+        match client.agent().await {
+            Err(error) if error.reason() != Some(&Reason::AccessDenied) => Err(error),
+            _ => Ok(client),
+        }
     }
 
     /// A client with these options. Reads the files for TLS, if any; connections are made when they are needed.

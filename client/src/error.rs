@@ -78,6 +78,9 @@ pub enum OptionsError {
         /// What is wrong with it.
         why: &'static str,
     },
+    /// The access key, or its file, cannot be used.
+    #[error("cannot use the access key: {0}")]
+    Key(String),
     /// A file for TLS cannot be used.
     #[error(transparent)]
     Tls(#[from] FileError),

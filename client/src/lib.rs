@@ -26,6 +26,7 @@
 #[doc = include_str!("../README.md")]
 struct Readme;
 
+mod access;
 mod address;
 mod attempt;
 mod backup;
@@ -34,6 +35,7 @@ mod client;
 mod election;
 mod error;
 mod held;
+mod key;
 mod lock;
 mod name;
 mod observe;

@@ -1,6 +1,7 @@
 //! How a client connects and how long it waits, checked once.
 
 use std::ops::RangeInclusive;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_tls::ClientTls;
@@ -8,6 +9,7 @@ use tonic::metadata::AsciiMetadataValue;
 
 use crate::address::Address;
 use crate::error::OptionsError;
+use crate::key::KeySource;
 use crate::observe::{AttemptReport, Observer};
 use crate::tls::TlsOptions;
 
@@ -25,6 +27,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 pub struct ClientOptions {
     pub(crate) endpoints: Vec<String>,
     pub(crate) at: Option<String>,
+    pub(crate) key: KeySource,
     pub(crate) tls: Option<TlsOptions>,
     pub(crate) connect_timeout: Duration,
     pub(crate) call_timeout: Duration,
@@ -43,10 +46,12 @@ impl ClientOptions {
     /// An endpoint is `host:port`, `[v6]:port`, or the same after `http://` or `https://`; without either it is reached
     /// in TLS when there are [`tls`](Self::tls) options. 1 to 64 of them; the first that answers is used until it fails,
     /// then the next, in this order and round again.
+    /// `unix:PATH` is the socket of an agent on this machine, which needs no TLS.
     pub fn new(endpoints: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self {
             endpoints: endpoints.into_iter().map(Into::into).collect(),
             at: None,
+            key: KeySource::default(),
             tls: None,
             connect_timeout: Duration::from_secs(1),
             call_timeout: Duration::from_secs(5),
@@ -65,6 +70,21 @@ impl ClientOptions {
     #[must_use]
     pub fn at(mut self, level: impl Into<String>) -> Self {
         self.at = Some(level.into());
+        self
+    }
+
+    /// Shows this access key. Agents on other machines accept it only over TLS. Default: the key in the file that the
+    /// variable `QUORATE_KEY_FILE` names, if that file exists and may be read.
+    #[must_use]
+    pub fn key(mut self, key: impl Into<String>) -> Self {
+        self.key = KeySource::Text(key.into());
+        self
+    }
+
+    /// Shows the access key in this file, which is read when the client is made.
+    #[must_use]
+    pub fn key_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.key = KeySource::File(path.into());
         self
     }
 

@@ -26,13 +26,16 @@ pub(crate) struct Pool {
     options: Arc<ClientOptions>,
     /// The level that all calls name.
     at: Option<AsciiMetadataValue>,
+    /// The access key that all calls show.
+    key: Option<AsciiMetadataValue>,
 }
 
 /// One endpoint and its connection, made when it is first used and replaced when it is found stuck.
 struct Slot {
     name: String,
     endpoint: Endpoint,
-    connector: Connector,
+    /// None for a Unix socket, which tonic connects to by itself.
+    connector: Option<Connector>,
     faults: Faults,
     connection: Mutex<Connection>,
 }
@@ -46,12 +49,12 @@ struct Connection {
 impl Pool {
     pub(crate) fn new(options: ClientOptions) -> Result<Self, OptionsError> {
         let addresses = options.check()?;
-        let (tls, at) = (options.load_tls()?, options.level()?);
+        let (tls, at, key) = (options.load_tls()?, options.level()?, options.key.load()?);
         let slots = addresses
             .iter()
             .map(|address| Slot::new(address, &options, tls.as_ref()).map(Arc::new))
             .collect::<Result<Arc<[_]>, _>>()?;
-        Ok(Self { slots, preferred: Arc::default(), options: Arc::new(options), at })
+        Ok(Self { slots, preferred: Arc::default(), options: Arc::new(options), at, key })
     }
 
     pub(crate) fn options(&self) -> &ClientOptions {
@@ -73,7 +76,13 @@ impl Pool {
     /// A pool of this one endpoint alone, over the same connection.
     pub(crate) fn only(&self, index: usize) -> Self {
         let slots = Arc::from([Arc::clone(&self.slots[index])]);
-        Self { slots, preferred: Arc::default(), options: Arc::clone(&self.options), at: self.at.clone() }
+        Self {
+            slots,
+            preferred: Arc::default(),
+            options: Arc::clone(&self.options),
+            at: self.at.clone(),
+            key: self.key.clone(),
+        }
     }
 
     /// The order to try endpoints in: first the one that answered last.
@@ -88,7 +97,14 @@ impl Pool {
     /// What one attempt at this endpoint needs. It connects when the first request is sent.
     pub(crate) fn attempt(&self, index: usize, limit: Option<Duration>) -> Attempt {
         let (generation, channel) = self.slots[index].channel();
-        Attempt { channel, generation, limit, at: self.at.clone(), max_message_size: self.options.max_message_size }
+        Attempt {
+            channel,
+            generation,
+            limit,
+            at: self.at.clone(),
+            key: self.key.clone(),
+            max_message_size: self.options.max_message_size,
+        }
     }
 
     /// Has the next attempt make a new connection, unless somebody else saw to that since `generation`.
@@ -118,9 +134,9 @@ impl Slot {
     fn new(address: &Address, options: &ClientOptions, tls: Option<&ClientTls>) -> Result<Self, OptionsError> {
         let bad = || OptionsError::Endpoint { value: address.to_string(), why: "it makes no valid URI" };
         let tls = tls.filter(|_| address.is_secure(true)).cloned();
-        let origin = address.uri(tls.is_some()).parse().map_err(|_| bad())?;
+        let origin = address.origin(tls.is_some()).parse().map_err(|_| bad())?;
         // The connector sees to TLS: for the library below it the way is plain.
-        let endpoint = Endpoint::from_shared(address.uri(false))
+        let endpoint = Endpoint::from_shared(address.target())
             .and_then(|endpoint| endpoint.user_agent(USER_AGENT))
             .map_err(|_| bad())?
             .origin(origin)
@@ -129,7 +145,8 @@ impl Slot {
             .keep_alive_timeout(options.keep_alive_timeout)
             .keep_alive_while_idle(true);
         let faults = Faults::default();
-        let connector = Connector::new(tls, Some(options.connect_timeout), faults.clone());
+        let connector = matches!(address, Address::Tcp { .. })
+            .then(|| Connector::new(tls, Some(options.connect_timeout), faults.clone()));
         Ok(Self { name: address.to_string(), endpoint, connector, faults, connection: Mutex::default() })
     }
 
@@ -138,7 +155,10 @@ impl Slot {
         if let Some(channel) = &connection.channel {
             return (connection.generation, channel.clone());
         }
-        let channel = self.endpoint.connect_with_connector_lazy(self.connector.clone());
+        let channel = match &self.connector {
+            Some(connector) => self.endpoint.connect_with_connector_lazy(connector.clone()),
+            None => self.endpoint.connect_lazy(),
+        };
         connection.generation += 1;
         connection.channel = Some(channel.clone());
         (connection.generation, channel)

@@ -86,6 +86,10 @@ pub enum Reason {
     CannotMove,
     /// The agent does not allow the host name of the request, or the origin of the web page that sent it. Nothing was changed.
     HostNotAllowed,
+    /// The access rules do not allow the call. The metadata names the account, and what it lacks.
+    AccessDenied,
+    /// The access key is unknown, revoked or expired, or was sent to another machine without TLS.
+    BadKey,
     /// A reason that this version of the client does not know, as the agent wrote it.
     Unknown(String),
 }
@@ -129,6 +133,8 @@ impl Reason {
             Self::ServiceNotFound => ErrorReason::ServiceNotFound,
             Self::CannotMove => ErrorReason::CannotMove,
             Self::HostNotAllowed => ErrorReason::HostNotAllowed,
+            Self::AccessDenied => ErrorReason::AccessDenied,
+            Self::BadKey => ErrorReason::BadKey,
             Self::Unknown(text) => return text,
         };
         known.as_str_name().trim_start_matches(PREFIX)
@@ -172,6 +178,8 @@ impl Reason {
             Some(ErrorReason::ServiceNotFound) => Self::ServiceNotFound,
             Some(ErrorReason::CannotMove) => Self::CannotMove,
             Some(ErrorReason::HostNotAllowed) => Self::HostNotAllowed,
+            Some(ErrorReason::AccessDenied) => Self::AccessDenied,
+            Some(ErrorReason::BadKey) => Self::BadKey,
             Some(ErrorReason::Unspecified) | None => Self::Unknown(text.to_owned()),
         }
     }

@@ -136,6 +136,12 @@ impl Agent {
         self.spec.inside.as_ref().map_or(&self.spec.api, |inside| &inside.api)
     }
 
+    /// The endpoint of its Unix socket.
+    #[must_use]
+    pub fn socket(&self) -> String {
+        format!("unix:{}/api.sock", self.spec.data.display())
+    }
+
     /// Where tests reach its metrics and health.
     #[must_use]
     pub fn http(&self) -> &str {

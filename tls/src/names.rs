@@ -13,6 +13,18 @@ pub fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
         .unwrap_or_default()
 }
 
+/// What identifies the owner of a certificate: `uri:` and `dns:` for its subject alternative names, then `sha256:` for the
+/// fingerprint of its public key. The common name never counts, since authorities often sign any that a request has.
+#[must_use]
+pub fn identities(certificate: &CertificateDer<'_>) -> Vec<String> {
+    let Ok(parsed) = EndEntityCert::try_from(certificate) else { return Vec::new() };
+    let hash = ring::digest::digest(&ring::digest::SHA256, &parsed.subject_public_key_info());
+    let fingerprint: Vec<_> = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let uris = parsed.valid_uri_names().map(|uri| format!("uri:{uri}"));
+    let names = dns_names(certificate).into_iter().map(|name| format!("dns:{name}"));
+    uris.chain(names).chain([format!("sha256:{}", fingerprint.concat())]).collect()
+}
+
 /// From when until when a certificate is valid, in seconds of Unix time; none when it cannot be read.
 #[must_use]
 pub fn validity(certificate: &CertificateDer<'_>) -> Option<RangeInclusive<i64>> {

@@ -77,8 +77,20 @@ impl<S> Stream<S> {
     /// The DNS names in the other end's certificate; none in plain text.
     #[must_use]
     pub fn peer_names(&self) -> Option<Vec<String>> {
+        self.peer_certificate().map(crate::dns_names)
+    }
+
+    /// The other end's certificate; none in plain text, or when it showed none.
+    #[must_use]
+    pub fn peer_certificate(&self) -> Option<&rustls::pki_types::CertificateDer<'static>> {
         let Io::Tls(io) = &self.io else { return None };
-        io.get_ref().1.peer_certificates()?.first().map(crate::dns_names)
+        io.get_ref().1.peer_certificates()?.first()
+    }
+
+    /// Whether the connection uses TLS.
+    #[must_use]
+    pub fn is_tls(&self) -> bool {
+        matches!(self.io, Io::Tls(_))
     }
 
     /// Notes the fault behind an error, and gives the error on with its words.

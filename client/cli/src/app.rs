@@ -35,6 +35,10 @@ impl App {
             Some(at) => options.at(at),
             None => options,
         };
+        let options = match &global.key_file {
+            Some(file) => options.key_file(file),
+            None => options,
+        };
         let options = match tls(global)? {
             Some(tls) => options.tls(tls),
             None => options,
@@ -52,6 +56,13 @@ impl App {
     /// Says one of several things that a command did: in one line of text, or of JSON.
     pub fn report_line(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
         Ok(self.out.show_line(json, |_| format!("{text}\n"))?)
+    }
+
+    /// Says on standard error that a list may be incomplete.
+    pub fn note_filtered(&self, header: Option<&quorate::v1::ResponseHeader>) {
+        if !self.out.is_json() && header.is_some_and(|header| header.filtered) {
+            eprintln!("note: the access rules hide some paths from you");
+        }
     }
 
     /// A command that concerns a single agent needs exactly one endpoint.

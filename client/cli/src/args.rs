@@ -1,19 +1,24 @@
 //! What can be asked on the command line.
 
+mod access;
 mod coordination;
 mod examples;
 mod services;
 mod values;
 
 use std::ffi::OsString;
+use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::Resettable;
-use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::parser::ValueSource;
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use quorate::v1::{EventKind, HistoryKind};
 
+use self::access::ACCESS_EXAMPLES;
+pub use self::access::{AccessAction, AccessArgs, KeyAction, SpaceAction};
 use self::coordination::{
     BARRIER_EXAMPLES, BIND_EXAMPLES, ELECT_EXAMPLES, FREE_EXAMPLES, LOCK_EXAMPLES, NAMES_EXAMPLES, SESSIONS_EXAMPLES,
     WATCH_EXAMPLES,
@@ -36,6 +41,11 @@ pub use self::values::{ConditionArgs, OnceArgs, PutArgs, TxnArgs, ValueAction, V
 use self::values::{ONCE_EXAMPLES, VALUE_EXAMPLES};
 use crate::since::Since;
 
+/// The agents of `quorated dev`.
+const DEV_ENDPOINTS: &str = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403";
+/// The socket of an agent that `quorated init` has configured.
+const SOCKET: &str = "/run/quorate/api.sock";
+
 /// Inspect and manage a Quorate cluster: members, quorum, locks, elections, names, barriers, values and services.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, after_help = EXIT_CODES, max_term_width = 100)]
@@ -50,7 +60,14 @@ pub struct Cli {
 
 /// Reads the command line; ends the process for `--help`, `--version` and wrong usage.
 pub fn parse() -> Cli {
-    Cli::try_parse().unwrap_or_else(|error| without_variables(std::env::args_os(), error).exit())
+    let given =
+        Cli::command().try_get_matches().unwrap_or_else(|error| without_variables(std::env::args_os(), error).exit());
+    let mut cli = Cli::from_arg_matches(&given).unwrap_or_else(|error| error.exit());
+    let is_default = given.value_source("endpoints") == Some(ValueSource::DefaultValue) && cli.global.tls_ca.is_none();
+    if is_default && UnixStream::connect(SOCKET).is_ok() {
+        cli.global.endpoints = vec![format!("unix:{SOCKET}")];
+    }
+    cli
 }
 
 /// The same error as if no variables were set. In its usage line clap lists everything that was given, so that flags
@@ -67,7 +84,8 @@ fn without_variables(line: impl IntoIterator<Item = OsString>, error: clap::Erro
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Global {
-    /// Agents to ask; the first one that answers is used; may be repeated or a comma-separated list
+    /// Agents to ask; the first one that answers is used; may be repeated or a comma-separated list; unix:PATH
+    /// names a socket, and /run/quorate/api.sock is the default where an agent listens there
     #[arg(
         long = "endpoint",
         global = true,
@@ -75,12 +93,15 @@ pub struct Global {
         env = "QUORATE_ENDPOINTS",
         hide_env_values = true,
         value_delimiter = ',',
-        default_value = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
+        default_value = DEV_ENDPOINTS
     )]
     pub endpoints: Vec<String>,
     /// Ask the cluster of clusters with this name instead of the agents' own cluster
     #[arg(long, global = true, value_name = "LEVEL", env = "QUORATE_AT", hide_env_values = true)]
     pub at: Option<String>,
+    /// File with an access key [default: the file that QUORATE_KEY_FILE names]
+    #[arg(long, global = true, value_name = "FILE")]
+    pub key_file: Option<PathBuf>,
     /// CA certificate of the cluster (PEM); enables TLS for all endpoints except those with http://
     #[arg(long, global = true, value_name = "FILE", env = "QUORATE_TLS_CA", hide_env_values = true)]
     pub tls_ca: Option<PathBuf>,
@@ -171,6 +192,9 @@ pub enum Command {
         after_help = "Examples:\n  quorate settings\n  quorate settings set voter_grace 2m\n  quorate settings unset voter_grace"
     )]
     Settings(SettingsArgs),
+    /// Manage who may do what: accounts, rights, spaces and keys
+    #[command(after_help = ACCESS_EXAMPLES)]
+    Access(AccessArgs),
     /// Back up the cluster database to a file while the cluster runs
     #[command(after_help = BACKUP_EXAMPLES)]
     Backup(BackupArgs),
@@ -313,6 +337,8 @@ pub enum Kind {
     Barrier,
     /// Service or recovery status changed
     Recovery,
+    /// The answering agent refused calls; only on request, and needs the right root
+    Refusal,
 }
 
 impl From<Kind> for EventKind {
@@ -326,6 +352,7 @@ impl From<Kind> for EventKind {
             Kind::Name => Self::Name,
             Kind::Barrier => Self::Barrier,
             Kind::Recovery => Self::Recovery,
+            Kind::Refusal => Self::Refusal,
         }
     }
 }
@@ -398,6 +425,10 @@ pub enum RecordKind {
     Restore,
     /// An operator forced a new cluster
     Forced,
+    /// The access rules changed, or an operator did something that has no other record
+    Action,
+    /// Calls were refused; only on request and alone, and needs the right root
+    Refusal,
 }
 
 impl From<RecordKind> for HistoryKind {
@@ -408,6 +439,8 @@ impl From<RecordKind> for HistoryKind {
             RecordKind::Setting => Self::Setting,
             RecordKind::Eviction => Self::Eviction,
             RecordKind::Restore => Self::Restore,
+            RecordKind::Action => Self::Action,
+            RecordKind::Refusal => Self::Refusal,
             RecordKind::Forced => Self::Forced,
         }
     }

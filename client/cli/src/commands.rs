@@ -1,5 +1,6 @@
 //! One file for each command, and what they share.
 
+mod access;
 mod agent;
 mod backup;
 mod barrier;
@@ -60,6 +61,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Events(args) => events::run(app, args).await,
         Command::History(args) => history::run(app, args).await,
         Command::Settings(args) => settings::run(app, args).await,
+        Command::Access(args) => access::run(app, args.action).await,
         Command::Backup(args) => backup::backup(app, args).await,
         Command::Restore(args) => backup::restore(app, args).await,
         Command::ForceNewCluster(args) => force::run(app, args).await,

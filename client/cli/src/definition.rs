@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 
 use quorate::v1;
 
-pub use self::fault::nearest;
+pub use self::fault::{line, nearest};
 pub use self::form::Definition;
-pub use self::source::read;
+pub use self::source::{read, text};
 
 /// What cannot be a definition, or cannot be written as one.
 pub type Fault = String;

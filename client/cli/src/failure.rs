@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
 
-use quorate::{Code, Error, Tried};
+use quorate::{Code, Error, Reason, Tried};
 use rustix::process::Signal;
 use serde::Serialize;
 use thiserror::Error;
@@ -27,6 +27,9 @@ pub enum Failure {
     /// There is quorum, and something else is wrong; the answer was written.
     #[error("the cluster has a problem")]
     Unhealthy,
+    /// The access rules refuse the call that was explained; the answer was written.
+    #[error("the rules refuse the call")]
+    NotAllowed,
     /// The user did not confirm.
     #[error("not confirmed, nothing was done")]
     Declined,
@@ -116,8 +119,15 @@ impl Failure {
 
     /// Writes the failure to standard error and returns the exit code. Whoever stopped reading gets no error.
     pub fn report(&self, format: Format) -> ExitCode {
-        if matches!(self, Self::NoQuorum | Self::Unhealthy | Self::NotRunning | Self::Command(_) | Self::Interrupted(_))
-        {
+        if matches!(
+            self,
+            Self::NoQuorum
+                | Self::Unhealthy
+                | Self::NotAllowed
+                | Self::NotRunning
+                | Self::Command(_)
+                | Self::Interrupted(_)
+        ) {
             return ExitCode::from(self.exit_code());
         }
         if matches!(self, Self::Io(error) if error.kind() == io::ErrorKind::BrokenPipe) {
@@ -145,6 +155,7 @@ impl Failure {
             Self::Lost(_) => 9,
             Self::NotRunning | Self::Unsound(_) => 10,
             Self::Unhealthy => 11,
+            Self::NotAllowed => 12,
             Self::CannotRun { found: true, .. } => 126,
             Self::CannotRun { found: false, .. } => 127,
             Self::Command(code) => *code,
@@ -199,6 +210,7 @@ fn call_exit_code(error: &Error) -> u8 {
         Error::Options(_) | Error::SeveralEndpoints(_) => 2,
         Error::Unavailable { .. } | Error::Lost(_) => 3,
         Error::Deadline { .. } => 6,
+        _ if matches!(error.reason(), Some(Reason::AccessDenied | Reason::BadKey)) => 12,
         Error::Refused(refusal) => match refusal.code {
             Code::InvalidArgument | Code::OutOfRange => 2,
             Code::Unavailable => 3,

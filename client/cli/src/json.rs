@@ -3,6 +3,7 @@
 //! Names are snake_case, durations are seconds as floats in fields that end in `_seconds`, times are RFC 3339, enums
 //! are lower-case words, and what is unknown is null.
 
+pub mod access;
 mod common;
 mod coordination;
 mod database;

@@ -22,6 +22,7 @@ mod health;
 mod job;
 mod json;
 mod output;
+mod rules;
 mod signals;
 mod since;
 mod standing;

@@ -1,5 +1,6 @@
 //! Texts and tables, made from the answers of agents.
 
+pub mod access;
 pub mod agent;
 pub mod coordination;
 pub mod event;

@@ -43,6 +43,8 @@ named! {
     ChangeKind "CHANGE_KIND_"
     RecoveryStage "RECOVERY_STAGE_"
     InstanceState "INSTANCE_STATE_"
+    AccessMode "ACCESS_MODE_"
+    SpaceAccess "SPACE_ACCESS_"
     Phase "PHASE_"
     OutputStream "OUTPUT_STREAM_"
 }

@@ -14,6 +14,8 @@ use anyhow::{Context, Result};
 const FILES: &[&str] = &[
     "quorate/v1/common.proto",
     "quorate/v1/errors.proto",
+    "quorate/v1/rights.proto",
+    "quorate/v1/access.proto",
     "quorate/v1/membership.proto",
     "quorate/v1/event.proto",
     "quorate/v1/quorum.proto",
@@ -30,6 +32,7 @@ const FILES: &[&str] = &[
     "quorate/peer/v1/coordination.proto",
     "quorate/peer/v1/recovery.proto",
     "quorate/peer/v1/peer.proto",
+    "quorate/store/v1/access.proto",
     "quorate/store/v1/database.proto",
     "quorate/store/v1/seat.proto",
 ];

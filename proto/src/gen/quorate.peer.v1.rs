@@ -238,7 +238,7 @@ pub struct Entry {
     #[prost(uint64, tag = "2")]
     pub epoch: u64,
     /// The change.
-    #[prost(oneof = "entry::Kind", tags = "3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "entry::Kind", tags = "3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<entry::Kind>,
 }
 /// Nested message and enum types in `Entry`.
@@ -264,6 +264,9 @@ pub mod entry {
         /// All sessions of a lost state have expired, so names can be granted again.
         #[prost(message, tag = "8")]
         HoldOffOver(super::Plain),
+        /// The access rules have this revision now.
+        #[prost(uint64, tag = "9")]
+        RulesRevision(u64),
     }
 }
 impl ::prost::Name for Entry {
@@ -514,6 +517,9 @@ pub struct ClientRequest {
     /// Idempotency key; empty if the request is sent only once.
     #[prost(string, tag = "3")]
     pub id: ::prost::alloc::string::String,
+    /// How the access rules allowed the request; unset if they do not apply.
+    #[prost(message, optional, tag = "19")]
+    pub permission: ::core::option::Option<Permission>,
     /// The requested operation.
     #[prost(
         oneof = "client_request::Act",
@@ -1136,7 +1142,7 @@ impl ::prost::Name for BoundName {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Denial {
     /// The reason.
-    #[prost(oneof = "denial::Why", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "denial::Why", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub why: ::core::option::Option<denial::Why>,
 }
 /// Nested message and enum types in `Denial`.
@@ -1168,6 +1174,9 @@ pub mod denial {
         /// A limit was reached.
         #[prost(message, tag = "8")]
         Limit(super::LimitReached),
+        /// The request was allowed by older access rules than this revision.
+        #[prost(uint64, tag = "9")]
+        Outdated(u64),
     }
 }
 impl ::prost::Name for Denial {
@@ -1351,6 +1360,9 @@ pub struct StateHead {
     /// True while no names are granted, because sessions of a lost state may still be in use.
     #[prost(bool, tag = "6")]
     pub held_off: bool,
+    /// The revision of the access rules.
+    #[prost(uint64, tag = "7")]
+    pub rules_revision: u64,
 }
 impl ::prost::Name for StateHead {
     const NAME: &'static str = "StateHead";
@@ -1377,6 +1389,9 @@ pub struct SessionRecord {
     /// Last requests of the session.
     #[prost(message, repeated, tag = "4")]
     pub done: ::prost::alloc::vec::Vec<Remembered>,
+    /// The account that opened it.
+    #[prost(string, tag = "5")]
+    pub account: ::prost::alloc::string::String,
 }
 impl ::prost::Name for SessionRecord {
     const NAME: &'static str = "SessionRecord";
@@ -1665,6 +1680,32 @@ impl ::prost::Name for ClockRecord {
         "/quorate.peer.v1.ClockRecord".into()
     }
 }
+/// How the access rules allowed a request.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Permission {
+    /// The revision of the rules.
+    #[prost(uint64, tag = "1")]
+    pub rules_revision: u64,
+    /// The account of the caller.
+    #[prost(string, tag = "2")]
+    pub account: ::prost::alloc::string::String,
+    /// Its limit of sessions; 0 for none.
+    #[prost(uint32, tag = "3")]
+    pub sessions: u32,
+    /// Its limit of names; 0 for none.
+    #[prost(uint32, tag = "4")]
+    pub names: u32,
+}
+impl ::prost::Name for Permission {
+    const NAME: &'static str = "Permission";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.Permission".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.Permission".into()
+    }
+}
 /// Use of a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1891,6 +1932,10 @@ pub enum LimitKind {
     Participants = 9,
     /// Requests in progress.
     Requests = 10,
+    /// Sessions of one account.
+    AccountSessions = 11,
+    /// Names and barriers of one account.
+    AccountNames = 12,
 }
 impl LimitKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1910,6 +1955,8 @@ impl LimitKind {
             Self::Queue => "LIMIT_KIND_QUEUE",
             Self::Participants => "LIMIT_KIND_PARTICIPANTS",
             Self::Requests => "LIMIT_KIND_REQUESTS",
+            Self::AccountSessions => "LIMIT_KIND_ACCOUNT_SESSIONS",
+            Self::AccountNames => "LIMIT_KIND_ACCOUNT_NAMES",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1926,6 +1973,8 @@ impl LimitKind {
             "LIMIT_KIND_QUEUE" => Some(Self::Queue),
             "LIMIT_KIND_PARTICIPANTS" => Some(Self::Participants),
             "LIMIT_KIND_REQUESTS" => Some(Self::Requests),
+            "LIMIT_KIND_ACCOUNT_SESSIONS" => Some(Self::AccountSessions),
+            "LIMIT_KIND_ACCOUNT_NAMES" => Some(Self::AccountNames),
             _ => None,
         }
     }

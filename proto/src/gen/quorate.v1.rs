@@ -19,6 +19,10 @@ pub struct ResponseHeader {
     /// shows none of these.
     #[prost(uint64, tag = "5")]
     pub revision: u64,
+    /// Set in lists and watches when access rules hide some of the requested paths from the caller. It does not say
+    /// whether anything exists at these paths.
+    #[prost(bool, tag = "6")]
+    pub filtered: bool,
 }
 /// Identity of a view. Views are totally ordered, by incarnation and then by controller.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -233,6 +237,22 @@ pub struct Channel {
     /// Human-readable reason of the last failure; empty if there was none.
     #[prost(string, tag = "11")]
     pub last_failure: ::prost::alloc::string::String,
+}
+/// Who made a call.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Caller {
+    /// Its account; "anonymous" if it has none.
+    #[prost(string, tag = "1")]
+    pub account: ::prost::alloc::string::String,
+    /// The credential that identified it, such as "os:alice" or "key:3f9a01c2d4e5"; empty if it showed none.
+    #[prost(string, tag = "2")]
+    pub credential: ::prost::alloc::string::String,
+    /// The IP address that it called from, or "socket" for a Unix socket.
+    #[prost(string, tag = "3")]
+    pub address: ::prost::alloc::string::String,
+    /// The agent that it called.
+    #[prost(string, tag = "4")]
+    pub node_name: ::prost::alloc::string::String,
 }
 /// Progress of the answering node towards a view that all members have installed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -559,6 +579,12 @@ pub enum ErrorReason {
     /// recently. The metadata "path" names the value, and "modified_revision" has its revision, or 0 if it does not exist.
     /// Nothing was changed. Read the value and retry.
     ValueChanged = 35,
+    /// PERMISSION_DENIED: the access rules do not allow the call. The metadata "account" names the caller, and "lacks"
+    /// what it needs. Do not retry: show another credential, or change the rules.
+    AccessDenied = 36,
+    /// UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
+    /// retry: use another key.
+    BadKey = 37,
 }
 impl ErrorReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -603,6 +629,8 @@ impl ErrorReason {
             Self::CannotMove => "ERROR_REASON_CANNOT_MOVE",
             Self::HostNotAllowed => "ERROR_REASON_HOST_NOT_ALLOWED",
             Self::ValueChanged => "ERROR_REASON_VALUE_CHANGED",
+            Self::AccessDenied => "ERROR_REASON_ACCESS_DENIED",
+            Self::BadKey => "ERROR_REASON_BAD_KEY",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -644,8 +672,1530 @@ impl ErrorReason {
             "ERROR_REASON_CANNOT_MOVE" => Some(Self::CannotMove),
             "ERROR_REASON_HOST_NOT_ALLOWED" => Some(Self::HostNotAllowed),
             "ERROR_REASON_VALUE_CHANGED" => Some(Self::ValueChanged),
+            "ERROR_REASON_ACCESS_DENIED" => Some(Self::AccessDenied),
+            "ERROR_REASON_BAD_KEY" => Some(Self::BadKey),
             _ => None,
         }
+    }
+}
+/// What a method requires of its caller. A method that names paths also needs access to their spaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Right {
+    /// Never used.
+    Unspecified = 0,
+    /// Nothing. The method only reads.
+    Anyone = 1,
+    /// The caller's account must own the session. The method renews or releases what the session holds.
+    Holder = 2,
+    /// The right `see`. The method only reads.
+    See = 3,
+    /// The right `use`.
+    Use = 4,
+    /// The right `operate`.
+    Operate = 5,
+    /// The right `operate`; for a request about one service, `operate:SERVICE` is enough.
+    OperateService = 6,
+    /// The right `define:USER` for the user of each service that changes.
+    Define = 7,
+    /// The right `root`.
+    Root = 8,
+}
+impl Right {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "RIGHT_UNSPECIFIED",
+            Self::Anyone => "RIGHT_ANYONE",
+            Self::Holder => "RIGHT_HOLDER",
+            Self::See => "RIGHT_SEE",
+            Self::Use => "RIGHT_USE",
+            Self::Operate => "RIGHT_OPERATE",
+            Self::OperateService => "RIGHT_OPERATE_SERVICE",
+            Self::Define => "RIGHT_DEFINE",
+            Self::Root => "RIGHT_ROOT",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "RIGHT_UNSPECIFIED" => Some(Self::Unspecified),
+            "RIGHT_ANYONE" => Some(Self::Anyone),
+            "RIGHT_HOLDER" => Some(Self::Holder),
+            "RIGHT_SEE" => Some(Self::See),
+            "RIGHT_USE" => Some(Self::Use),
+            "RIGHT_OPERATE" => Some(Self::Operate),
+            "RIGHT_OPERATE_SERVICE" => Some(Self::OperateService),
+            "RIGHT_DEFINE" => Some(Self::Define),
+            "RIGHT_ROOT" => Some(Self::Root),
+            _ => None,
+        }
+    }
+}
+/// All accounts and spaces: at most 2,000 of each, and 512 KiB in total.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AccessRules {
+    /// The accounts, in the order of their names.
+    #[prost(message, repeated, tag = "1")]
+    pub accounts: ::prost::alloc::vec::Vec<Account>,
+    /// The spaces, in the order of their paths.
+    #[prost(message, repeated, tag = "2")]
+    pub spaces: ::prost::alloc::vec::Vec<Space>,
+}
+/// A person or a program.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Account {
+    /// 1 to 64 letters, digits, ".", "\_", "-" or "@". Callers without an account are "anonymous", whose rights everybody
+    /// has. A service is "service:NAME", and has `see` and `use` unless the rules list this account.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Credentials that identify it: "os:USER", "uri:URI", "dns:NAME", "sha256:FINGERPRINT", "service:NAME"; in a cluster
+    /// of clusters instead "site:SITE/ACCOUNT", or "account:ACCOUNT" for that account of any site.
+    #[prost(string, repeated, tag = "2")]
+    pub shows: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Its groups, for spaces.
+    #[prost(string, repeated, tag = "3")]
+    pub groups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Its rights: "see", "use", "operate", "operate:SERVICE", "define:USER", "root".
+    #[prost(string, repeated, tag = "4")]
+    pub may: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Its limits. They apply in every mode.
+    #[prost(message, optional, tag = "5")]
+    pub limits: ::core::option::Option<AccountLimits>,
+}
+/// How much one account may use. 0 means no limit.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AccountLimits {
+    /// Sessions in the cluster.
+    #[prost(uint32, tag = "1")]
+    pub sessions: u32,
+    /// Names, locks, elections, places in their queues, and barriers in the cluster.
+    #[prost(uint32, tag = "2")]
+    pub names: u32,
+    /// Durable values that the account wrote last.
+    #[prost(uint32, tag = "3")]
+    pub values: u32,
+    /// Bytes of these values and their paths.
+    #[prost(uint64, tag = "4")]
+    pub value_bytes: u64,
+    /// Open watch streams at each agent.
+    #[prost(uint32, tag = "5")]
+    pub watches: u32,
+    /// Calls per second at each agent. Calls that renew or release, or read quorum, do not count.
+    #[prost(uint32, tag = "6")]
+    pub requests_per_second: u32,
+}
+/// Protects a path and all paths below it: of names, locks, elections, barriers and values. The longest match decides,
+/// by whole segments.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Space {
+    /// The path, such as "db".
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// The account that may use the space, and create spaces inside it.
+    #[prost(string, tag = "2")]
+    pub owner: ::prost::alloc::string::String,
+    /// A group whose accounts may use the space; empty for none.
+    #[prost(string, tag = "3")]
+    pub group: ::prost::alloc::string::String,
+    /// What other accounts may do.
+    #[prost(enumeration = "SpaceAccess", tag = "4")]
+    pub others: i32,
+}
+/// An access key without its secret.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AccessKey {
+    /// Identifies the key in the history and in RevokeAccessKey.
+    #[prost(string, tag = "1")]
+    pub key_id: ::prost::alloc::string::String,
+    /// The account that the key identifies.
+    #[prost(string, tag = "2")]
+    pub account: ::prost::alloc::string::String,
+    /// When the key expires, by the clock of the agent that is called.
+    #[prost(message, optional, tag = "3")]
+    pub expire_time: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Request of GetCaller.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetCallerRequest {}
+/// Response of GetCaller.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetCallerResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The caller.
+    #[prost(message, optional, tag = "2")]
+    pub caller: ::core::option::Option<Caller>,
+    /// All credentials that the caller has shown, in the order in which they count.
+    #[prost(string, repeated, tag = "3")]
+    pub shows: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The groups of its account.
+    #[prost(string, repeated, tag = "4")]
+    pub groups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The rights that the rules give it over this connection.
+    #[prost(string, repeated, tag = "5")]
+    pub may: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The mode at the answering agent.
+    #[prost(enumeration = "AccessMode", tag = "6")]
+    pub mode: i32,
+}
+/// Request of GetAccess.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetAccessRequest {}
+/// Response of GetAccess.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetAccessResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Rises with each change of mode, rules or keys; 0 before the first one.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// The mode at the answering agent: that of the cluster, or `access.mode` of its configuration if that is stricter.
+    #[prost(enumeration = "AccessMode", tag = "3")]
+    pub mode: i32,
+    /// When the trial ends; unset without a trial.
+    #[prost(message, optional, tag = "4")]
+    pub trial_end_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// The rules.
+    #[prost(message, optional, tag = "5")]
+    pub rules: ::core::option::Option<AccessRules>,
+    /// The keys.
+    #[prost(message, repeated, tag = "6")]
+    pub keys: ::prost::alloc::vec::Vec<AccessKey>,
+}
+/// Request of ApplyAccessRules.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ApplyAccessRulesRequest {
+    /// The new rules.
+    #[prost(message, optional, tag = "1")]
+    pub rules: ::core::option::Option<AccessRules>,
+    /// Checks the rules and returns the changes, but changes nothing.
+    #[prost(bool, tag = "2")]
+    pub dry_run: bool,
+    /// Fails with CONFLICT unless this is the current revision; unset means any.
+    #[prost(uint64, optional, tag = "3")]
+    pub expected_revision: ::core::option::Option<u64>,
+}
+/// Response of ApplyAccessRules.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ApplyAccessRulesResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The revision after the call.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// The changes as text, such as "account alice added".
+    #[prost(string, repeated, tag = "3")]
+    pub changes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Request of SetSpace.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetSpaceRequest {
+    /// The space.
+    #[prost(message, optional, tag = "1")]
+    pub space: ::core::option::Option<Space>,
+    /// Removes the space with this path instead.
+    #[prost(bool, tag = "2")]
+    pub remove: bool,
+}
+/// Response of SetSpace.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetSpaceResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The revision after the call.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+}
+/// Request of SetAccessMode.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetAccessModeRequest {
+    /// The new mode.
+    #[prost(enumeration = "AccessMode", tag = "1")]
+    pub mode: i32,
+    /// Length of the trial of ACCESS_MODE_ENFORCED: 1 s to 24 h; unset means 10 minutes.
+    #[prost(message, optional, tag = "2")]
+    pub trial: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response of SetAccessMode.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetAccessModeResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The revision after the call.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// The mode at the answering agent now.
+    #[prost(enumeration = "AccessMode", tag = "3")]
+    pub mode: i32,
+    /// When the trial ends; unset without a trial.
+    #[prost(message, optional, tag = "4")]
+    pub trial_end_time: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Request of ConfirmAccessMode.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfirmAccessModeRequest {}
+/// Response of ConfirmAccessMode.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfirmAccessModeResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The revision after the call.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+}
+/// Request of CreateAccessKey.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CreateAccessKeyRequest {
+    /// An account of the rules.
+    #[prost(string, tag = "1")]
+    pub account: ::prost::alloc::string::String,
+    /// How long the key is valid: 1 s to 3,660 days; unset means 90 days.
+    #[prost(message, optional, tag = "2")]
+    pub ttl: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response of CreateAccessKey.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CreateAccessKeyResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The new key.
+    #[prost(message, optional, tag = "2")]
+    pub key: ::core::option::Option<AccessKey>,
+    /// The text that callers show. No other call returns it.
+    #[prost(string, tag = "3")]
+    pub secret: ::prost::alloc::string::String,
+}
+/// Request of RevokeAccessKey.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RevokeAccessKeyRequest {
+    /// The key.
+    #[prost(string, tag = "1")]
+    pub key_id: ::prost::alloc::string::String,
+}
+/// Response of RevokeAccessKey.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RevokeAccessKeyResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// False if there was no such key.
+    #[prost(bool, tag = "2")]
+    pub revoked: bool,
+}
+/// Request of GetAccessReport.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetAccessReportRequest {}
+/// Response of GetAccessReport.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetAccessReportResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The calls, without those that the present rules allow.
+    #[prost(message, repeated, tag = "2")]
+    pub refused: ::prost::alloc::vec::Vec<RefusedCalls>,
+    /// The present rules, with the accounts and rights added that these calls need. Review them before you apply them.
+    #[prost(message, optional, tag = "3")]
+    pub draft: ::core::option::Option<AccessRules>,
+    /// All answering members have noted calls since this time.
+    #[prost(message, optional, tag = "4")]
+    pub since_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// Members that did not answer. Their calls are missing.
+    #[prost(string, repeated, tag = "5")]
+    pub silent_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether calls are missing because there were more than 1,000 kinds of them.
+    #[prost(bool, tag = "6")]
+    pub truncated: bool,
+}
+/// Calls of one caller to one method that lack the same thing.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RefusedCalls {
+    /// The caller.
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    /// The method, such as "LockService/AcquireLock".
+    #[prost(string, tag = "2")]
+    pub method: ::prost::alloc::string::String,
+    /// What the caller lacks, such as "the right use".
+    #[prost(string, tag = "3")]
+    pub lacks: ::prost::alloc::string::String,
+    /// The number of calls.
+    #[prost(uint64, tag = "4")]
+    pub count: u64,
+    /// The time of the last call.
+    #[prost(message, optional, tag = "5")]
+    pub last_time: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Request of ExplainAccess.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExplainAccessRequest {
+    /// An account, or a credential such as "os:alice".
+    #[prost(string, tag = "1")]
+    pub account: ::prost::alloc::string::String,
+    /// A method, such as "AcquireLock".
+    #[prost(string, tag = "2")]
+    pub method: ::prost::alloc::string::String,
+    /// The path of the call; for ControlService the service, and for ApplyServices its user. May be empty.
+    #[prost(string, tag = "3")]
+    pub path: ::prost::alloc::string::String,
+}
+/// Response of ExplainAccess.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExplainAccessResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Whether enforced rules allow the call.
+    #[prost(bool, tag = "2")]
+    pub allowed: bool,
+    /// The steps of the decision as text.
+    #[prost(string, repeated, tag = "3")]
+    pub reasons: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// How strictly agents apply the rules.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum AccessMode {
+    /// Never sent.
+    Unspecified = 0,
+    /// Everybody may do everything. Agents note what the rules would refuse.
+    Open = 1,
+    /// Like ACCESS_MODE_OPEN, but calls that require `root` or `define` need local root, the agent's own user, a client
+    /// certificate or an access key.
+    Guarded = 2,
+    /// The rules decide.
+    Enforced = 3,
+}
+impl AccessMode {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ACCESS_MODE_UNSPECIFIED",
+            Self::Open => "ACCESS_MODE_OPEN",
+            Self::Guarded => "ACCESS_MODE_GUARDED",
+            Self::Enforced => "ACCESS_MODE_ENFORCED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ACCESS_MODE_UNSPECIFIED" => Some(Self::Unspecified),
+            "ACCESS_MODE_OPEN" => Some(Self::Open),
+            "ACCESS_MODE_GUARDED" => Some(Self::Guarded),
+            "ACCESS_MODE_ENFORCED" => Some(Self::Enforced),
+            _ => None,
+        }
+    }
+}
+/// What an account may do in a space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum SpaceAccess {
+    /// The same as SPACE_ACCESS_NOTHING.
+    Unspecified = 0,
+    /// Neither read nor write.
+    Nothing = 1,
+    /// Read.
+    See = 2,
+    /// Read and write.
+    Use = 3,
+}
+impl SpaceAccess {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "SPACE_ACCESS_UNSPECIFIED",
+            Self::Nothing => "SPACE_ACCESS_NOTHING",
+            Self::See => "SPACE_ACCESS_SEE",
+            Self::Use => "SPACE_ACCESS_USE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "SPACE_ACCESS_UNSPECIFIED" => Some(Self::Unspecified),
+            "SPACE_ACCESS_NOTHING" => Some(Self::Nothing),
+            "SPACE_ACCESS_SEE" => Some(Self::See),
+            "SPACE_ACCESS_USE" => Some(Self::Use),
+            _ => None,
+        }
+    }
+}
+/// Generated client implementations.
+pub mod access_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Manages who may do what.
+    ///
+    /// An agent knows a caller by its user on the same machine, by its client certificate, or by an access key in the
+    /// metadata `authorization: Bearer KEY`. The rules map these credentials to accounts. Each method of the API declares its
+    /// right in the option `required_right`, and can fail with ACCESS_DENIED, BAD_KEY and LIMIT_REACHED.
+    ///
+    /// Changes need quorum, and fail with CLUSTER_STATE while a member is too old for access rules. When a change has
+    /// returned, no write is accepted under older rules.
+    #[derive(Debug, Clone)]
+    pub struct AccessServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl AccessServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> AccessServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> AccessServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            AccessServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Returns the account and the rights of the caller. Safe to retry.
+        pub async fn get_caller(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetCallerRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetCallerResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/GetCaller",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "GetCaller"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the mode, the rules and the keys, as the answering agent has them. Works without quorum. Safe to retry.
+        pub async fn get_access(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetAccessResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/GetAccess",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "GetAccess"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Replaces all accounts and spaces, and revokes the keys of removed accounts. Safe to retry without
+        /// `expected_revision`.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn apply_access_rules(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ApplyAccessRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ApplyAccessRulesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/ApplyAccessRules",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "ApplyAccessRules"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Creates, changes or removes one space. The caller must own the enclosing space, or have `root`. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn set_space(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetSpaceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetSpaceResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/SetSpace",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "SetSpace"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
+        /// called in time. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn set_access_mode(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetAccessModeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetAccessModeResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/SetAccessMode",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "SetAccessMode"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+        ///
+        /// Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn confirm_access_mode(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ConfirmAccessModeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfirmAccessModeResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/ConfirmAccessMode",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("quorate.v1.AccessService", "ConfirmAccessMode"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Creates an access key for an account. The cluster stores only a hash of it. A retry creates another key.
+        ///
+        /// Errors: BAD_REQUEST, LIMIT_REACHED (2,000 keys), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn create_access_key(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CreateAccessKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateAccessKeyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/CreateAccessKey",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "CreateAccessKey"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Revokes an access key. Streams that were opened with it end. Safe to retry.
+        ///
+        /// Errors: CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn revoke_access_key(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RevokeAccessKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RevokeAccessKeyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/RevokeAccessKey",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "RevokeAccessKey"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the calls that the rules refuse, or would refuse if they were enforced. Collects them from all members, which
+        /// remember them until they restart. Safe to retry.
+        pub async fn get_access_report(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetAccessReportRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetAccessReportResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/GetAccessReport",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "GetAccessReport"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Explains whether enforced rules allow a call. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST.
+        pub async fn explain_access(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ExplainAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ExplainAccessResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/ExplainAccess",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "ExplainAccess"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod access_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with AccessServiceServer.
+    #[async_trait]
+    pub trait AccessService: std::marker::Send + std::marker::Sync + 'static {
+        /// Returns the account and the rights of the caller. Safe to retry.
+        async fn get_caller(
+            &self,
+            request: tonic::Request<super::GetCallerRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetCallerResponse>,
+            tonic::Status,
+        >;
+        /// Returns the mode, the rules and the keys, as the answering agent has them. Works without quorum. Safe to retry.
+        async fn get_access(
+            &self,
+            request: tonic::Request<super::GetAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetAccessResponse>,
+            tonic::Status,
+        >;
+        /// Replaces all accounts and spaces, and revokes the keys of removed accounts. Safe to retry without
+        /// `expected_revision`.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn apply_access_rules(
+            &self,
+            request: tonic::Request<super::ApplyAccessRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ApplyAccessRulesResponse>,
+            tonic::Status,
+        >;
+        /// Creates, changes or removes one space. The caller must own the enclosing space, or have `root`. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn set_space(
+            &self,
+            request: tonic::Request<super::SetSpaceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetSpaceResponse>,
+            tonic::Status,
+        >;
+        /// Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
+        /// called in time. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn set_access_mode(
+            &self,
+            request: tonic::Request<super::SetAccessModeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetAccessModeResponse>,
+            tonic::Status,
+        >;
+        /// Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+        ///
+        /// Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn confirm_access_mode(
+            &self,
+            request: tonic::Request<super::ConfirmAccessModeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfirmAccessModeResponse>,
+            tonic::Status,
+        >;
+        /// Creates an access key for an account. The cluster stores only a hash of it. A retry creates another key.
+        ///
+        /// Errors: BAD_REQUEST, LIMIT_REACHED (2,000 keys), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn create_access_key(
+            &self,
+            request: tonic::Request<super::CreateAccessKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateAccessKeyResponse>,
+            tonic::Status,
+        >;
+        /// Revokes an access key. Streams that were opened with it end. Safe to retry.
+        ///
+        /// Errors: CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn revoke_access_key(
+            &self,
+            request: tonic::Request<super::RevokeAccessKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RevokeAccessKeyResponse>,
+            tonic::Status,
+        >;
+        /// Lists the calls that the rules refuse, or would refuse if they were enforced. Collects them from all members, which
+        /// remember them until they restart. Safe to retry.
+        async fn get_access_report(
+            &self,
+            request: tonic::Request<super::GetAccessReportRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetAccessReportResponse>,
+            tonic::Status,
+        >;
+        /// Explains whether enforced rules allow a call. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST.
+        async fn explain_access(
+            &self,
+            request: tonic::Request<super::ExplainAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ExplainAccessResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Manages who may do what.
+    ///
+    /// An agent knows a caller by its user on the same machine, by its client certificate, or by an access key in the
+    /// metadata `authorization: Bearer KEY`. The rules map these credentials to accounts. Each method of the API declares its
+    /// right in the option `required_right`, and can fail with ACCESS_DENIED, BAD_KEY and LIMIT_REACHED.
+    ///
+    /// Changes need quorum, and fail with CLUSTER_STATE while a member is too old for access rules. When a change has
+    /// returned, no write is accepted under older rules.
+    #[derive(Debug)]
+    pub struct AccessServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> AccessServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for AccessServiceServer<T>
+    where
+        T: AccessService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/quorate.v1.AccessService/GetCaller" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetCallerSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::GetCallerRequest>
+                    for GetCallerSvc<T> {
+                        type Response = super::GetCallerResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetCallerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::get_caller(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetCallerSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/GetAccess" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetAccessSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::GetAccessRequest>
+                    for GetAccessSvc<T> {
+                        type Response = super::GetAccessResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetAccessRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::get_access(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetAccessSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/ApplyAccessRules" => {
+                    #[allow(non_camel_case_types)]
+                    struct ApplyAccessRulesSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::ApplyAccessRulesRequest>
+                    for ApplyAccessRulesSvc<T> {
+                        type Response = super::ApplyAccessRulesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ApplyAccessRulesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::apply_access_rules(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ApplyAccessRulesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/SetSpace" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetSpaceSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::SetSpaceRequest>
+                    for SetSpaceSvc<T> {
+                        type Response = super::SetSpaceResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetSpaceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::set_space(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetSpaceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/SetAccessMode" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetAccessModeSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::SetAccessModeRequest>
+                    for SetAccessModeSvc<T> {
+                        type Response = super::SetAccessModeResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetAccessModeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::set_access_mode(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetAccessModeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/ConfirmAccessMode" => {
+                    #[allow(non_camel_case_types)]
+                    struct ConfirmAccessModeSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::ConfirmAccessModeRequest>
+                    for ConfirmAccessModeSvc<T> {
+                        type Response = super::ConfirmAccessModeResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConfirmAccessModeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::confirm_access_mode(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ConfirmAccessModeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/CreateAccessKey" => {
+                    #[allow(non_camel_case_types)]
+                    struct CreateAccessKeySvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::CreateAccessKeyRequest>
+                    for CreateAccessKeySvc<T> {
+                        type Response = super::CreateAccessKeyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateAccessKeyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::create_access_key(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateAccessKeySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/RevokeAccessKey" => {
+                    #[allow(non_camel_case_types)]
+                    struct RevokeAccessKeySvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::RevokeAccessKeyRequest>
+                    for RevokeAccessKeySvc<T> {
+                        type Response = super::RevokeAccessKeyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RevokeAccessKeyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::revoke_access_key(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RevokeAccessKeySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/GetAccessReport" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetAccessReportSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::GetAccessReportRequest>
+                    for GetAccessReportSvc<T> {
+                        type Response = super::GetAccessReportResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetAccessReportRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::get_access_report(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetAccessReportSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/ExplainAccess" => {
+                    #[allow(non_camel_case_types)]
+                    struct ExplainAccessSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::ExplainAccessRequest>
+                    for ExplainAccessSvc<T> {
+                        type Response = super::ExplainAccessResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ExplainAccessRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::explain_access(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExplainAccessSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for AccessServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "quorate.v1.AccessService";
+    impl<T> tonic::server::NamedService for AccessServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
     }
 }
 /// Request message for GetView.
@@ -866,6 +2416,8 @@ pub enum SnapshotReason {
     /// The cursor is older than the stored history, unknown to this agent, or from before a new cluster was formed. The
     /// stream continues from this snapshot.
     HistoryDropped = 4,
+    /// The access rules changed which paths the caller may see. Replace your state with this snapshot.
+    AccessChanged = 5,
 }
 impl SnapshotReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -879,6 +2431,7 @@ impl SnapshotReason {
             Self::Resumed => "SNAPSHOT_REASON_RESUMED",
             Self::Lagged => "SNAPSHOT_REASON_LAGGED",
             Self::HistoryDropped => "SNAPSHOT_REASON_HISTORY_DROPPED",
+            Self::AccessChanged => "SNAPSHOT_REASON_ACCESS_CHANGED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -889,6 +2442,7 @@ impl SnapshotReason {
             "SNAPSHOT_REASON_RESUMED" => Some(Self::Resumed),
             "SNAPSHOT_REASON_LAGGED" => Some(Self::Lagged),
             "SNAPSHOT_REASON_HISTORY_DROPPED" => Some(Self::HistoryDropped),
+            "SNAPSHOT_REASON_ACCESS_CHANGED" => Some(Self::AccessChanged),
             _ => None,
         }
     }
@@ -7513,6 +9067,9 @@ pub struct Session {
     /// Number of barriers that the session has entered.
     #[prost(uint32, tag = "10")]
     pub barrier_path_count: u32,
+    /// The account that opened the session; empty for the sessions of agents.
+    #[prost(string, tag = "11")]
+    pub account: ::prost::alloc::string::String,
 }
 /// Request message for OpenSession.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -8419,7 +9976,7 @@ pub struct Event {
     #[prost(message, optional, tag = "2")]
     pub observed_time: ::core::option::Option<::prost_types::Timestamp>,
     /// The event.
-    #[prost(oneof = "event::Kind", tags = "3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "event::Kind", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: ::core::option::Option<event::Kind>,
 }
 /// Nested message and enum types in `Event`.
@@ -8452,6 +10009,9 @@ pub mod event {
         /// Service or recovery status changed.
         #[prost(message, tag = "10")]
         Recovery(super::RecoveryChange),
+        /// The answering agent refused calls.
+        #[prost(message, tag = "11")]
+        Refusal(super::Refusal),
     }
 }
 /// A session was opened, or ended.
@@ -8594,7 +10154,9 @@ pub struct WatchEventsRequest {
     /// state.
     #[prost(string, tag = "1")]
     pub cursor: ::prost::alloc::string::String,
-    /// Kinds of events to send; empty means all. Any cursor can resume a stream, whatever its filter was. But if a stream
+    /// Kinds of events to send; empty means all but refusals.
+    ///
+    /// Any cursor can resume a stream, whatever its filter was. But if a stream
     /// had no sessions, names or barriers, its cursors have no position for them, and a resumed stream that has them
     /// starts with a new CoordinationSnapshot.
     #[prost(enumeration = "EventKind", repeated, tag = "2")]
@@ -8732,8 +10294,11 @@ pub struct HistoryRecord {
     /// Epoch in which the record was written. For a grant, its new epoch.
     #[prost(uint64, tag = "3")]
     pub epoch: u64,
+    /// The caller that asked for it; unset for what the cluster did by itself.
+    #[prost(message, optional, tag = "12")]
+    pub caller: ::core::option::Option<Caller>,
     /// The recorded event.
-    #[prost(oneof = "history_record::Kind", tags = "4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "history_record::Kind", tags = "4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: ::core::option::Option<history_record::Kind>,
 }
 /// Nested message and enum types in `HistoryRecord`.
@@ -8759,6 +10324,12 @@ pub mod history_record {
         /// An operator formed a new cluster with ForceNewCluster.
         #[prost(message, tag = "9")]
         Forced(super::HistoryForced),
+        /// A change of access rules, or an action of an operator.
+        #[prost(message, tag = "10")]
+        Action(super::HistoryAction),
+        /// Refused calls.
+        #[prost(message, tag = "11")]
+        Refusal(super::Refusal),
     }
 }
 /// Summary of a view.
@@ -8845,7 +10416,7 @@ pub struct ListHistoryRequest {
     /// Lists only records of this time or earlier; unset means all.
     #[prost(message, optional, tag = "4")]
     pub until_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// Kinds of records to list; empty means all.
+    /// Kinds of records to list; empty means all but refusals.
     #[prost(enumeration = "HistoryKind", repeated, tag = "5")]
     pub kinds: ::prost::alloc::vec::Vec<i32>,
 }
@@ -8864,6 +10435,26 @@ pub struct ListHistoryResponse {
     /// True if older records were dropped.
     #[prost(bool, tag = "4")]
     pub history_dropped: bool,
+}
+/// A change of access rules, or an action of an operator.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HistoryAction {
+    /// What was done. It may name paths, so it is empty for a caller from whom a space is hidden.
+    #[prost(string, tag = "1")]
+    pub text: ::prost::alloc::string::String,
+}
+/// Refused calls of one caller. An agent reports the first ones at once, and later ones once a minute.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Refusal {
+    /// The caller; unset in a summary of many callers.
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    /// The method, and what the caller lacked.
+    #[prost(string, tag = "2")]
+    pub text: ::prost::alloc::string::String,
+    /// The number of calls.
+    #[prost(uint64, tag = "3")]
+    pub count: u64,
 }
 /// Kind of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -8887,6 +10478,9 @@ pub enum EventKind {
     Barrier = 7,
     /// Service or recovery status changed.
     Recovery = 8,
+    /// The answering agent refused calls. Sent only on request, and requires the right `root`. A cursor does not resume
+    /// these events: ListHistory has those of all agents.
+    Refusal = 9,
 }
 impl EventKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -8904,6 +10498,7 @@ impl EventKind {
             Self::Name => "EVENT_KIND_NAME",
             Self::Barrier => "EVENT_KIND_BARRIER",
             Self::Recovery => "EVENT_KIND_RECOVERY",
+            Self::Refusal => "EVENT_KIND_REFUSAL",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -8918,6 +10513,7 @@ impl EventKind {
             "EVENT_KIND_NAME" => Some(Self::Name),
             "EVENT_KIND_BARRIER" => Some(Self::Barrier),
             "EVENT_KIND_RECOVERY" => Some(Self::Recovery),
+            "EVENT_KIND_REFUSAL" => Some(Self::Refusal),
             _ => None,
         }
     }
@@ -8993,6 +10589,11 @@ pub enum HistoryKind {
     Restore = 5,
     /// An operator formed a new cluster with ForceNewCluster.
     Forced = 6,
+    /// A change of access rules, or an action of an operator that has no other record.
+    Action = 7,
+    /// Refused calls. They have a history of their own, with its own numbers and the last 1,024 records. Request this
+    /// kind alone; it requires the right `root`.
+    Refusal = 8,
 }
 impl HistoryKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -9008,6 +10609,8 @@ impl HistoryKind {
             Self::Eviction => "HISTORY_KIND_EVICTION",
             Self::Restore => "HISTORY_KIND_RESTORE",
             Self::Forced => "HISTORY_KIND_FORCED",
+            Self::Action => "HISTORY_KIND_ACTION",
+            Self::Refusal => "HISTORY_KIND_REFUSAL",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -9020,6 +10623,8 @@ impl HistoryKind {
             "HISTORY_KIND_EVICTION" => Some(Self::Eviction),
             "HISTORY_KIND_RESTORE" => Some(Self::Restore),
             "HISTORY_KIND_FORCED" => Some(Self::Forced),
+            "HISTORY_KIND_ACTION" => Some(Self::Action),
+            "HISTORY_KIND_REFUSAL" => Some(Self::Refusal),
             _ => None,
         }
     }

@@ -12,6 +12,7 @@ mod listeners;
 mod pulse;
 mod remembered;
 mod signals;
+mod socket;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -38,6 +39,7 @@ use self::{
 };
 use crate::{
     above::{Above, Below, http_address},
+    access::keys::ServiceKeys,
     api::{self, AllowedHosts, AtLayer, IntakeLayer, Passage},
     certificates::Caretaker,
     config::{Config, LimitsConfig, TlsConfig},
@@ -53,7 +55,7 @@ use crate::{
     services::{self, Supervisor, Ways},
     store,
     tls::{ApiTls, Known, PeerTls},
-    transport::{EndedHolder, Entrance},
+    transport::{EndedHolder, Entrance, Listening},
 };
 
 /// A second signal within this time is the first one, sent twice, as some supervisors do.
@@ -90,6 +92,7 @@ pub struct Agent {
     api: JoinHandle<Result<(), String>>,
     http: JoinHandle<()>,
     leave_limit: Duration,
+    _socket: Option<socket::SocketFile>,
 }
 
 impl Agent {
@@ -125,7 +128,8 @@ impl Agent {
             problems: problems.clone(),
         };
         tokio::spawn(caretaker.run(cancel.clone()));
-        let (supervisor, services) = supervisor(config, &runtimes).await?;
+        let service_keys = ServiceKeys::default();
+        let (supervisor, services) = supervisor(config, &runtimes, service_keys.clone()).await?;
         let (dead, carriers) = watch::channel(BTreeSet::new());
         tokio::spawn(carrier::run(config.networks.clone(), dead));
         let disk = Disk::new(metrics.clone(), problems.clone());
@@ -138,6 +142,8 @@ impl Agent {
             keep: Keep::Folder(disk.writer(store)),
             council,
             services,
+            service_keys,
+            serving,
             carriers,
             listeners: listeners.peers,
             entrance: peer_entrance(&config.limits, room, &metrics),
@@ -173,8 +179,12 @@ impl Agent {
         let intake = IntakeLayer::new(&metrics, clients.patience);
         let allowed = AllowedHosts::new(config, tls.api.clone(), &metrics);
         let page = config.http_page.then(|| api::page_calls(&context, intake.clone(), at.clone()));
+        let (unix, socket) = {
+            let _within = serving.enter();
+            socket::listen(config, &problems).unzip()
+        };
         let api = serving.spawn(api::serve(
-            listeners.api,
+            Listening { tcp: listeners.api, unix },
             context,
             Passage { allowed: allowed.clone(), intake, at },
             clients,
@@ -200,7 +210,7 @@ impl Agent {
             }
         });
         let leave_limit = config.timing.leave_timeout + LEAVE_SLACK;
-        Ok(Self { handle, cancel, stopping, driver, api, http, leave_limit })
+        Ok(Self { handle, cancel, stopping, driver, api, http, leave_limit, _socket: socket })
     }
 
     /// The way to its driver.
@@ -340,7 +350,11 @@ fn tls(config: &Config, known: &Known) -> Result<Tls, AgentError> {
 }
 
 /// The supervisor of services, and the instances that earlier starts of the agent have left running.
-async fn supervisor(config: &Config, runtimes: &Runtimes<'_>) -> Result<(Supervisor, Ways), AgentError> {
+async fn supervisor(
+    config: &Config,
+    runtimes: &Runtimes<'_>,
+    keys: ServiceKeys,
+) -> Result<(Supervisor, Ways), AgentError> {
     let reporter = Reporter::new(config).ok();
     let place = services::Place {
         root: config.data_dir.join("services"),
@@ -349,6 +363,8 @@ async fn supervisor(config: &Config, runtimes: &Runtimes<'_>) -> Result<(Supervi
         endpoint: config.api_listen.to_string(),
         bus: std::env::var(definition::BUS).ok(),
         reporter,
+        keys,
+        users: config.access.service_users.as_deref().map(Into::into),
     };
     let looked = place.clone();
     let found = runtimes.services.spawn(async move { services::look(&looked).await });

@@ -109,8 +109,11 @@ impl<'a> Machines<'a> {
         format!(
             "# Configuration of quorated. All keys: quorated config show {}\n\
              cluster = {:?}\n{name}\n\
-             # Clients call the agent here. There are no access rules yet: whoever reaches this address can change the cluster.\n\
-             [api]\nlisten = \"{api}\"\n\n\
+             # Clients call the agent here. The command `quorate` uses the socket.\n\
+             [api]\nlisten = \"{api}\"\nsocket = \"/run/quorate/api.sock\"\n\n\
+             # Only root, and clients with a key or a certificate, may define services. All other calls are open to\n\
+             # everybody who reaches the API, until you run `quorate access enforce`.\n\
+             [access]\nmode = \"guarded\"\n\n\
              # The other agents reach this one here.\n\
              [[network]]\nname = \"default\"\nlisten = \"{peer}\"\n\n\
              # Where this agent looks for the others; the same on all machines.\n\

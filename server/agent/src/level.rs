@@ -10,6 +10,7 @@ use quorate_core::{
 };
 use tokio::{
     net::TcpListener,
+    runtime::Handle as Runtime,
     sync::{mpsc, watch},
     task::JoinHandle,
     time::Instant,
@@ -18,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, Span};
 
 use crate::{
+    access::{Gate, GateOptions, keys::ServiceKeys},
     api::{About, Context},
     clock::{Clock, wall},
     config::Config,
@@ -53,6 +55,10 @@ pub struct Beginning<'a> {
     pub council: Council,
     /// What runs its services.
     pub services: Ways,
+    /// The keys of these services.
+    pub service_keys: ServiceKeys,
+    /// Where clients are served.
+    pub serving: &'a Runtime,
     /// The networks without a carrier.
     pub carriers: watch::Receiver<std::collections::BTreeSet<Network>>,
     /// Where it listens for peers.
@@ -95,7 +101,7 @@ impl Level {
         let mut transport = Transport::start(from.listeners, open_timeout, &from.entrance, from.tls);
         let (ended, tunnels, traffic) = (transport.ended(), transport.tunnels(), transport.traffic());
         let (findings, discovered) = mpsc::channel(FINDINGS);
-        let (driver, handle) = Driver::new(Parts {
+        let (mut driver, handle) = Driver::new(Parts {
             node,
             identity: identity.clone(),
             transport,
@@ -109,6 +115,14 @@ impl Level {
             services: from.services,
             problems: problems.clone(),
         });
+        let options = GateOptions {
+            node: config.node_name.as_str().into(),
+            least_mode: config.access.mode,
+            folder: (config.level == 0).then(|| config.data_dir.as_path().into()),
+            service_keys: from.service_keys,
+        };
+        let gate = Gate::new(handle.clone(), options, metrics.clone());
+        from.serving.spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_questions())));
         let span = match config.level {
             0 => Span::none(),
             _ => tracing::info_span!("above", cluster = config.cluster),
@@ -122,7 +136,7 @@ impl Level {
         // Its tasks end with `cancel`, or when the driver no longer takes their findings.
         discovery::spawn(&config.discovery, me, findings.clone(), cancel.clone(), &problems);
         let about = about(config, identity, from.starts);
-        let context = Context::new(handle.clone(), about, metrics, config.limits.max_watchers, stopping.clone());
+        let context = Context::new(handle.clone(), gate, about, metrics, config.limits.max_watchers, stopping.clone());
         let context = Arc::new(context.with(problems));
         Self { handle, driver, context, traffic, ended, tunnels, findings }
     }
@@ -134,6 +148,7 @@ fn about(config: &Config, identity: Identity, starts: u64) -> About {
         version: VERSION,
         cluster: config.cluster.clone(),
         levels: config.levels(),
+        site: config.above.as_ref().map(|above| above.node_name.to_string()).unwrap_or_default(),
         level: config.level,
         identity,
         starts,

@@ -4,6 +4,7 @@
 //! that tests can drive every part without a process.
 
 pub mod above;
+pub mod access;
 pub mod agent;
 pub mod api;
 pub mod certificates;

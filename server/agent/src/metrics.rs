@@ -3,6 +3,7 @@
 //! The registry is a value, so several agents in one process do not mix. What changes with events is kept up as they
 //! come; what only has a present state - links, round-trip times - is taken from a sample now and then.
 
+mod access;
 mod sample;
 
 use std::sync::{
@@ -29,7 +30,10 @@ use quorate_core::{
 };
 use tokio::time::Instant;
 
-pub use self::sample::{Load, SAMPLE_EVERY};
+pub use self::{
+    access::{AccessMetrics, Decision},
+    sample::{Load, SAMPLE_EVERY},
+};
 use crate::{
     problems::{Problem, Subject},
     transport::{Traffic, TurnedAway},
@@ -116,6 +120,7 @@ struct Inner {
     frames_sent: Counter,
     frames_received: Counter,
     watchers: Gauge,
+    access: AccessMetrics,
     persist_seconds: Seconds,
     distrust: Gauge,
     refused: Family<Refused, Counter>,
@@ -268,6 +273,12 @@ impl Metrics {
         self.0.requests_refused.get_or_create(&Why { reason }).inc();
     }
 
+    /// The figures of access control.
+    #[must_use]
+    pub fn access(&self) -> &AccessMetrics {
+        &self.0.access
+    }
+
     /// A watch stream began, or ended.
     pub fn watchers(&self, now: usize) {
         self.0.watchers.set(count(now));
@@ -402,6 +413,7 @@ impl Inner {
             "When a certificate of this agent expires, in seconds of Unix time",
             self.expiry.clone(),
         );
+        self.access.register(all);
         all.register("watchers", "Open watch streams", self.watchers.clone());
         all.register("persist_seconds", "Time to make state durable", self.persist_seconds.0.clone());
         all.register("self_distrust", "How far the node distrusts its own timers, 0 to 8", self.distrust.clone());

@@ -22,6 +22,7 @@
 
 extern crate alloc;
 
+pub mod access;
 pub mod channel;
 pub mod coordination;
 pub mod database;

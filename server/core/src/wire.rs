@@ -17,8 +17,8 @@ pub use recovery::{
     Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, UnitOrder, UnitReport, UnitState,
 };
 pub use request::{
-    AbortReason, Act, Answer, Claim, Denial, Departure, Done, LimitKind, Mode, NameKind, Opening, Parties, Plan,
-    RangeKind, Request,
+    AbortReason, Act, Answer, Claim, Denial, Departure, Done, LimitKind, Mode, NameKind, Opening, Parties, Permission,
+    Plan, RangeKind, Request,
 };
 
 use crate::types::{

@@ -55,6 +55,12 @@ fn line<'a>(file: &'a str, name: &str) -> Option<Vec<&'a str>> {
     file.lines().map(|line| line.split(':').collect::<Vec<_>>()).find(|fields| fields.first() == Some(&name))
 }
 
+/// The id of a user of this machine.
+#[must_use]
+pub fn user_id(name: &str) -> Option<u32> {
+    Account::of(Some(name), None).ok()?.user
+}
+
 /// Why a user cannot reach what is in a folder, which everybody may pass through, if a folder above it is closed.
 #[must_use]
 pub fn kept_out(folder: &Path, user: &str) -> Option<String> {

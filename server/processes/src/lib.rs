@@ -43,7 +43,7 @@ mod sweep;
 mod whole;
 mod wire;
 
-pub use account::kept_out;
+pub use account::{kept_out, user_id};
 pub use end::{End, StopOutcome, Why};
 pub use event::{Event, Health, Notice};
 pub use exit::Exit;

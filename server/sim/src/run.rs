@@ -320,7 +320,7 @@ fn form(world: &mut World, dice: &mut Dice) {
 }
 
 /// Ends all faults and starts every agent.
-fn mend(world: &mut World) {
+pub fn mend(world: &mut World) {
     world.disarm(true);
     world.heal();
     for host in &mut world.hosts {

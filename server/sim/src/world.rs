@@ -1,5 +1,6 @@
 //! The world: hosts, networks, time, and the queue of what will happen.
 
+mod access;
 mod clients;
 mod conn;
 mod consensus;
@@ -29,6 +30,7 @@ use crate::{
     host::{Host, Time, Tune},
     network::Network,
 };
+pub use access::AccessRun;
 pub use clients::Clients;
 use clients::Turn;
 use conn::Conn;
@@ -115,6 +117,8 @@ pub struct World {
     pub consensus: Consensus,
     /// Those who use the agents.
     pub clients: Clients,
+    /// The access rules.
+    pub access: AccessRun,
     /// Those who define services.
     pub operators: Operators,
     /// What runs services.
@@ -155,6 +159,7 @@ impl World {
             trace: None,
             consensus: Consensus::new(seed, hosts),
             clients: Clients::new(seed),
+            access: AccessRun::default(),
             operators: Operators::new(seed),
             runners: Runners::new(seed, hosts),
             prompt: Promptness::default(),

@@ -17,6 +17,7 @@ mod requests;
 mod store;
 mod table;
 mod view;
+mod writers;
 
 /// What the paths of the cluster's own values begin with. They are read and watched only by those who ask for exactly these, and are part of
 /// no backup: they belong to this cluster and this time.

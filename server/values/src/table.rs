@@ -2,10 +2,10 @@
 //!
 //! | table | key | value |
 //! |---|---|---|
-//! | `values` | path | checksum, created, modified, time, bytes |
+//! | `values` | path | checksum, created, modified, time (7 bytes), length of the writer (1 byte), writer, bytes |
 //! | `requests` | number | time, digest, revision, changed, id |
 //! | `staged` | path | as in `values`: those of a backup that is being restored |
-//! | `meta` | `format`, `clusters`, `head`, `stage` | see there |
+//! | `meta` | `format`, `clusters`, `head`, `stage`, `writers` | see there |
 
 use std::{io, path::Path as File};
 
@@ -33,8 +33,11 @@ pub const HEAD: &str = "head";
 /// How far a restore is: a [`Head`].
 pub const STAGE: &str = "stage";
 
-/// Bytes before a value: its checksum and its mark.
-pub const MARK: usize = 4 + 24;
+/// How much each account wrote: see `writers.rs`.
+pub const WRITERS: &str = "writers";
+
+/// Bytes before the writer of a value: its checksum and its mark.
+const MARK: usize = 4 + 24;
 
 /// How far the file is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -84,13 +87,16 @@ pub fn take<'a>(bytes: &mut &'a [u8], length: u64) -> io::Result<&'a [u8]> {
     Ok(first)
 }
 
-/// A value as it stands in the file.
-pub fn value_out(path: &str, mark: Mark, value: &[u8]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(MARK + value.len());
+/// A value as the file has it. `writer` is the name of an account, or empty.
+pub fn value_out(path: &str, mark: Mark, writer: &str, value: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(MARK + writer.len() + value.len());
     bytes.extend_from_slice(&[0; 4]);
     for field in [mark.created, mark.modified, mark.time.0] {
         bytes.extend_from_slice(&field.to_le_bytes());
     }
+    let length = u8::try_from(writer.len()).unwrap_or(u8::MAX);
+    bytes[MARK - 1] = length;
+    bytes.extend_from_slice(&writer.as_bytes()[..length.into()]);
     bytes.extend_from_slice(value);
     let sum = checksum(path, &bytes[4..]);
     bytes[..4].copy_from_slice(&sum.to_le_bytes());
@@ -104,8 +110,16 @@ pub fn value<'a>(path: &str, bytes: &'a [u8]) -> io::Result<(Mark, &'a [u8])> {
         return Err(damaged(&format!("the checksum of the value at {path:?} does not fit")));
     }
     let mut rest = body;
-    let mark = Mark { created: number(&mut rest)?, modified: number(&mut rest)?, time: WallTime(number(&mut rest)?) };
-    Ok((mark, rest))
+    let (created, modified, last) = (number(&mut rest)?, number(&mut rest)?, number(&mut rest)?);
+    take(&mut rest, last >> 56)?;
+    Ok((Mark { created, modified, time: WallTime(last & (u64::MAX >> 8)) }, rest))
+}
+
+/// The writer of a value as the file has it, and the bytes of its path and content. Checks nothing.
+pub fn share<'a>(path: &str, bytes: &'a [u8]) -> (&'a [u8], u64) {
+    let parts = bytes.split_at_checked(MARK).and_then(|(mark, rest)| rest.split_at_checked(mark[MARK - 1].into()));
+    let (writer, value) = parts.unwrap_or_default();
+    (writer, (path.len() + value.len()) as u64)
 }
 
 fn checksum(path: &str, body: &[u8]) -> u32 {
@@ -198,7 +212,8 @@ mod tests {
     #[test]
     fn a_value_that_was_changed_or_moved_is_noticed() {
         let mark = Mark { created: 1, modified: 2, time: WallTime(3) };
-        let good = value_out("a/b", mark, b"value");
+        let good = value_out("a/b", mark, "alice", b"value");
+        assert_eq!(share("a/b", &good), (b"alice".as_slice(), 8));
         assert_eq!(value("a/b", &good).unwrap(), (mark, b"value".as_slice()));
         assert!(value("a/c", &good).is_err());
         for at in 0..good.len() {

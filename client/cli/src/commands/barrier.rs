@@ -18,6 +18,7 @@ pub async fn run(mut app: App, action: BarrierAction) -> Result<(), Failure> {
         BarrierAction::Enter(args) => enter(app, args).await,
         BarrierAction::List(args) => {
             let answer = app.client.barriers(&args.prefix).await?;
+            app.note_filtered(answer.header.as_ref());
             show(&mut app, answer.header.as_ref(), &answer.barriers)
         }
         BarrierAction::Close { name } => close(app, &name).await,

@@ -45,7 +45,7 @@ pub async fn run(mut app: App, selection: Selection, end: End) -> Result<(), Fai
         let v1::WatchEventsResponse { cursor, message, .. } = message?;
         let ready = match message {
             Some(Message::Snapshot(snapshot)) => match snapshot.reason() {
-                SnapshotReason::Lagged | SnapshotReason::HistoryDropped => {
+                SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged => {
                     show_gap(&mut app, &cursor, &snapshot)?;
                     held.skip_to(snapshot.view.as_ref());
                     Vec::new()
@@ -98,7 +98,12 @@ fn show_gap(app: &mut App, cursor: &str, snapshot: &v1::EventSnapshot) -> Result
 
 /// Says that changes are missing, at the end of a snapshot that bridges them.
 fn show_coordination_gap(app: &mut App, cursor: &str, snapshot: &v1::CoordinationSnapshot) -> Result<(), Failure> {
-    if snapshot.more || !matches!(snapshot.reason(), SnapshotReason::Lagged | SnapshotReason::HistoryDropped) {
+    if snapshot.more
+        || !matches!(
+            snapshot.reason(),
+            SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged
+        )
+    {
         return Ok(());
     }
     let reason = word::<SnapshotReason>(snapshot.reason);

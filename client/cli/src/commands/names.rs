@@ -16,6 +16,7 @@ use crate::words::{clean, word};
 /// Lists bindings.
 pub async fn list(mut app: App, args: PrefixArgs) -> Result<(), Failure> {
     let answer = app.client.names(&args.prefix).await?;
+    app.note_filtered(answer.header.as_ref());
     Ok(app.out.show(&json::Names::from(&answer), |paint| text::bindings(&answer.bindings, paint))?)
 }
 

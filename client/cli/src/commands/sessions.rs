@@ -11,5 +11,6 @@ pub async fn run(mut app: App, args: SessionsArgs) -> Result<(), Failure> {
         return end_session(app, change).await;
     }
     let answer = app.client.sessions().await?;
+    app.note_filtered(answer.header.as_ref());
     Ok(app.out.show(&json::Sessions::from(&answer), |paint| text::coordination::sessions(&answer, paint))?)
 }

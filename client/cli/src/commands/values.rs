@@ -116,6 +116,7 @@ fn read(path: &Path) -> Result<Vec<u8>, Failure> {
 
 async fn list(mut app: App, prefix: &str) -> Result<(), Failure> {
     let answer = app.client.values(prefix).await?;
+    app.note_filtered(answer.header.as_ref());
     Ok(app.out.show(&json::Values::from(&answer), |paint| text::values(&answer.values, paint))?)
 }
 

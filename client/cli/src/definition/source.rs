@@ -69,12 +69,17 @@ fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Fault> {
     Ok(files)
 }
 
-fn text(path: &Path) -> io::Result<String> {
+/// Reads a file, or standard input (`-`).
+pub fn text(path: &Path) -> io::Result<String> {
     let mut source: Box<dyn Read> =
         if is_stdin(path) { Box::new(io::stdin()) } else { Box::new(fs::File::open(path)?) };
-    let mut text = String::new();
-    source.by_ref().take(MOST + 1).read_to_string(&mut text)?;
-    if text.len() as u64 > MOST { Err(io::Error::other(format!("more than {MOST} bytes"))) } else { Ok(text) }
+    let mut bytes = Vec::new();
+    source.by_ref().take(MOST + 1).read_to_end(&mut bytes)?;
+    match bytes[..] {
+        _ if bytes.len() as u64 > MOST => Err(io::Error::other(format!("more than {MOST} bytes"))),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] => Err(io::Error::other("it is UTF-16: save it as UTF-8")),
+        _ => String::from_utf8(bytes).map_err(|_| io::Error::other("it is not valid UTF-8")),
+    }
 }
 
 #[cfg(test)]

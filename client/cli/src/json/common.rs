@@ -33,6 +33,7 @@ pub struct Header {
     view_id: Option<ViewId>,
     epoch: u64,
     revision: u64,
+    filtered: bool,
 }
 
 impl From<&v1::ResponseHeader> for Header {
@@ -43,6 +44,7 @@ impl From<&v1::ResponseHeader> for Header {
             view_id: header.view_id.as_ref().map(ViewId::from),
             epoch: header.epoch,
             revision: header.revision,
+            filtered: header.filtered,
         }
     }
 }

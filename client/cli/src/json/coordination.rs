@@ -149,6 +149,7 @@ pub struct NameChange<'a> {
 #[derive(Debug, Serialize)]
 pub struct Session {
     session_id: String,
+    account: Option<String>,
     label: Option<String>,
     group: Option<String>,
     ttl_seconds: Option<f64>,
@@ -162,6 +163,7 @@ impl From<&v1::Session> for Session {
     fn from(session: &v1::Session) -> Self {
         Self {
             session_id: session.session_id.clone(),
+            account: some_text(&session.account),
             label: some_text(&session.label),
             group: some_text(&session.group),
             ttl_seconds: session.ttl.as_ref().and_then(seconds),

@@ -13,6 +13,7 @@ pub struct HistoryRecord {
     number: u64,
     time: Option<String>,
     epoch: u64,
+    caller: serde_json::Value,
     #[serde(flatten)]
     what: What,
 }
@@ -27,6 +28,8 @@ enum What {
     Eviction { node_name: String, evicted: bool, reason: Option<String> },
     Restore { made_time: Option<String>, backup_epoch: u64 },
     Forced { node_name: String },
+    Action { text: Option<String> },
+    Refusal { text: String, count: u64 },
     Unknown {},
 }
 
@@ -47,9 +50,17 @@ impl From<&v1::HistoryRecord> for HistoryRecord {
                 What::Restore { made_time: made_time.as_ref().and_then(time), backup_epoch }
             }
             Some(Kind::Forced(v1::HistoryForced { node_name })) => What::Forced { node_name },
+            Some(Kind::Action(v1::HistoryAction { text })) => What::Action { text: some_text(&text) },
+            Some(Kind::Refusal(v1::Refusal { text, count, .. })) => What::Refusal { text, count },
             None => What::Unknown {},
         };
-        Self { number: record.number, time: record.time.as_ref().and_then(time), epoch: record.epoch, what }
+        Self {
+            number: record.number,
+            time: record.time.as_ref().and_then(time),
+            epoch: record.epoch,
+            caller: super::access::caller(record.caller.as_ref()),
+            what,
+        }
     }
 }
 

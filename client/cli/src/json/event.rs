@@ -31,6 +31,7 @@ enum What {
     Name(NameEvent),
     Barrier(BarrierStep),
     Recovery(RecoveryChange),
+    Refusal { caller: serde_json::Value, text: String, count: u64 },
     RecoveryGap { recovery: Option<Recovery> },
     Gap { reason: String, view: Option<View>, state: Option<String> },
     CoordinationGap { reason: String, revision: u64 },
@@ -55,6 +56,9 @@ impl From<&v1::Event> for Event {
             Some(v1::event::Kind::Name(change)) => What::Name(change.into()),
             Some(v1::event::Kind::Barrier(step)) => What::Barrier(step.into()),
             Some(v1::event::Kind::Recovery(change)) => What::Recovery(change.into()),
+            Some(v1::event::Kind::Refusal(v1::Refusal { caller, text, count })) => {
+                What::Refusal { caller: super::access::caller(caller.as_ref()), text: text.clone(), count: *count }
+            }
             None => What::Unknown {},
         };
         Self { what, cursor: some_text(&event.cursor), observed_time: event.observed_time.as_ref().and_then(time) }

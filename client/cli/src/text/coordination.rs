@@ -139,8 +139,10 @@ pub fn change(binding: &v1::Binding, unbound: Option<&str>, paint: Paint) -> Str
 
 /// A line that says that changes are missing before a snapshot; none when the snapshot has another reason.
 pub fn gap(reason: i32, of: &str) -> Option<String> {
-    let is_gap =
-        matches!(SnapshotReason::try_from(reason), Ok(SnapshotReason::Lagged | SnapshotReason::HistoryDropped));
+    let is_gap = matches!(
+        SnapshotReason::try_from(reason),
+        Ok(SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged)
+    );
     let reason = word::<SnapshotReason>(reason);
     is_gap.then(|| format!("-- changes are missing here ({reason}); the current {of} are:\n"))
 }
@@ -196,11 +198,12 @@ pub fn barrier_step(step: &v1::BarrierStep, paint: Paint) -> String {
 
 /// Sessions, one a row.
 pub fn sessions(answer: &v1::ListSessionsResponse, paint: Paint) -> String {
-    let mut table = paint.table(["SESSION", "LABEL", "GROUP", "NODE", "TTL", "LEFT", "NAMES", "BARRIERS"]);
+    let mut table = paint.table(["SESSION", "ACCOUNT", "LABEL", "GROUP", "NODE", "TTL", "LEFT", "NAMES", "BARRIERS"]);
     for session in &answer.sessions {
         let time = |time: &Option<_>| time.as_ref().map_or_else(|| "-".to_owned(), short);
         let cells = [
             session.session_id.clone(),
+            or_dash(&session.account),
             or_dash(&session.label),
             or_dash(&session.group),
             session.node_name.clone(),

@@ -20,6 +20,9 @@ pub fn event(event: &v1::Event, paint: Paint) -> String {
         Some(Kind::Name(change)) => (coordination::name_change(change, paint), Vec::new()),
         Some(Kind::Barrier(step)) => (coordination::barrier_step(step, paint), Vec::new()),
         Some(Kind::Recovery(change)) => (super::recovery::change(change, paint), Vec::new()),
+        Some(Kind::Refusal(refusal)) => {
+            (super::access::refusal(refusal, paint), refusal.caller.iter().map(super::access::caller).collect())
+        }
         None => ("an event of a kind this version does not know".to_owned(), Vec::new()),
     };
     let details: String = details.iter().map(|line| format!("{INDENT}{line}\n")).collect();
@@ -46,6 +49,7 @@ pub fn recovery_gap(recovery: Option<&v1::Recovery>, paint: Paint) -> String {
 
 fn missing(reason: &str, on: &str, paint: Paint) -> String {
     let why = match reason {
+        "access_changed" => "the access rules have changed",
         "lagged" => "this client was too slow, and events were dropped",
         _ => "older events are no longer kept",
     };

@@ -40,13 +40,19 @@ pub fn record(record: &v1::HistoryRecord, paint: Paint) -> String {
             let title = paint.text("new cluster forced", Tone::Bad);
             format!("{title}  by {}", clean(&forced.node_name))
         }
+        Some(Kind::Action(action)) if action.text.is_empty() => {
+            "an action that the access rules hide from you".to_owned()
+        }
+        Some(Kind::Action(action)) => clean(&action.text),
+        Some(Kind::Refusal(refusal)) => super::access::refusal(refusal, paint),
         None => "a record of a kind this version does not know".to_owned(),
     };
+    why.extend(record.caller.as_ref().map(super::access::caller));
     let why: String = why.iter().map(|line| format!("    {line}\n")).collect();
     format!("{when}  epoch {}  {head}\n{why}", record.epoch)
 }
 
-fn when(at: Option<&prost_types::Timestamp>) -> String {
+pub(super) fn when(at: Option<&prost_types::Timestamp>) -> String {
     at.and_then(time).unwrap_or_else(|| "-".to_owned())
 }
 
@@ -109,7 +115,7 @@ mod tests {
 
     fn at_noon(epoch: u64, kind: Kind) -> v1::HistoryRecord {
         let noon = prost_types::Timestamp { seconds: 1_795_348_800, nanos: 0 };
-        v1::HistoryRecord { number: 4, time: Some(noon), epoch, kind: Some(kind) }
+        v1::HistoryRecord { caller: None, number: 4, time: Some(noon), epoch, kind: Some(kind) }
     }
 
     #[test]

@@ -10,6 +10,7 @@ pub const NOON: i64 = 1_795_348_800;
 
 pub fn header(name: &str) -> v1::ResponseHeader {
     v1::ResponseHeader {
+        filtered: false,
         cluster_id: "test".to_owned(),
         node_name: name.to_owned(),
         view_id: Some(view_id(12)),

@@ -15,10 +15,15 @@ use tonic::body::Body;
 use tower::{ServiceExt, service_fn, util::BoxCloneSyncService};
 
 use super::Above;
-use crate::api::{ApiError, Calls, Passed, client_of};
+use crate::{
+    access,
+    api::{ApiError, Calls, Passed, client_of},
+};
 
 /// Tells the agent that has the seat who asks.
 const CLIENT: &str = "quorate-client";
+/// Tells it what this agent has checked about the caller.
+const CREDENTIALS: &str = "quorate-credentials";
 
 /// The connection over which calls go to the agent that has the seat.
 #[derive(Clone, Default)]
@@ -42,6 +47,9 @@ impl Above {
         }
         let client = HeaderValue::from_str(&client_of(request.extensions()));
         request.headers_mut().insert(CLIENT, client.unwrap_or_else(|_| HeaderValue::from_static("unknown")));
+        // This replaces a header of the same name that the client has sent.
+        let credentials = request.extensions().get::<access::Vouched>().cloned().unwrap_or_default().encode();
+        request.headers_mut().insert(CREDENTIALS, credentials.parse().unwrap_or(HeaderValue::from_static("")));
         let sent = match self.way().await {
             Ok(mut way) => way.send_request(request).await.map_err(io::Error::other),
             Err(why) => Err(why),
@@ -78,6 +86,9 @@ pub(super) async fn serve(
         let client = request.headers_mut().remove(CLIENT);
         let client = client.and_then(|client| Some(client.to_str().ok()?.into()));
         request.extensions_mut().insert(Passed(client.unwrap_or_else(|| "unknown".into())));
+        let credentials =
+            request.headers_mut().remove(CREDENTIALS).and_then(|header| access::Vouched::decode(header.as_bytes()));
+        request.extensions_mut().insert(credentials.unwrap_or_default());
         request.map(Body::new)
     });
     let builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());

@@ -290,7 +290,7 @@ mod tests {
 
     fn head(revision: u64) -> Record {
         let (origin, epoch, revision) = (Epoch(1), Epoch(1), Revision(revision));
-        Record::Head { origin, epoch, begin: None, revision, generations: 0, held_off: false }
+        Record::Head { origin, epoch, begin: None, revision, generations: 0, held_off: false, rules_revision: 0 }
     }
 
     #[test]

@@ -113,6 +113,8 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         keep: Keep::Site(Box::new(Site { outlet, changes, stored, reign })),
         council,
         services,
+        service_keys: <_>::default(),
+        serving: &below.serving,
         carriers: watch::channel(Default::default()).1,
         listeners,
         entrance: Entrance {

@@ -36,12 +36,13 @@ impl SeatSession {
         let session = match self.id {
             Some(session) => session,
             None => {
-                let request = Request { session: None, id: None, act: Act::Open(self.opening.clone()) };
+                let request =
+                    Request { session: None, id: None, act: Act::Open(self.opening.clone()), permission: None };
                 let Some(Ok(Done::Opened { session, .. })) = self.send(request).await else { return false };
                 *self.id.insert(session)
             }
         };
-        let request = Request { session: Some((session, self.opening.secret)), id: None, act };
+        let request = Request { session: Some((session, self.opening.secret)), id: None, act, permission: None };
         match self.send(request).await {
             Some(Ok(_)) => true,
             Some(Err(denial)) => {

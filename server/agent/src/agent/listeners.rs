@@ -24,7 +24,7 @@ const RETRY: Duration = Duration::from_secs(2);
 /// What the problem of HTTP's address is known by; no network has such a name.
 const HTTP: &str = "(http)";
 /// Connections that wait to be accepted, as of the other listeners.
-const BACKLOG: i32 = 1024;
+pub(super) const BACKLOG: i32 = 1024;
 
 /// A listener that may have to wait for its address.
 #[derive(Debug)]

@@ -16,6 +16,7 @@ use tower::{
 };
 
 use super::{
+    permits::PermitLayer,
     services::services,
     shared::{context::Context, deadline::DeadlineLayer, error::ApiError},
 };
@@ -100,5 +101,11 @@ where
 /// The API of a higher level, and of those above it.
 pub fn level_calls(context: &Arc<Context>, above: Option<(Vec<String>, Calls)>) -> Calls {
     let at = AtLayer::new(&context.about.cluster, above);
-    BoxCloneSyncService::new(ServiceBuilder::new().layer(at).layer(DeadlineLayer).service(services(context)))
+    BoxCloneSyncService::new(
+        ServiceBuilder::new()
+            .layer(PermitLayer(Arc::clone(context)))
+            .layer(at)
+            .layer(DeadlineLayer)
+            .service(services(context)),
+    )
 }

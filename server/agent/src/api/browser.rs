@@ -1,8 +1,9 @@
-//! What the page of the HTTP endpoint may call: by gRPC-Web, and only what reads.
+//! What the page of the HTTP endpoint may call by gRPC-Web: what only reads, and with a key the control of services.
 
 use std::sync::Arc;
 
-use hyper::{Request, Response, StatusCode};
+use hyper::{Request, Response, StatusCode, header::AUTHORIZATION};
+use quorate_proto::v1::Right;
 use tonic::body::Body;
 use tonic_web::GrpcWebLayer;
 use tower::{ServiceBuilder, ServiceExt, service_fn, util::BoxCloneSyncService};
@@ -10,20 +11,20 @@ use tower::{ServiceBuilder, ServiceExt, service_fn, util::BoxCloneSyncService};
 use super::{
     at::{AtLayer, Calls},
     intake::IntakeLayer,
+    permits::PermitLayer,
     services::services,
     shared::context::Context,
 };
+use crate::access::{Method, PageVisitor};
 
-/// How the names of methods begin that change nothing.
-const READING: [&str; 5] = ["Get", "List", "Watch", "Observe", "Explain"];
-
-/// The agent's own services, as far as they read.
+/// The agent's own services, as far as the page may call them.
 pub fn page_calls(context: &Arc<Context>, intake: IntakeLayer, at: AtLayer) -> Calls {
-    let all = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(intake).layer(at).service(services(context));
-    BoxCloneSyncService::new(service_fn(move |request: Request<Body>| {
+    let layers = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(intake).layer(PermitLayer(context.clone()));
+    let all = layers.layer(at).service(services(context));
+    BoxCloneSyncService::new(service_fn(move |mut request: Request<Body>| {
         let all = all.clone();
         async move {
-            if only_reads(request.uri().path()) {
+            if admit(&mut request) {
                 return all.oneshot(request).await;
             }
             let mut refusal =
@@ -34,25 +35,43 @@ pub fn page_calls(context: &Arc<Context>, intake: IntakeLayer, at: AtLayer) -> C
     }))
 }
 
-/// Whether a call with this path only reads.
-fn only_reads(path: &str) -> bool {
-    let method = path.strip_prefix("/quorate.v1.").and_then(|path| path.split_once('/')).map(|(_, method)| method);
-    method.is_some_and(|method| READING.iter().any(|word| method.starts_with(word)))
+/// Whether the page may make a call. Marks one that changes something.
+fn admit<B>(request: &mut Request<B>) -> bool {
+    let (right, has_key) =
+        (Method::at(request.uri().path()).map(|method| method.right), request.headers().contains_key(AUTHORIZATION));
+    match (right, request.extensions_mut().get_mut::<PageVisitor>()) {
+        // The output of services may have secrets, and in the mode `open` this port shows everything to everybody.
+        (Some(Right::Anyone | Right::See), _) => !request.uri().path().ends_with("/ReadServiceOutput"),
+        (Some(Right::OperateService), Some(visitor)) if has_key => {
+            visitor.changes = true;
+            true
+        }
+        _ => false,
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::only_reads;
+    use super::*;
 
     #[test]
     fn every_method_that_changes_something_is_kept_out() {
+        let admits = |path: &str| admit(&mut Request::post(path).body(()).unwrap());
         for reading in ["MembershipService/GetView", "NameService/WatchNames", "ElectionService/ObserveLeader"] {
-            assert!(only_reads(&format!("/quorate.v1.{reading}")), "{reading}");
+            assert!(admits(&format!("/quorate.v1.{reading}")), "{reading}");
         }
-        for other in ["AdminService/Backup", "AdminService/SetSetting", "MembershipService/Leave", "X/../Leave", "Get"]
-        {
-            assert!(!only_reads(&format!("/quorate.v1.{other}")), "{other}");
+        for other in [
+            "AdminService/Backup",
+            "AdminService/SetSetting",
+            "MembershipService/Leave",
+            "AccessService/GetAccess",
+            "RecoveryService/ControlService",
+            "RecoveryService/ReadServiceOutput",
+            "X/../Leave",
+            "Get",
+        ] {
+            assert!(!admits(&format!("/quorate.v1.{other}")), "{other}");
         }
-        assert!(!only_reads("/grpc.reflection.v1.ServerReflection/GetX"));
+        assert!(!admits("/grpc.reflection.v1.ServerReflection/GetX"));
     }
 }

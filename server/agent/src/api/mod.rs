@@ -1,9 +1,10 @@
 //! The public API: a folder for each service, and `shared/` for what services share.
 //!
 //! Each service translates between the schema and the driver's handle. One port serves them all, with health, reflection
-//! (v1 and v1alpha) and gRPC-Web. The page of the HTTP endpoint may make the calls that only read. Browsers are served only
+//! (v1 and v1alpha) and gRPC-Web. The page of the HTTP endpoint may make some of the calls. Browsers are served only
 //! under host names of this node. The API knows neither connections to peers nor the core's rules.
 
+mod access;
 mod admin;
 mod allowed_hosts;
 mod at;
@@ -17,6 +18,7 @@ mod intake;
 mod lock;
 mod membership;
 mod name;
+mod permits;
 mod quorum;
 mod recovery;
 mod services;
@@ -29,7 +31,7 @@ mod value;
 use std::{sync::Arc, time::Duration};
 
 use quorate_proto::FILE_DESCRIPTOR_SET;
-use tokio::{net::TcpListener, time::timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 use tonic_web::GrpcWebLayer;
@@ -52,7 +54,7 @@ use self::{
 };
 use crate::{
     tls::ApiTls,
-    transport::{Entrance, Guard, Refusals, incoming},
+    transport::{Entrance, Guard, Listening, Refusals, incoming},
 };
 
 /// The standard health service.
@@ -84,7 +86,7 @@ pub struct Passage {
 /// # Errors
 /// A text for the log, when the services cannot be built.
 pub async fn serve(
-    listener: TcpListener,
+    listener: Listening,
     context: Arc<Context>,
     passage: Passage,
     entrance: Entrance,
@@ -112,6 +114,7 @@ pub async fn serve(
         .layer(GrpcWebLayer::new())
         .layer(passage.intake)
         .layer(DeadlineLayer)
+        .layer(permits::PermitLayer(Arc::clone(&context)))
         .layer(passage.at)
         .add_routes(services(&context))
         .add_service(health)

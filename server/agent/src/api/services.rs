@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_core::database::values::MAX_CHANGE_BYTES;
 use quorate_proto::v1::{
+    access_service_server::{AccessServiceServer, SERVICE_NAME as ACCESS},
     admin_service_server::{AdminServiceServer, SERVICE_NAME as ADMIN},
     barrier_service_server::{BarrierServiceServer, SERVICE_NAME as BARRIERS},
     election_service_server::{ElectionServiceServer, SERVICE_NAME as ELECTIONS},
@@ -20,16 +21,17 @@ use quorate_proto::v1::{
 use tonic::service::Routes;
 
 use super::{
-    admin::Admin, barrier::Barriers, election::Elections, event::Events, hierarchy::Hierarchy, lock::Locks,
-    membership::Membership, name::Names, quorum::Quorum, recovery::Recoveries, session::Sessions,
+    access::Accesses, admin::Admin, barrier::Barriers, election::Elections, event::Events, hierarchy::Hierarchy,
+    lock::Locks, membership::Membership, name::Names, quorum::Quorum, recovery::Recoveries, session::Sessions,
     shared::context::Context, value::Values,
 };
 
 /// Most bytes of a request: more than any cursor, and nothing a client sends is longer.
 pub const MAX_REQUEST: usize = 1024 * 1024;
 /// The names of the services.
-pub const SERVICES: [&str; 12] =
-    [MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, HIERARCHY, ADMIN];
+pub const SERVICES: [&str; 13] = [
+    MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, HIERARCHY, ACCESS, ADMIN,
+];
 
 /// The services.
 pub fn services(context: &Arc<Context>) -> Routes {
@@ -47,5 +49,6 @@ pub fn services(context: &Arc<Context>) -> Routes {
         .add_service(EventServiceServer::new(Events(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(RecoveryServiceServer::new(Recoveries(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(HierarchyServiceServer::new(Hierarchy(context())).max_decoding_message_size(MAX_REQUEST))
+        .add_service(AccessServiceServer::new(Accesses(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(AdminServiceServer::new(Admin(context())).max_decoding_message_size(MAX_REQUEST))
 }

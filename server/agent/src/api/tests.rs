@@ -61,6 +61,7 @@ async fn api_with(watchers: usize, buffer: usize) -> Api {
         starts: 1,
         api_address: address.to_string(),
         level: 0,
+        site: String::new(),
         http_address: None,
         listens: vec![],
         advertises: vec![],
@@ -70,11 +71,13 @@ async fn api_with(watchers: usize, buffer: usize) -> Api {
     };
     let stopping = CancellationToken::new();
     let metrics = Metrics::new("1.2.3", "test", "n1");
-    let context = Context::new(fake.handle.clone(), about, metrics, watchers, stopping.clone());
+    let gate = crate::access::Gate::new(fake.handle.clone(), <_>::default(), metrics.clone());
+    let context = Context::new(fake.handle.clone(), gate, about, metrics, watchers, stopping.clone());
     let intake = IntakeLayer::new(context.metrics(), LIMIT);
     let allowed = AllowedHosts::of(Vec::new(), "n1", None, context.metrics());
     let passage = Passage { allowed, intake, at: AtLayer::new("test", None) };
-    let served = tokio::spawn(serve(listener, Arc::new(context), passage, Entrance::with_room_for(64), None, LIMIT));
+    let served =
+        tokio::spawn(serve(listener.into(), Arc::new(context), passage, Entrance::with_room_for(64), None, LIMIT));
     let channel = Channel::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
     Api { fake, address, channel, stopping, served }
 }
@@ -140,6 +143,7 @@ fn happened(kind: &event::Kind) -> String {
         event::Kind::Session(change) => format!("session {}", change.revision),
         event::Kind::Name(change) => format!("name {}", change.revision),
         event::Kind::Barrier(step) => format!("barrier {}", step.revision),
+        event::Kind::Refusal(refusal) => format!("refusal {}", refusal.count),
         event::Kind::Recovery(change) => format!("recovery {}", change.epoch),
     }
 }

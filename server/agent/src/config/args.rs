@@ -6,6 +6,7 @@ use clap::{ArgMatches, Args, parser::ValueSource};
 use quorate_core::types::Network;
 
 use super::{
+    access::AccessArgs,
     draft::{Draft, MulticastDraft, NetworkDraft, TlsDraft},
     origin::{ConfigError, Origins},
     value::{Slot, Text, Value},
@@ -32,6 +33,10 @@ pub struct SettingsArgs {
     /// Where clients reach the API, when that differs
     #[arg(long, env = "QUORATE_API_ADVERTISE", value_name = "HOST[:PORT]")]
     pub api_advertise: Option<String>,
+    /// A Unix socket at which all users of this machine reach the API [default: api.sock in the data folder, only for root
+    /// and the agent's user]
+    #[arg(long, env = "QUORATE_API_SOCKET", value_name = "PATH")]
+    pub api_socket: Option<String>,
     /// Another host name by which browsers may reach this node, such as the name of a proxy; may be given several times
     #[arg(long, env = "QUORATE_API_ALLOWED_HOST", value_name = "NAME", value_delimiter = ',')]
     pub api_allowed_host: Vec<String>,
@@ -60,6 +65,9 @@ pub struct SettingsArgs {
     /// Who is trusted.
     #[command(flatten)]
     pub tls: TlsArgs,
+    /// What this node decides about access by itself.
+    #[command(flatten)]
+    pub access: AccessArgs,
     /// Who votes.
     #[command(flatten)]
     pub quorum: QuorumArgs,
@@ -265,6 +273,11 @@ pub(super) fn apply(given: &ArgMatches, draft: &mut Draft, origins: &mut Origins
     put.one("api_listen", "api.listen", &mut draft.api.listen)?;
     put.one("api_advertise", "api.advertise", &mut draft.api.advertise)?;
     put.texts("api_allowed_host", "api.allowed_hosts", &mut draft.api.allowed_hosts);
+    put.one("api_socket", "api.socket", &mut draft.api.socket)?;
+    put.one("access_mode", "access.mode", &mut draft.access.mode)?;
+    if put.given.contains_id("service_user") {
+        put.texts("service_user", "access.service_users", draft.access.service_users.get_or_insert_default());
+    }
     put.one("http_listen", "http.listen", &mut draft.http.listen)?;
     put.one("http_page", "http.page", &mut draft.http.page)?;
     put.one("log_level", "log.level", &mut draft.log.level)?;

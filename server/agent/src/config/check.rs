@@ -37,6 +37,8 @@ const NETWORK: &str = "default";
 /// More seeds than this are no seeds but a list of everything.
 const MAX_SEEDS: usize = 64;
 
+/// Most bytes of the path of a Unix socket, in Linux.
+const MAX_SOCKET: usize = 107;
 /// Each request of an unknown name is compared with all of them.
 const MAX_ALLOWED_HOSTS: usize = 64;
 
@@ -57,6 +59,8 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
         api_listen,
         api_advertise: api_advertise(draft.api.advertise, api_listen, origins)?,
         api_allowed_hosts: allowed_hosts(&draft.api.allowed_hosts, origins)?,
+        api_socket: draft.api.socket.map(|Text(path)| path),
+        access: draft.access.into(),
         http_listen: http_listen(draft.http.listen, origins)?,
         http_page: draft.http.page.map_or(tls.api.is_none(), |Text(page)| page),
         networks: networks(draft.network, level, origins)?,
@@ -74,6 +78,13 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
     };
     if config.data_dir.as_os_str().is_empty() {
         return Err(origins.error("data_dir", "", "it must name a folder"));
+    }
+    if let Some(path) = config.api_socket.as_ref().filter(|path| !(1..=MAX_SOCKET).contains(&path.as_os_str().len())) {
+        return Err(origins.error(
+            "api.socket",
+            path.display(),
+            format!("it must be a path of 1 to {MAX_SOCKET} bytes"),
+        ));
     }
     settings_allowed(&config, origins)?;
     if let Some(above) = draft.above {

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     above::AboveDraft,
+    access::AccessDraft,
     model::{Config, DiscoveryConfig, LimitsConfig, LogFormat, NetworkConfig, TimingConfig, TlsConfig},
     origin::{ConfigError, Origins},
     quorum::QuorumDraft,
@@ -34,6 +35,7 @@ pub(super) struct Draft {
     pub(super) node_name: Slot<NodeName>,
     pub(super) data_dir: Slot<PathBuf>,
     pub(super) api: ApiDraft,
+    pub(super) access: AccessDraft,
     pub(super) http: HttpDraft,
     pub(super) network: Vec<NetworkDraft>,
     pub(super) discovery: DiscoveryDraft,
@@ -59,6 +61,7 @@ pub(super) struct Draft {
 pub(super) struct ApiDraft {
     pub(super) listen: Slot<SocketAddr>,
     pub(super) advertise: Slot<String>,
+    pub(super) socket: Slot<PathBuf>,
     pub(super) allowed_hosts: Vec<String>,
 }
 
@@ -227,7 +230,9 @@ impl From<&Config> for Draft {
                 listen: some(&config.api_listen),
                 advertise: config.api_advertise.clone().map(Text),
                 allowed_hosts: config.api_allowed_hosts.clone(),
+                socket: config.api_socket.clone().map(Text),
             },
+            access: AccessDraft::from(&config.access),
             http: HttpDraft { listen: some(&config.http_listen), page: some(&config.http_page) },
             network: config.networks.iter().map(NetworkDraft::from).collect(),
             discovery: DiscoveryDraft::from(&config.discovery),

@@ -11,6 +11,7 @@
 //! ```
 
 mod above;
+mod access;
 mod args;
 mod bounds;
 mod check;
@@ -28,6 +29,7 @@ use std::path::{Path, PathBuf};
 use clap::ArgMatches;
 
 pub use self::{
+    access::AccessConfig,
     args::SettingsArgs,
     log_filter::filter,
     model::{

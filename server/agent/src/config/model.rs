@@ -36,6 +36,10 @@ pub struct Config {
     /// More host names by which browsers and other HTTP clients may reach the API port and the HTTP port: DNS names in
     /// lower case, or `*.` and a domain. The names of this node are always allowed.
     pub api_allowed_hosts: Vec<String>,
+    /// A Unix socket at which all users of this machine reach the API.
+    pub api_socket: Option<PathBuf>,
+    /// What this node decides about access by itself.
+    pub access: super::access::AccessConfig,
     /// Where metrics, health and the page are served over HTTP; none when switched off.
     pub http_listen: Option<SocketAddr>,
     /// Whether the page is served there, which shows the cluster to whoever reaches it. On, unless the API speaks TLS.

@@ -105,7 +105,9 @@ pub fn restoring(file: &[u8], id: u64, (own, values): (bool, bool), wall: WallTi
     file.chunks(PIECE).zip(0_u32..).map(move |(bytes, number)| {
         let last = number as usize + 1 == count;
         let piece = pb::RestorePiece { restore_id: id, number, last, bytes: bytes.to_vec(), own, values };
-        request::proposal_of(pb::Change { unix_millis: wall.0, kind: Some(Kind::Restore(piece)) }.encode_to_vec())
+        request::proposal_of(
+            pb::Change { unix_millis: wall.0, author: None, kind: Some(Kind::Restore(piece)) }.encode_to_vec(),
+        )
     })
 }
 

@@ -54,7 +54,9 @@ impl Leader {
                 self.piece(revision, offset)
             }
             // A request of a later version is not done here; another node may know it. The driver answers for recovery.
-            Some(Asked::Read(_) | Asked::Recovery(_) | Asked::Values(_)) | None => Answered::NotLeader(true),
+            Some(Asked::Read(_) | Asked::Recovery(_) | Asked::Values(_) | Asked::Access(_)) | None => {
+                Answered::NotLeader(true)
+            }
         }
     }
 

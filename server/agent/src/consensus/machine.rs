@@ -5,7 +5,7 @@ use std::{io, sync::Arc};
 use prost::Message;
 use quorate_consensus::Machine;
 use quorate_core::{
-    database::{Applied, Database, RecordKind, Rules},
+    database::{Applied, Database, EPOCHS_SKIPPED, RecordKind, Rules},
     types::{NodeName, WallTime},
 };
 use quorate_proto::store::v1::{self as pb, change::Kind};
@@ -14,7 +14,7 @@ use quorate_values::{FILE, Store};
 use tokio::sync::watch;
 
 use super::{backup, records};
-use crate::values;
+use crate::{access::records as access, values};
 
 /// Keeps the database.
 #[derive(Clone, Debug, Default)]
@@ -61,18 +61,33 @@ impl Keeper {
     pub fn begin_anew(&mut self, by: &NodeName, wall: WallTime) {
         let known = self.database.epoch;
         self.database.skip_epochs(known);
+        // Members may have newer access rules than this copy, and take only higher revisions.
+        Arc::make_mut(&mut self.database.rules.access).revision += EPOCHS_SKIPPED;
         self.database.note(wall, RecordKind::Forced { by: by.clone() });
         self.tell_rules();
     }
 
     /// What a later version may propose and this one does not know changes nothing here, and says so.
-    fn take(&mut self, message: pb::Change) -> Result<Applied, records::RecordError> {
+    fn take(&mut self, mut message: pb::Change) -> Result<Applied, records::RecordError> {
         let is_grant = matches!(message.kind, Some(Kind::Grant(_)));
-        let applied = self.database.apply(records::change(message)?);
+        let author = message.author.take().map(access::author);
+        let applied = self.database.apply_by(records::change(message)?, author);
         if !is_grant {
             self.tell_rules();
         }
         Ok(applied)
+    }
+
+    fn audit(&mut self, notes: Vec<pb::AuditNote>) -> Applied {
+        self.database.revision += 1;
+        for pb::AuditNote { unix_millis, author, text } in notes {
+            self.database.note_by(
+                WallTime(unix_millis),
+                access::audited(text.unwrap_or_default()),
+                author.map(access::author),
+            );
+        }
+        Applied::Done
     }
 
     /// Keeps a piece of the values of a backup. What fits is decided here and not by the file, which may be ahead when the log is read
@@ -151,6 +166,16 @@ impl Machine for Keeper {
             Ok(message) => message,
             Err(why) => return Ok(unknown(why.into())),
         };
+        let rules = &self.database.rules.access;
+        // The order of the log decides which access rules apply to a change (A6).
+        if message.author.as_ref().is_some_and(|author| author.rules_revision < rules.revision) {
+            return Ok(records::applied_out(Applied::Outdated(rules.revision)));
+        }
+        let writer = message.author.as_ref().filter(|_| rules.revision > 0);
+        let writer = writer.map(|author| (author.account.as_str().into(), rules.limits(&author.account)));
+        if let Some(Kind::Audit(audit)) = message.kind {
+            return Ok(records::applied_out(self.audit(audit.notes)));
+        }
         if let (Some(Kind::StagedValues(piece)), Some(values)) = (&message.kind, self.values.clone()) {
             return self.stage(index, &values, piece).map(records::applied_out);
         }
@@ -159,7 +184,8 @@ impl Machine for Keeper {
         }
         if let (Some(Kind::Values(change)), Some(values)) = (&message.kind, &self.values) {
             return match values::change(change.clone()) {
-                Ok(change) => {
+                Ok(mut change) => {
+                    change.writer = writer;
                     let epoch = self.database.grant.as_ref().map(|grant| grant.epoch).unwrap_or_default();
                     let outcome = values.apply(index, WallTime(message.unix_millis), epoch, &change)?;
                     Ok(records::values_out(&outcome))
@@ -188,5 +214,32 @@ impl Machine for Keeper {
         (self.database, self.restore, self.values) = (database, restore, values);
         self.tell_rules();
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_core::access::AccessState;
+
+    use super::*;
+
+    #[test]
+    fn a6_a_change_that_older_rules_allowed_has_no_effect() {
+        let mut keeper = Keeper::with(Store::in_memory().unwrap());
+        let mut apply = |index, rules_revision, kind| {
+            let change = pb::Change {
+                unix_millis: 1,
+                author: Some(pb::Author { rules_revision, ..<_>::default() }),
+                kind: Some(kind),
+            };
+            records::applied(&keeper.apply(index, &change.encode_to_vec()).unwrap())
+        };
+        let rules = Kind::Access(access::state_out(&AccessState { revision: 1, ..AccessState::default() }));
+        let edits = vec![pb::ValueEdit { path: "a".into(), value: Some(Vec::new()) }];
+        let setting = Kind::VoterGrace(pb::VoterGrace { millis: 5000 });
+        assert_eq!(apply(1, 0, rules), Ok(Applied::Done));
+        assert_eq!(apply(2, 0, Kind::Values(pb::ValuesChange { edits, ..<_>::default() })), Ok(Applied::Outdated(1)));
+        assert_eq!([apply(3, 0, setting.clone()), apply(4, 1, setting)], [Ok(Applied::Outdated(1)), Ok(Applied::Done)]);
+        assert_eq!(keeper.values().unwrap().usage().count, 0);
     }
 }

@@ -35,7 +35,7 @@ use self::leader::Leader;
 pub use self::{
     machine::Keeper,
     records::{RecordError, edit, edit_out},
-    request::{Answer, Reply, answer, fetch, proposal, proposal_of},
+    request::{Answer, Reply, answer, fetch, proposal, proposal_of, signed},
 };
 use crate::{
     clock::wall,
@@ -139,7 +139,7 @@ impl Council {
         let (leader, runtime, served) = (Leader::new(consensus.clone()), runtime.clone(), mpsc::channel(OUTCOMES));
         let (values, mut rules) = consensus.read(|keeper| (keeper.values().cloned(), keeper.watch_rules()));
         rules.mark_changed();
-        let values = values.map(|store| Local::new(&consensus, store));
+        let values = values.map(|store| Local::new(&consensus, store, rules.clone()));
         Self {
             consensus,
             events,
@@ -160,6 +160,12 @@ impl Council {
     #[must_use]
     pub fn values(&self) -> Option<&Values> {
         self.values.as_ref()
+    }
+
+    /// The rules in this node's copy of the database, as they change.
+    #[must_use]
+    pub fn watch_rules(&self) -> watch::Receiver<Rules> {
+        self.rules.clone()
     }
 
     /// How many durable values this node has.

@@ -17,6 +17,7 @@ use quorate_proto::store::v1::{
 };
 
 use crate::{
+    access::records as access,
     definition, values,
     wire::{WireError, parts},
 };
@@ -30,6 +31,9 @@ pub enum RecordError {
     /// A field is missing or malformed.
     #[error("{0}")]
     Field(#[from] WireError),
+    /// Access rules are malformed.
+    #[error("access rules: {0}")]
+    Access(String),
     /// It is of a kind that this version does not know.
     #[error("it is of a kind that this version does not know")]
     Kind,
@@ -47,6 +51,7 @@ pub fn change_out(change: &Change) -> Vec<u8> {
                 views,
             })
         }
+        ChangeKind::Access(state) => Kind::Access(access::state_out(state)),
         ChangeKind::Policy(policy) => Kind::Policy(policy_out(policy)),
         ChangeKind::VoterGrace(grace) => Kind::VoterGrace(grace_out(*grace)),
         ChangeKind::Evictions(entries) => Kind::Evictions(parts::evictions_out(entries.iter())),
@@ -60,7 +65,7 @@ pub fn change_out(change: &Change) -> Vec<u8> {
             Kind::LongestTtl(pb::LongestTtl { millis: millis(*ttl), epoch: epoch.0 })
         }
     };
-    pb::Change { unix_millis: change.wall.0, kind: Some(kind) }.encode_to_vec()
+    pb::Change { unix_millis: change.wall.0, author: None, kind: Some(kind) }.encode_to_vec()
 }
 
 /// Reads a change.
@@ -92,7 +97,8 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
         Kind::LongestTtl(from) => {
             ChangeKind::LongestTtl { ttl: Duration::from_millis(from.millis), epoch: Epoch(from.epoch) }
         }
-        Kind::Restore(_) | Kind::Values(_) | Kind::StagedValues(_) => return Err(RecordError::Kind),
+        Kind::Access(from) => ChangeKind::Access(Arc::new(access::state(from).map_err(RecordError::Access)?)),
+        Kind::Restore(_) | Kind::Audit(_) | Kind::Values(_) | Kind::StagedValues(_) => return Err(RecordError::Kind),
     };
     Ok(Change { wall: WallTime(message.unix_millis), kind })
 }
@@ -102,6 +108,7 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
 pub fn applied_out(applied: Applied) -> Vec<u8> {
     let kind = match applied {
         Applied::Granted { epoch } => AppliedKind::GrantedEpoch(epoch.0),
+        Applied::Outdated(revision) => AppliedKind::Outdated(revision),
         Applied::Done => AppliedKind::Done(true),
         Applied::Stale { revision } => AppliedKind::StaleRevision(revision),
         Applied::Unknown => AppliedKind::Unknown(true),
@@ -116,6 +123,7 @@ pub fn applied_out(applied: Applied) -> Vec<u8> {
 pub fn applied(bytes: &[u8]) -> Result<Applied, RecordError> {
     Ok(match pb::Applied::decode(bytes)?.kind.ok_or(RecordError::Kind)? {
         AppliedKind::GrantedEpoch(epoch) => Applied::Granted { epoch: Epoch(epoch) },
+        AppliedKind::Outdated(revision) => Applied::Outdated(revision),
         AppliedKind::Done(_) => Applied::Done,
         AppliedKind::StaleRevision(revision) => Applied::Stale { revision },
         AppliedKind::Unknown(_) => Applied::Unknown,
@@ -132,8 +140,8 @@ pub fn values_out(outcome: &Outcome) -> Vec<u8> {
 /// The whole database.
 #[must_use]
 pub fn database_out(database: &Database) -> pb::Database {
-    let Database { grant, epoch, rules, history, revision } = database;
-    let Rules { policy, voter_grace, evictions, least_epoch, longest_ttl, catalog } = rules;
+    let Database { grant, epoch, rules, history, refusals, revision } = database;
+    let Rules { policy, voter_grace, evictions, least_epoch, longest_ttl, catalog, access } = rules;
     pb::Database {
         epoch: epoch.0,
         regime: grant.as_ref().map(parts::grant_out),
@@ -141,6 +149,8 @@ pub fn database_out(database: &Database) -> pb::Database {
         voter_grace: Some(grace_out(*voter_grace)),
         evictions: Some(parts::evictions_out(evictions.iter())),
         history: history.iter().map(record_out).collect(),
+        refusals: refusals.iter().map(record_out).collect(),
+        access: (access.revision > 0).then(|| access::state_out(access)),
         next_record: history.next(),
         revision: *revision,
         least_epoch: least_epoch.0,
@@ -161,6 +171,7 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
         policy: from.policy.map(policy).transpose()?.unwrap_or_default(),
         voter_grace: from.voter_grace.and_then(grace),
         evictions: Evictions::new(parts::evictions(from.evictions.unwrap_or_default())?),
+        access: Arc::new(from.access.map(access::state).transpose().map_err(RecordError::Access)?.unwrap_or_default()),
         least_epoch: Epoch(from.least_epoch),
         longest_ttl: Duration::from_millis(from.longest_ttl_millis),
         catalog: Arc::new(catalog(from.catalog.unwrap_or_default())?),
@@ -170,6 +181,7 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
         epoch: Epoch(from.epoch),
         rules,
         history: History::restore(from.next_record, records),
+        refusals: History::restore(0, from.refusals.into_iter().map(record).collect::<Result<_, _>>()?),
         revision: from.revision,
     })
 }
@@ -194,9 +206,17 @@ fn record_out(record: &Record) -> pb::Record {
         RecordKind::Restored { made, epoch } => {
             Recorded::Restored(pb::RestoredBackup { made_unix_millis: made.0, epoch: epoch.0 })
         }
+        RecordKind::Action(text) => Recorded::Audit(pb::AuditText { text: text.clone(), refused: 0 }),
+        RecordKind::Refused { text, count } => Recorded::Audit(pb::AuditText { text: text.clone(), refused: *count }),
         RecordKind::Forced { by } => Recorded::Forced(by.to_string()),
     };
-    pb::Record { number: record.number, unix_millis: record.time.0, epoch: record.epoch.0, kind: Some(kind) }
+    pb::Record {
+        number: record.number,
+        unix_millis: record.time.0,
+        epoch: record.epoch.0,
+        author: record.author.as_ref().map(access::author_out),
+        kind: Some(kind),
+    }
 }
 
 fn record(from: pb::Record) -> Result<Record, RecordError> {
@@ -222,9 +242,16 @@ fn record(from: pb::Record) -> Result<Record, RecordError> {
         Recorded::Restored(from) => {
             RecordKind::Restored { made: WallTime(from.made_unix_millis), epoch: Epoch(from.epoch) }
         }
+        Recorded::Audit(from) => access::audited(from),
         Recorded::Forced(by) => RecordKind::Forced { by: parts::name("record.forced", &by)? },
     };
-    Ok(Record { number: from.number, time: WallTime(from.unix_millis), epoch: Epoch(from.epoch), kind })
+    Ok(Record {
+        number: from.number,
+        time: WallTime(from.unix_millis),
+        epoch: Epoch(from.epoch),
+        kind,
+        author: from.author.map(access::author),
+    })
 }
 
 fn grace_out(grace: Option<Duration>) -> pb::VoterGrace {

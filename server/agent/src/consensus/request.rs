@@ -27,6 +27,17 @@ pub fn proposal_of(change: Vec<u8>) -> Vec<u8> {
     pb::LeaderRequest { kind: Some(Asked::Propose(change)) }.encode_to_vec()
 }
 
+/// A proposal with the caller that asked for it.
+#[must_use]
+pub fn signed(proposal: &[u8], author: Option<pb::Author>) -> Vec<u8> {
+    let Ok(pb::LeaderRequest { kind: Some(Asked::Propose(mut change)) }) = pb::LeaderRequest::decode(proposal) else {
+        return proposal.to_vec();
+    };
+    // Two encoded messages in a row are one message with the fields of both.
+    change.extend(pb::Change { author, ..pb::Change::default() }.encode_to_vec());
+    proposal_of(change)
+}
+
 /// What came of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Answer {
@@ -49,9 +60,15 @@ pub fn answer(reply: Reply) -> Answer {
     match kind {
         Some(Answered::Applied(bytes)) => records::applied(&bytes).map_or(Answer::Unknown, Answer::Applied),
         Some(Answered::NotLeader(_) | Answered::NoQuorum(_) | Answered::Busy(_)) => Answer::Refused,
-        Some(Answered::Unknown(_) | Answered::Piece(_) | Answered::Recovery(_) | Answered::Values(_)) | None => {
-            Answer::Unknown
-        }
+        Some(
+            Answered::Unknown(_)
+            | Answered::Piece(_)
+            | Answered::Recovery(_)
+            | Answered::Values(_)
+            | Answered::Access(_)
+            | Answered::Outdated(_),
+        )
+        | None => Answer::Unknown,
     }
 }
 

@@ -214,6 +214,28 @@ fn within(field: &'static str, time: Duration, most: Duration) -> Result<(), Fau
     if (least..=most).contains(&time) { Ok(()) } else { Err((field, format!("10 ms to {most:?} are allowed"))) }
 }
 
+/// Checks that this node allows the user of a service. A service that runs as the agent, or with a group of its
+/// choice, counts as root.
+///
+/// # Errors
+/// Why it may not run here.
+pub(crate) fn check_user(from: &v1::Service, allowed: Option<&[String]>) -> Result<(), String> {
+    let user = plain_user(from).unwrap_or("root");
+    match allowed {
+        Some(allowed) if !allowed.iter().any(|name| name == user) => {
+            Err(format!("this node runs no services as {user} (access.service_users)"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The user of a service that has only the powers of this user. A group can give as much power as a user, and resource
+/// agents and systemd units run as the agent.
+pub(crate) fn plain_user(from: &v1::Service) -> Option<&str> {
+    let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
+    (!program.user.is_empty() && program.group.is_empty()).then_some(&program.user)
+}
+
 /// As whom the commands that look at a service run: as the service itself.
 fn looks_as(from: &v1::Service) -> Option<RunAs> {
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };

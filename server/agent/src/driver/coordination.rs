@@ -169,3 +169,8 @@ pub(super) fn committed(node: &Node) -> Committed {
     let Some((state, committed)) = node.coordinated() else { return Committed::default() };
     Committed { origin: state.origin(), revision: state.revision().min(committed), served: node.is_served() }
 }
+
+/// The revision of the access rules in the state of a node.
+pub(super) fn rules_revision(node: &Node) -> u64 {
+    node.coordinated().map_or(0, |(state, _)| state.rules_revision())
+}

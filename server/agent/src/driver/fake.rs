@@ -115,6 +115,8 @@ impl Fake {
                 tickets: Arc::default(),
                 forgotten: mpsc::unbounded_channel().0,
                 values: None,
+                rules: watch::channel(<_>::default()).1,
+                rules_revision: watch::channel(0).1,
             },
         }
     }

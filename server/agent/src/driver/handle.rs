@@ -12,8 +12,9 @@ use std::{
 use prost::Message;
 use quorate_core::{
     Outcome,
+    access::AccessState,
     coordination::Patience,
-    database::Database,
+    database::{Database, Rules},
     quorum::{Explanation, NotRefounded, QuorumStatus, Unanswered},
     recovery::{About, Call as RecoveryCall},
     status::{NodeStatus, ViewStatus},
@@ -161,6 +162,8 @@ pub struct Handle {
     pub(super) tickets: Arc<AtomicU64>,
     pub(super) forgotten: mpsc::UnboundedSender<u64>,
     pub(super) values: Option<Values>,
+    pub(super) rules: watch::Receiver<Rules>,
+    pub(super) rules_revision: watch::Receiver<u64>,
 }
 
 impl Handle {
@@ -328,7 +331,39 @@ impl Handle {
     }
 
     async fn lead(&self, body: Vec<u8>) -> Result<Reply, HandleError> {
-        self.ask(|reply| Request::Ask { to: None, body, reply }).await
+        self.ask_node(None, body).await
+    }
+
+    /// Sends a request to a node, or to the leader.
+    ///
+    /// # Errors
+    /// [`HandleError::Stopping`].
+    pub async fn ask_node(&self, to: Option<NodeName>, body: Vec<u8>) -> Result<Reply, HandleError> {
+        self.ask(|reply| Request::Ask { to, body, reply }).await
+    }
+
+    /// The rules in this node's copy of the database, as they change. Only voters keep that copy up to date.
+    #[must_use]
+    pub fn watch_rules(&self) -> watch::Receiver<Rules> {
+        self.rules.clone()
+    }
+
+    /// The access rules among them.
+    #[must_use]
+    pub fn database_access(&self) -> Arc<AccessState> {
+        self.rules.borrow().access.clone()
+    }
+
+    /// The revision of the access rules in the coordination log.
+    #[must_use]
+    pub fn rules_revision(&self) -> u64 {
+        *self.rules_revision.borrow()
+    }
+
+    /// The same, as it changes.
+    #[must_use]
+    pub fn watch_rules_revision(&self) -> watch::Receiver<u64> {
+        self.rules_revision.clone()
     }
 
     /// Asks a node what services have printed there: a `ReadServiceOutputRequest`. None when it does not answer.
@@ -337,7 +372,7 @@ impl Handle {
     /// [`HandleError::Stopping`].
     pub async fn output(&self, node: NodeName, request: Vec<u8>) -> Result<Option<Vec<u8>>, HandleError> {
         let body = super::recovery::ask(RecoveryAsked::Output(request));
-        match timeout(SILENT, self.ask(|reply| Request::Ask { to: Some(node), body, reply })).await {
+        match timeout(SILENT, self.ask_node(Some(node), body)).await {
             Ok(reply) => Ok(match super::recovery::answer(reply?) {
                 Some(RecoveryAnswered::Output(answer)) => Some(answer),
                 _ => None,

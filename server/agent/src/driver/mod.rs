@@ -12,6 +12,7 @@
 //!   handles ----+
 //! ```
 
+mod access;
 mod cluster_event;
 mod coordination;
 mod events;
@@ -43,6 +44,7 @@ use quorate_proto::store::v1::{RecoveryRequest, leader_request::Kind as Asked};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
+pub use access::AccessQuestion;
 pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
 pub use coordination::{Access, Call, Committed};
 pub use handle::{Departure, Handle, HandleError, Participation};
@@ -148,6 +150,9 @@ pub struct Driver<T> {
     /// What changes there.
     updates: broadcast::Sender<Arc<Update>>,
     committed: watch::Sender<Committed>,
+    /// The revision of the access rules in the coordination log.
+    rules_revision: watch::Sender<u64>,
+    access: mpsc::Sender<AccessQuestion>,
     leading: watch::Sender<Option<Leading>>,
     next_ticket: u64,
     outdated: Option<u64>,
@@ -171,7 +176,8 @@ impl<T: Connections> Driver<T> {
         let (committed, watch_committed) = watch::channel(Committed::default());
         let (leading, watch_leading) = watch::channel(None);
         let (forget, forgotten) = mpsc::unbounded_channel();
-        let values = parts.council.values().cloned();
+        let (rules_revision, watch_rules_revision) = watch::channel(coordination::rules_revision(&parts.node));
+        let (values, rules) = (parts.council.values().cloned(), parts.council.watch_rules());
         let driver = Self {
             node: parts.node,
             clock: parts.clock,
@@ -193,6 +199,8 @@ impl<T: Connections> Driver<T> {
             updates: broadcast::Sender::new(parts.event_buffer.max(1)),
             committed,
             leading,
+            rules_revision,
+            access: mpsc::channel(1).0,
             next_ticket: 1,
             outdated: None,
             effects: Vec::new(),
@@ -212,6 +220,8 @@ impl<T: Connections> Driver<T> {
             leading: watch_leading,
             tickets: Arc::new(AtomicU64::new(1)),
             forgotten: forget,
+            rules,
+            rules_revision: watch_rules_revision,
             values,
         };
         (driver, handle)
@@ -325,6 +335,8 @@ impl<T: Connections> Driver<T> {
 
     /// Tells how much of the state readers may see.
     fn tell_committed(&self) {
+        let rules = coordination::rules_revision(&self.node);
+        self.rules_revision.send_if_modified(|known| std::mem::replace(known, rules) != rules);
         let committed = self.keep.limit(coordination::committed(&self.node));
         self.committed.send_if_modified(|known| std::mem::replace(known, committed) != committed);
     }
@@ -470,6 +482,7 @@ impl<T: Connections> Driver<T> {
             (Some(Asked::Recovery(RecoveryRequest { kind: Some(request) })), asker) => {
                 self.serve_recovery(request, asker);
             }
+            (Some(Asked::Access(request)), asker) => self.serve_access(request, asker),
             (Some(Asked::Values(request)), asker) => self.serve_values(request, asker),
             (_, Asker::Node { name, number }) => self.council.serve(name, number, body),
             (_, Asker::Here(reply)) => self.council.serve_here(body, reply),

@@ -1,8 +1,7 @@
 //! Requests about durable values, where this node leads: which names are held is known here, in one step with who is granted them.
 
-use prost::Message;
 use quorate_core::types::{Epoch, Path, Token};
-use quorate_proto::store::v1::{self as pb, HeldName, ValuesRequest, leader_answer::Kind as Answered};
+use quorate_proto::store::v1::{HeldName, ValuesRequest, leader_answer::Kind as Answered};
 
 use super::{Driver, recovery::Asker};
 use crate::{transport::Connections, values::Fence};
@@ -20,11 +19,7 @@ impl<T: Connections> Driver<T> {
                 None => Answered::NotLeader(true),
             }
         };
-        let answer = async move { pb::LeaderAnswer { kind: Some(answer.await) }.encode_to_vec() };
-        match asker {
-            Asker::Here(reply) => self.council.answer_here(reply, answer),
-            Asker::Node { name, number } => self.council.answer(name, number, answer),
-        }
+        self.answer_later(asker, answer);
     }
 
     fn fence(&self, held: &[HeldName]) -> Fence {

@@ -1,7 +1,7 @@
 //! Metrics, health checks and the browser page over plain HTTP/1.1.
 //!
-//! The program contains the files of the page. The page calls the agent by gRPC-Web at this endpoint, which lets only calls
-//! pass that read. This module knows three functions of the agent, those calls, and the allowed host names. A client that is
+//! The program contains the files of the page. The page calls the agent by gRPC-Web at this endpoint, which lets only some
+//! calls pass. This module knows three functions of the agent, those calls, and the allowed host names. A client that is
 //! slow, or never ends its connection, takes one of a bounded number of connections, for a limited time.
 
 mod reply;
@@ -18,6 +18,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use self::reply::Sources;
+use crate::access::PageVisitor;
 
 /// What one client may cost.
 #[derive(Clone, Copy, Debug)]
@@ -83,7 +84,10 @@ async fn connection(
     _permit: OwnedSemaphorePermit,
 ) {
     let remote = stream.peer_addr().ok();
-    let answer = service_fn(move |request| {
+    let answer = service_fn(move |mut request: hyper::Request<_>| {
+        if let Some(remote) = remote {
+            request.extensions_mut().insert(PageVisitor { address: remote.ip().to_canonical(), changes: false });
+        }
         let sources = sources.clone();
         async move { Ok::<_, Infallible>(reply::answer(request, &sources).await) }
     });

@@ -9,6 +9,7 @@
 //! behind is the runner's.
 
 mod journal;
+mod key_file;
 pub mod metadata;
 pub mod output;
 mod record;

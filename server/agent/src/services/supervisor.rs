@@ -17,10 +17,12 @@ use quorate_processes::{Event, Instance, Moment, Right, Swept, sweep};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::{
+    key_file,
     record::Record,
     unit::{Order, Start, Told, Unit, stop_and_wait},
 };
 use crate::{
+    access::keys::{self, ServiceKeys},
     definition::{self, circumstances::Circumstances, program},
     ended::Reporter,
 };
@@ -49,6 +51,10 @@ pub struct Place {
     pub bus: Option<String>,
     /// How the end of a service is reported when this agent was killed.
     pub reporter: Option<Reporter>,
+    /// The keys of the instances that run.
+    pub keys: ServiceKeys,
+    /// The users as which services may run; all if none.
+    pub users: Option<Arc<[String]>>,
 }
 
 impl Place {
@@ -208,16 +214,18 @@ impl Supervisor {
         let kind = ProcessFactKind::Adopted { service: service.clone(), generation, level, ready, kept };
         // There is room for all that was found.
         let _ = self.facts.try_send(ProcessFact { slot: slot.clone(), run, kind });
-        let (unit, told) = self.unit(slot, run, service, Right::Forever);
+        let key = key_file::read(&self.folder(&slot));
+        let (unit, told) = self.unit(slot, run, service, Right::Forever, key.as_deref());
         tokio::spawn(unit.attend(instance, events, ready, told));
     }
 
     /// A unit, and what it is told; known from now on.
-    fn unit(&mut self, slot: Slot, run: u64, service: Arc<Service>, right: Right) -> (Unit, Told) {
+    fn unit(&mut self, slot: Slot, run: u64, service: Arc<Service>, right: Right, key: Option<&str>) -> (Unit, Told) {
         let (orders, waiting) = mpsc::channel(ORDERS);
         let (allow, right) = watch::channel(right);
         let (folder, facts) = (self.folder(&slot), self.facts.clone());
-        let unit = Unit { slot: slot.clone(), run, folder, service, since: SystemTime::now(), facts };
+        let key = key.map(|key| self.place.keys.add(key, slot.service.as_str()));
+        let unit = Unit { slot: slot.clone(), run, folder, service, since: SystemTime::now(), facts, _key: key };
         self.units.insert(slot, Known { run, orders, right: allow });
         (unit, Told { orders: waiting, right })
     }
@@ -270,8 +278,9 @@ impl Supervisor {
                 let (runner, turns) = (self.place.runner.clone(), self.turns.clone());
                 let hook =
                     ended.zip(self.place.reporter.as_ref()).and_then(|(request, reporter)| reporter.hook(&request));
-                let start = Start { about, record, epoch: self.epoch.clone(), runner, turns, hook };
-                let (unit, told) = self.unit(slot, run, service, right);
+                let (key, users) = (keys::for_service(), self.place.users.clone());
+                let start = Start { about, key, users, record, epoch: self.epoch.clone(), runner, turns, hook };
+                let (unit, told) = self.unit(slot, run, service, right, Some(&start.key));
                 tokio::spawn(unit.start(start, told));
             }
             ProcessOrder::Stop { slot, run, within } => self.tell(&slot, run, Order::Stop(within)),

@@ -23,12 +23,15 @@ use tokio::{
     time::sleep,
 };
 
-use super::{metadata, record::Record};
-use crate::definition::{
-    self,
-    circumstances::Circumstances,
-    ocf,
-    program::{self, Looks, Ready},
+use super::{key_file, metadata, record::Record};
+use crate::{
+    access::keys::ValidKey,
+    definition::{
+        self,
+        circumstances::Circumstances,
+        ocf,
+        program::{self, Looks, Ready},
+    },
 };
 
 /// How long what was left without its runner may take to go.
@@ -64,6 +67,8 @@ pub(super) struct Unit {
     /// When this agent began to attend to it.
     pub since: SystemTime,
     pub facts: mpsc::Sender<ProcessFact>,
+    /// Its key is valid for as long as the agent attends to it.
+    pub _key: Option<ValidKey>,
 }
 
 /// What an instance's task is told.
@@ -86,6 +91,10 @@ pub(super) struct Start {
     pub turns: Arc<Semaphore>,
     /// What reports its end when the agent was killed.
     pub hook: Option<Hook>,
+    /// Its access key.
+    pub key: String,
+    /// The users as which services may run on this node; all if none.
+    pub users: Option<Arc<[String]>>,
 }
 
 /// What is looked at next, and what came of earlier looks.
@@ -121,15 +130,19 @@ impl Unit {
         start: Start,
         told: &mut Told,
     ) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
-        let Start { about, record, epoch, runner, turns, hook } = start;
+        let Start { about, record, epoch, runner, turns, hook, key, users } = start;
         let failed = |why: String| ProcessFactKind::Gone(why);
         let message = definition::message(&self.service);
+        program::check_user(&message, users.as_deref()).map_err(ProcessFactKind::Unfit)?;
         let advice = match &message.kind {
             Some(Kind::Ocf(agent)) => metadata::advice(&agent.agent).await.map_err(ProcessFactKind::Unfit)?,
             _ => ocf::Times::default(),
         };
         let program = program::program(&message, &about, advice);
-        let program = program.map_err(|(field, why)| failed(format!("{field}: {why}")))?;
+        let mut program = program.map_err(|(field, why)| failed(format!("{field}: {why}")))?;
+        if let Err(why) = key_file::write(&self.folder, &key, &mut program) {
+            tracing::warn!(service = %self.slot.service, "the service starts without an access key: {why}");
+        }
         loop {
             let turn = told.unless_stopped(turns.acquire()).await?;
             if *epoch.borrow() != Some(Epoch(about.epoch)) {

@@ -23,7 +23,8 @@ pub struct Connection {
 impl Connection {
     pub(super) fn new(stream: Stream<Socket>) -> Self {
         let names = stream.peer_names().map(Arc::from);
-        let info = SocketInfo { names, ..stream.get_ref().info().clone() };
+        let certificate = stream.peer_certificate().cloned().map(Arc::new);
+        let info = SocketInfo { names, certificate, is_tls: stream.is_tls(), ..stream.get_ref().info().clone() };
         Self { stream, info }
     }
 }

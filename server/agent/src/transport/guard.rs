@@ -13,7 +13,11 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use super::{connection::Connection, refusals::Refusals, socket::Socket};
+use super::{
+    connection::Connection,
+    refusals::Refusals,
+    socket::{Local, Socket},
+};
 
 /// First byte of a TLS connection: a record of a handshake.
 const HANDSHAKE: u8 = 0x16;
@@ -73,6 +77,10 @@ impl Guard {
     /// The connection over this socket, unless it is turned away.
     pub(super) async fn admit(&self, mut socket: Socket) -> Option<Connection> {
         let remote = socket.remote();
+        // The kernel protects a Unix socket, and names its user.
+        if let Local::Unix { .. } = socket.info().local {
+            return Some(Connection::new(Stream::plain(socket, Faults::default())));
+        }
         let head = socket.head().await.ok()?.to_vec();
         let is_tls = *head.first()? == HANDSHAKE;
         let admitted = match &self.tls {

@@ -7,9 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::Stream;
+use futures_util::{Stream, future::OptionFuture};
 use tokio::{
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, UnixListener},
     sync::{OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
     time::sleep,
@@ -18,22 +18,47 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     connection::Connection,
-    entrance::{Admission, Entrance, Grumble, Probation},
+    entrance::{Entrance, Grumble, Probation},
     guard::Guard,
-    socket::{Socket, SocketInfo},
+    socket::{Carrier, Socket, SocketInfo},
 };
 
 /// Pause after a failed accept: most often the process has no free file descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
+/// Where connections arrive.
+#[derive(Debug)]
+pub struct Listening {
+    /// The port.
+    pub tcp: TcpListener,
+    /// A Unix socket beside it.
+    pub unix: Option<UnixListener>,
+}
+
+impl From<TcpListener> for Listening {
+    fn from(tcp: TcpListener) -> Self {
+        Self { tcp, unix: None }
+    }
+}
+
+impl Listening {
+    async fn accept(&self) -> io::Result<Carrier> {
+        tokio::select! {
+            accepted = self.tcp.accept() => Ok(Carrier::Left(accepted?.0)),
+            Some(accepted) = OptionFuture::from(self.unix.as_ref().map(UnixListener::accept)) => Ok(Carrier::Right(accepted?.0)),
+        }
+    }
+}
+
 /// The connections that `listener` accepts and `guard` lets in: what is over the limit and its spare is closed at once.
 /// Cancelling `cut` cuts them all. Never ends and never fails.
 pub fn incoming(
-    listener: TcpListener,
+    listener: impl Into<Listening>,
     entrance: Entrance,
     guard: Guard,
     cut: CancellationToken,
 ) -> impl Stream<Item = io::Result<Connection>> + Send {
+    let listener = listener.into();
     async_stream::stream! {
         let mut door = Door::new(entrance);
         // As many as there are places; they end with this stream.
@@ -49,8 +74,8 @@ pub fn incoming(
                 }
             };
             match accepted {
-                Ok((tcp, remote)) => {
-                    if let Some(socket) = door.open(tcp, remote, &cut) {
+                Ok(carrier) => {
+                    if let Some(socket) = door.open(carrier, &cut) {
                         let guard = guard.clone();
                         coming.spawn(async move { guard.admit(socket).await });
                     }
@@ -83,15 +108,12 @@ impl Door {
     }
 
     /// Takes in a connection when there is room.
-    fn open(&mut self, tcp: TcpStream, remote: SocketAddr, cut: &CancellationToken) -> Option<Socket> {
-        let (permit, is_spare) = self.permit(remote)?;
-        let admission = Admission::default();
-        let probation = Probation::begin(&self.entrance, admission.clone());
-        let info = SocketInfo { remote, cut: cut.child_token(), admission, is_spare, names: None };
-        let socket = Socket::new(tcp, info, Some(probation), Some(permit));
-        socket
-            .inspect_err(|error| tracing::debug!(%remote, %error, "connection closed before the agent served it"))
-            .ok()
+    fn open(&mut self, carrier: Carrier, cut: &CancellationToken) -> Option<Socket> {
+        let closed = |error: &io::Error| tracing::debug!(%error, "connection closed before the agent served it");
+        let info = SocketInfo::of(&carrier, cut.child_token()).inspect_err(closed).ok()?;
+        let (permit, is_spare) = self.permit(info.remote)?;
+        let probation = Probation::begin(&self.entrance, info.admission.clone());
+        Socket::new(carrier, SocketInfo { is_spare, ..info }, Some(probation), Some(permit)).inspect_err(closed).ok()
     }
 
     /// A place, and whether it is a spare one.

@@ -50,12 +50,12 @@ use dialler::Dial;
 pub use ended::tell_ended;
 pub use entrance::{Admission, Entrance, TurnedAway};
 pub use guard::Guard;
-pub use incoming::incoming;
+pub use incoming::{Listening, incoming};
 use line::{GRACE, QUEUE};
 pub use refusals::Refusals;
 use shared::{Arrival, Control, Line, Shared, What};
 pub use shared::{EndedHolder, Traffic};
-pub use socket::{Socket, SocketInfo};
+pub use socket::{Local, Socket, SocketInfo};
 pub use tunnel::{Passage, Tunnel, open_tunnel};
 
 use crate::{logging::Throttle, tls::PeerTls};

@@ -1,4 +1,4 @@
-//! A TCP connection that can be cut from elsewhere, and the stream of those that a listener accepts.
+//! A connection that can be cut from elsewhere, and the stream of those that a listener accepts.
 //!
 //! Owns the limit on connections, the [probation](super::entrance) of a new one, and a bounded end for one whose other
 //! side no longer reads. Knows nothing of what is said on it: other agents and clients of the API connect through it.
@@ -7,16 +7,21 @@ use std::{
     io,
     net::SocketAddr,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     task::{Context, Poll},
 };
 
+use quorate_core::access::Credentials;
+use rustls::pki_types::CertificateDer;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
-    net::TcpStream,
+    net::{TcpStream, UnixStream},
     sync::OwnedSemaphorePermit,
 };
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::{
+    either::Either,
+    sync::{CancellationToken, WaitForCancellationFutureOwned},
+};
 
 use super::entrance::{Admission, Probation};
 
@@ -26,8 +31,10 @@ const HEAD: usize = 3;
 /// What a service can learn about the connection that a request came over.
 #[derive(Clone, Debug)]
 pub struct SocketInfo {
-    /// The other end.
+    /// The other end; the loopback address for a Unix socket.
     pub remote: SocketAddr,
+    /// This end.
+    pub local: Local,
     /// Cuts the connection.
     pub cut: CancellationToken,
     /// Ends its probation.
@@ -36,12 +43,55 @@ pub struct SocketInfo {
     pub is_spare: bool,
     /// The DNS names in the other end's certificate; none in plain text, or when it showed none.
     pub names: Option<Arc<[String]>>,
+    /// That certificate.
+    pub certificate: Option<Arc<CertificateDer<'static>>>,
+    /// Whether the connection uses TLS.
+    pub is_tls: bool,
+    /// What the connection proves about its client. The first call finds that out.
+    pub credentials: Arc<OnceLock<Arc<Credentials>>>,
 }
 
-/// One TCP connection.
+/// This end of a connection.
+#[derive(Clone, Copy, Debug)]
+pub enum Local {
+    /// This address.
+    Tcp(SocketAddr),
+    /// A Unix socket.
+    Unix {
+        /// The user at the other end.
+        uid: u32,
+    },
+}
+
+/// What carries a connection.
+pub(super) type Carrier = Either<TcpStream, UnixStream>;
+
+impl SocketInfo {
+    /// What is known of a new connection.
+    pub(super) fn of(carrier: &Carrier, cut: CancellationToken) -> io::Result<Self> {
+        let (remote, local) = match carrier {
+            Either::Left(tcp) => (tcp.peer_addr()?, Local::Tcp(tcp.local_addr()?)),
+            Either::Right(unix) => (([127, 0, 0, 1], 0).into(), Local::Unix { uid: unix.peer_cred()?.uid() }),
+        };
+        let (admission, credentials) = <_>::default();
+        Ok(Self {
+            remote,
+            local,
+            cut,
+            admission,
+            is_spare: false,
+            names: None,
+            certificate: None,
+            is_tls: false,
+            credentials,
+        })
+    }
+}
+
+/// One connection.
 #[derive(Debug)]
 pub struct Socket {
-    tcp: TcpStream,
+    carrier: Carrier,
     info: SocketInfo,
     /// Bytes that were read to see what the connection speaks, and are to be read again.
     head: Vec<u8>,
@@ -56,21 +106,23 @@ impl Socket {
     /// # Errors
     /// What the operating system says of a connection that is gone already.
     pub fn dialled(tcp: TcpStream, cut: CancellationToken) -> io::Result<Self> {
-        let remote = tcp.peer_addr()?;
-        let info = SocketInfo { remote, cut, admission: Admission::default(), is_spare: false, names: None };
-        Self::new(tcp, info, None, None)
+        let carrier = Either::Left(tcp);
+        let info = SocketInfo::of(&carrier, cut)?;
+        Self::new(carrier, info, None, None)
     }
 
     pub(super) fn new(
-        tcp: TcpStream,
+        carrier: Carrier,
         info: SocketInfo,
         probation: Option<Probation>,
         permit: Option<OwnedSemaphorePermit>,
     ) -> io::Result<Self> {
         // Without it small frames wait for acknowledgements: 40 ms each.
-        tcp.set_nodelay(true)?;
+        if let Either::Left(tcp) = &carrier {
+            tcp.set_nodelay(true)?;
+        }
         let is_cut = Box::pin(info.cut.clone().cancelled_owned());
-        Ok(Self { tcp, info, head: Vec::new(), is_cut, probation, _permit: permit })
+        Ok(Self { carrier, info, head: Vec::new(), is_cut, probation, _permit: permit })
     }
 
     /// What a service can learn about it.
@@ -108,7 +160,7 @@ impl AsyncRead for Socket {
             return Poll::Ready(Ok(()));
         }
         let before = buf.filled().len();
-        let polled = Pin::new(&mut self.tcp).poll_read(cx, buf);
+        let polled = Pin::new(&mut self.carrier).poll_read(cx, buf);
         self.probation.take_if(|probation| probation.is_over());
         let Some(probation) = &mut self.probation else { return polled };
         let judged = match polled {
@@ -127,15 +179,15 @@ impl AsyncRead for Socket {
 impl AsyncWrite for Socket {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         self.check_write()?;
-        Pin::new(&mut self.tcp).poll_write(cx, buf)
+        Pin::new(&mut self.carrier).poll_write(cx, buf)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.tcp).poll_flush(cx)
+        Pin::new(&mut self.carrier).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.tcp).poll_shutdown(cx)
+        Pin::new(&mut self.carrier).poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
@@ -144,10 +196,10 @@ impl AsyncWrite for Socket {
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.check_write()?;
-        Pin::new(&mut self.tcp).poll_write_vectored(cx, bufs)
+        Pin::new(&mut self.carrier).poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.tcp.is_write_vectored()
+        self.carrier.is_write_vectored()
     }
 }

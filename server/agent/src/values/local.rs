@@ -1,8 +1,10 @@
 //! Requests about values that this node can answer without others, when it leads.
 
 use quorate_consensus::{Consensus, Machine, WeakConsensus};
+use quorate_core::database::Rules;
 use quorate_proto::store::v1::{ValuesRequest, leader_answer::Kind as Answered, values_request::Kind as Asked};
 use quorate_values::Store;
+use tokio::sync::watch;
 
 use super::{
     gates::{Gates, Pass, Touched},
@@ -16,20 +18,21 @@ pub struct Local<M: Machine> {
     consensus: WeakConsensus<M>,
     store: Store,
     gates: Gates,
+    rules: watch::Receiver<Rules>,
 }
 
 impl<M: Machine> Clone for Local<M> {
     fn clone(&self) -> Self {
-        let Self { consensus, store, gates } = self;
-        Self { consensus: consensus.clone(), store: store.clone(), gates: gates.clone() }
+        let Self { consensus, store, gates, rules } = self;
+        Self { consensus: consensus.clone(), store: store.clone(), gates: gates.clone(), rules: rules.clone() }
     }
 }
 
 impl<M: Machine> Local<M> {
     /// The values in this store.
     #[must_use]
-    pub fn new(consensus: &Consensus<M>, store: Store) -> Self {
-        Self { consensus: consensus.downgrade(), store, gates: Gates::default() }
+    pub fn new(consensus: &Consensus<M>, store: Store, rules: watch::Receiver<Rules>) -> Self {
+        Self { consensus: consensus.downgrade(), store, gates: Gates::default(), rules }
     }
 
     /// The values as this node has them.
@@ -59,6 +62,10 @@ impl<M: Machine> Local<M> {
 
     /// Answers a request of which is known whether the names are held that it needs.
     pub async fn serve(self, request: ValuesRequest, fence: Fence, pass: Pass) -> Answered {
+        let revision = self.rules.borrow().access.revision;
+        if request.author.as_ref().is_some_and(|author| author.rules_revision < revision) {
+            return Answered::Outdated(revision);
+        }
         match self.consensus.upgrade() {
             Some(consensus) => serve(consensus, self.store, request, fence, pass).await,
             None => Answered::NotLeader(true),

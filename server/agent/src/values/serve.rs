@@ -5,19 +5,19 @@ use std::{io, time::Duration};
 use prost::Message;
 use quorate_consensus::{Consensus, Machine, ProposeError};
 use quorate_core::{
-    database::values::{MAX_VALUES, MAX_VALUES_BYTES, Outcome, ValuesChange},
+    database::values::{MAX_VALUES, MAX_VALUES_BYTES, ValuesChange},
     types::Epoch,
 };
 use quorate_proto::store::v1::{
-    self as pb, ReadValues, ValuesAnswer, ValuesRequest, change::Kind as Changes, leader_answer::Kind as Answered,
-    values_answer::Kind as Told, values_request::Kind as Asked,
+    self as pb, ReadValues, ValuesAnswer, ValuesRequest, applied::Kind as Applied, change::Kind as Changes,
+    leader_answer::Kind as Answered, values_answer::Kind as Told, values_request::Kind as Asked,
 };
 use quorate_values::{Page, Since, Span, Store};
 use tokio::time::{sleep, timeout};
 
 use super::{
     gates::Pass,
-    words::{applied, change, news_out, outcome_out, page_out, path_of},
+    words::{change, news_out, page_out, path_of},
 };
 use crate::clock::wall;
 
@@ -66,15 +66,18 @@ pub async fn serve<M: Machine>(
                 Ok(None) => {}
                 Err(why) => return failed(&why),
             }
-            match propose(&consensus, &change).await {
-                Ok(outcome) => told(Told::Outcome(outcome_out(&outcome))),
+            match propose(&consensus, &change, request.author).await {
+                Ok(Some(Applied::Values(outcome))) => told(Told::Outcome(outcome)),
+                Ok(Some(Applied::Outdated(revision))) => Answered::Outdated(revision),
+                // Another answer is that of a version that does not know values.
+                Ok(_) => Answered::NotLeader(true),
                 Err(ProposeError::NotLeader { .. } | ProposeError::Stopped) => Answered::NotLeader(true),
                 Err(ProposeError::Unknown) => {
                     // It may be made yet: who comes later waits until that is known.
                     if epoch.is_some() {
                         tokio::spawn(async move {
                             while let Err(ProposeError::Unknown | ProposeError::NoQuorum) =
-                                propose(&consensus, &ValuesChange::default()).await
+                                propose(&consensus, &ValuesChange::default(), None).await
                             {
                                 sleep(PAUSE).await;
                             }
@@ -110,12 +113,15 @@ fn failed(why: &io::Error) -> Answered {
 }
 
 /// Has a change made.
-async fn propose<M: Machine>(consensus: &Consensus<M>, change: &ValuesChange) -> Result<Outcome, ProposeError> {
+async fn propose<M: Machine>(
+    consensus: &Consensus<M>,
+    change: &ValuesChange,
+    author: Option<pb::Author>,
+) -> Result<Option<Applied>, ProposeError> {
     let kind = Some(Changes::Values(super::change_out(change)));
-    let proposal = pb::Change { unix_millis: wall().0, kind }.encode_to_vec();
+    let proposal = pb::Change { unix_millis: wall().0, author, kind }.encode_to_vec();
     let answer = consensus.propose(proposal).await?;
-    // Another answer is that of a version that does not know values.
-    applied(&answer).ok_or(ProposeError::Stopped)
+    Ok(pb::Applied::decode(answer.as_slice()).ok().and_then(|applied| applied.kind))
 }
 
 /// What changed after a revision; waits for `patience` at most for something to have changed.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use prost::Message;
 use quorate_core::{
     database::values::{Condition, Edit, Mark, Outcome, ValuesChange},
     types::{Duration, Epoch, Path, WallTime},
@@ -13,15 +12,6 @@ use quorate_proto::store::v1::{
 use quorate_values::{Changed, Since, Value};
 
 use crate::wire::WireError;
-
-/// Reads the result of a change from the log's answer; none when the answer is another one.
-#[must_use]
-pub fn applied(answer: &[u8]) -> Option<Outcome> {
-    match pb::Applied::decode(answer).ok()?.kind? {
-        pb::applied::Kind::Values(result) => outcome(result).ok(),
-        _ => None,
-    }
-}
 
 /// Reads a path.
 ///
@@ -68,6 +58,7 @@ pub fn change(from: pb::ValuesChange) -> Result<ValuesChange, WireError> {
     let edit =
         |from: pb::ValueEdit| Ok::<_, WireError>(Edit { path: path_of(&from.path)?, value: from.value.map(Arc::from) });
     Ok(ValuesChange {
+        writer: None,
         id: (!from.id.is_empty()).then(|| Arc::from(from.id)),
         fence: (from.fence_epoch > 0).then_some(Epoch(from.fence_epoch)),
         conditions: from.conditions.into_iter().map(condition).collect::<Result<_, _>>()?,
@@ -85,6 +76,8 @@ pub fn outcome_out(outcome: &Outcome) -> pb::ValuesOutcome {
         Outcome::Unmet { path, modified } => {
             OutcomeKind::Unmet(pb::UnmetCondition { path: path.to_string(), modified_revision: *modified })
         }
+        Outcome::AccountValues(limit) => OutcomeKind::AccountValues(*limit),
+        Outcome::AccountBytes(limit) => OutcomeKind::AccountBytes(*limit),
         Outcome::Fenced => OutcomeKind::Fenced(true),
         Outcome::OtherRequest => OutcomeKind::OtherRequest(true),
     };
@@ -99,6 +92,8 @@ pub fn outcome(from: pb::ValuesOutcome) -> Result<Outcome, WireError> {
     Ok(match from.kind.ok_or(WireError::Missing("outcome.kind"))? {
         OutcomeKind::Done(pb::MadeChange { revision, changed }) => Outcome::Done { revision, changed },
         OutcomeKind::Unmet(from) => Outcome::Unmet { path: path_of(&from.path)?, modified: from.modified_revision },
+        OutcomeKind::AccountValues(limit) => Outcome::AccountValues(limit),
+        OutcomeKind::AccountBytes(limit) => Outcome::AccountBytes(limit),
         OutcomeKind::Fenced(_) => Outcome::Fenced,
         OutcomeKind::OtherRequest(_) => Outcome::OtherRequest,
     })

@@ -261,7 +261,7 @@ impl Asks {
                 };
                 self.meet(&on, out, |wait| met(wait).map(|outcome| Reply::Answer(answer(outcome))));
             }
-            What::Begun { .. } | What::Opened { .. } => {}
+            What::Begun { .. } | What::Rules(_) | What::Opened { .. } => {}
         }
     }
 
@@ -338,7 +338,7 @@ mod tests {
     #[test]
     fn s1_a_refusal_counts_only_under_the_grant_that_it_was_given_under() {
         let (mut asks, mut out) = (Asks::default(), Vec::new());
-        asks.ask(7, Request { session: None, id: None, act: Act::Renew }, Patience::Answer);
+        asks.ask(7, Request { session: None, id: None, act: Act::Renew, permission: None }, Patience::Answer);
         let (number, _) = asks.take(Epoch(3), true).pop().unwrap();
         asks.hold_back(number, refusal(3));
         // The next primary lacks the entries that the refusal rests on, and has others in their place.

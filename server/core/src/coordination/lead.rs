@@ -320,6 +320,7 @@ impl Coordination {
         });
         let memories = core::mem::take(&mut lead.memories);
         self.note(&entry, applied);
+        self.log_rules(now);
         for (identity, memory) in &memories {
             self.update(now, identity, memory.head.as_ref());
         }

@@ -105,7 +105,11 @@ fn bytes(entry: &Entry) -> usize {
             Act::Acquire(claim) => claim.value.len(),
             _ => 0,
         },
-        EntryKind::Expire(_) | EntryKind::DelayOver { .. } | EntryKind::Overdue { .. } | EntryKind::HoldOffOver => 0,
+        EntryKind::Expire(_)
+        | EntryKind::Rules(_)
+        | EntryKind::DelayOver { .. }
+        | EntryKind::Overdue { .. }
+        | EntryKind::HoldOffOver => 0,
     };
     256 + texts
 }

@@ -27,6 +27,7 @@ mod log;
 mod longest;
 mod recall;
 mod replica;
+mod rules;
 mod saved;
 pub mod state;
 
@@ -62,6 +63,8 @@ pub struct Coordination {
     started: Incarnation,
     /// No session lasts for longer than this after its last sign of life, as the cluster database has it.
     longest_ttl: Duration,
+    /// The revision of the access rules, as the cluster database has it.
+    rules_revision: u64,
     /// The cluster whose state this is.
     cluster: Option<ClusterUid>,
     /// The grant in force here.
@@ -100,6 +103,7 @@ impl Coordination {
             grace: settings.voter_grace,
             started,
             longest_ttl: Duration::ZERO,
+            rules_revision: 0,
             cluster,
             grant: None,
             promised: Epoch::default(),

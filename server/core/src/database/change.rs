@@ -3,6 +3,7 @@
 use alloc::{sync::Arc, vec::Vec};
 
 use crate::{
+    access::AccessState,
     database::catalog::{Edit, Finished},
     types::{Duration, Epoch, Identity, NodeName, Slot, ViewId, ViewRecord, VoterPolicy, WallTime},
     wire::Eviction,
@@ -42,6 +43,8 @@ pub enum ChangeKind {
         /// The revision by which they were decided.
         expected: u64,
     },
+    /// Replace the access rules. No effect unless they have the revision before this one.
+    Access(Arc<AccessState>),
     /// A task has done its work.
     Finished {
         /// The instance, and its node if the task runs on every node.
@@ -76,11 +79,13 @@ pub enum Applied {
     },
     /// It is done.
     Done,
-    /// The catalog had been changed meanwhile. Nothing was changed.
+    /// The catalog or the access rules had been changed meanwhile. Nothing was changed.
     Stale {
         /// Its revision.
         revision: u64,
     },
+    /// Older access rules than this revision allowed the change. Nothing was changed.
+    Outdated(u64),
     /// It means nothing here: it is of a kind, or belongs to something, that is not known. Nothing was changed.
     Unknown,
 }

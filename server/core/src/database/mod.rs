@@ -6,13 +6,14 @@ mod change;
 mod record;
 pub mod values;
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{format, sync::Arc, vec::Vec};
 
 use catalog::{Catalog, Edit};
 pub use change::{Applied, Change, ChangeKind};
-pub use record::{History, MAX_HISTORY_BYTES, MAX_NAMES, MAX_RECORDS, Record, RecordKind};
+pub use record::{History, MAX_HISTORY_BYTES, MAX_NAMES, MAX_RECORDS, MAX_REFUSALS, Record, RecordKind};
 
 use crate::{
+    access::{AccessState, Author},
     integration::Evictions,
     types::{Duration, Epoch, Grant, ViewRecord, VoterPolicy, WallTime},
     wire::Eviction,
@@ -32,6 +33,8 @@ pub struct Database {
     pub rules: Rules,
     /// The history.
     pub history: History,
+    /// Refused calls. They are apart, so that a flood of them displaces nothing else (A14).
+    pub refusals: History,
     /// Rises with each change.
     pub revision: u64,
 }
@@ -51,11 +54,18 @@ pub struct Rules {
     pub longest_ttl: Duration,
     /// The service catalog.
     pub catalog: Arc<Catalog>,
+    /// Who may do what.
+    pub access: Arc<AccessState>,
 }
 
 impl Database {
     /// Applies a change.
     pub fn apply(&mut self, change: Change) -> Applied {
+        self.apply_by(change, None)
+    }
+
+    /// Applies a change that a caller asked for.
+    pub fn apply_by(&mut self, change: Change, author: Option<Author>) -> Applied {
         self.revision += 1;
         let Change { wall, kind } = change;
         match kind {
@@ -63,11 +73,11 @@ impl Database {
                 return self.record_grant(wall, Grant { epoch: self.epoch.next(), view, primary }, views);
             }
             ChangeKind::Policy(policy) => {
-                self.note(wall, RecordKind::Policy(policy.clone()));
+                self.note_by(wall, RecordKind::Policy(policy.clone()), author);
                 self.rules.policy = policy;
             }
             ChangeKind::VoterGrace(grace) => {
-                self.note(wall, RecordKind::VoterGrace(grace));
+                self.note_by(wall, RecordKind::VoterGrace(grace), author);
                 self.rules.voter_grace = grace;
             }
             ChangeKind::Evictions(entries) => entries.into_iter().for_each(|entry| self.evict(wall, entry)),
@@ -75,8 +85,21 @@ impl Database {
                 return Applied::Stale { revision: self.rules.catalog.revision };
             }
             ChangeKind::Catalog { edits, .. } => {
-                self.note(wall, RecordKind::Catalog(edits.iter().take(MAX_NAMES).map(Edit::summary).collect()));
+                self.note_by(
+                    wall,
+                    RecordKind::Catalog(edits.iter().take(MAX_NAMES).map(Edit::summary).collect()),
+                    author,
+                );
                 Arc::make_mut(&mut self.rules.catalog).apply(edits);
+            }
+            ChangeKind::Access(next) if next.revision != self.rules.access.revision + 1 => {
+                return Applied::Stale { revision: self.rules.access.revision };
+            }
+            ChangeKind::Access(next) => {
+                for changes in self.rules.access.changes_to(&next).chunks(MAX_NAMES) {
+                    self.note_by(wall, RecordKind::Action(format!("access: {}", changes.join("; "))), author.clone());
+                }
+                self.rules.access = next;
             }
             ChangeKind::Finished { finished, version } => {
                 Arc::make_mut(&mut self.rules.catalog).finish(finished, version);
@@ -111,14 +134,24 @@ impl Database {
 
     /// Adds an event to the history.
     pub fn note(&mut self, wall: WallTime, kind: RecordKind) {
-        self.history.push(wall, self.epoch, kind);
+        self.note_by(wall, kind, None);
+    }
+
+    /// Adds what a caller did or tried to its history.
+    pub fn note_by(&mut self, wall: WallTime, kind: RecordKind, author: Option<Author>) {
+        let history = if matches!(kind, RecordKind::Refused { .. }) { &mut self.refusals } else { &mut self.history };
+        history.push_by(wall, self.epoch, kind, author);
     }
 
     /// Takes over a backup, and keeps the history. With a backup of this cluster (`own`) the present history continues
     /// that of the backup. Otherwise the history of the backup comes first, then the present one.
     pub fn restore(&mut self, wall: WallTime, backup: Self, made: WallTime, own: bool) {
-        let Self { epoch, rules: Rules { policy, voter_grace, evictions, longest_ttl, catalog, .. }, history, .. } =
-            backup;
+        let Self {
+            epoch,
+            rules: Rules { policy, voter_grace, evictions, longest_ttl, catalog, access, .. },
+            history,
+            ..
+        } = backup;
         self.revision += 1;
         if !own {
             let since = core::mem::replace(&mut self.history, history);
@@ -129,6 +162,7 @@ impl Database {
         self.rules.voter_grace = voter_grace;
         self.rules.longest_ttl = self.rules.longest_ttl.max(longest_ttl);
         Arc::make_mut(&mut self.rules.catalog).restore(&catalog);
+        Arc::make_mut(&mut self.rules.access).restore(&access, own);
         for entry in evictions.all() {
             self.rules.evictions.merge(entry);
         }
@@ -223,6 +257,17 @@ mod tests {
         assert_eq!(say(&mut database, 10, before), 60, "it may not know of sessions that were opened since");
         assert_eq!(say(&mut database, 70, before), 70);
         assert_eq!(say(&mut database, 10, newest), 10);
+    }
+
+    #[test]
+    fn a14_a_flood_of_refusals_displaces_no_other_history() {
+        let mut database = Database::default();
+        pin(&mut database);
+        let history = database.history.clone();
+        for _ in 0..2 * super::MAX_RECORDS {
+            database.note(WallTime(1), RecordKind::Refused { text: String::from("x"), count: 1 });
+        }
+        assert_eq!((database.history, database.refusals.iter().count()), (history, super::MAX_REFUSALS));
     }
 
     #[test]

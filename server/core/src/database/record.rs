@@ -6,12 +6,17 @@ use alloc::{
     vec::Vec,
 };
 
-use crate::types::{CauseKind, Duration, Epoch, NodeName, ViewId, ViewRecord, VoterPolicy, WallTime};
+use crate::{
+    access::Author,
+    types::{CauseKind, Duration, Epoch, NodeName, ViewId, ViewRecord, VoterPolicy, WallTime},
+};
 
 /// Most records kept; the oldest go first (L1).
 pub const MAX_RECORDS: usize = 4096;
 /// Most bytes of all of them together, about as they are stored.
 pub const MAX_HISTORY_BYTES: usize = 4 * 1024 * 1024;
+/// Most records of refused calls.
+pub const MAX_REFUSALS: usize = 1024;
 /// The size of a record without texts.
 const RECORD_BYTES: usize = 64;
 /// Most names, and most causes, of one record.
@@ -30,6 +35,8 @@ pub struct Record {
     pub epoch: Epoch,
     /// The recorded event.
     pub kind: RecordKind,
+    /// The caller that asked for it.
+    pub author: Option<Author>,
 }
 
 /// The recorded event.
@@ -73,6 +80,15 @@ pub enum RecordKind {
     },
     /// Services were defined, removed, stopped or started, nodes drained: each in a few words, at most 64 of them.
     Catalog(Vec<String>),
+    /// The access rules changed, or an operator did something that has no other record.
+    Action(String),
+    /// Calls were refused.
+    Refused {
+        /// The method, and what the caller lacked.
+        text: String,
+        /// The number of calls.
+        count: u64,
+    },
     /// A backup was restored.
     Restored {
         /// When the backup was made.
@@ -104,11 +120,14 @@ impl Record {
                 names(came) + names(went) + causes.iter().map(|cause| cause.len() + 3).sum::<usize>()
             }
             RecordKind::Evicted { reason, .. } => reason.len(),
+            RecordKind::Action(text) | RecordKind::Refused { text, .. } => text.len(),
             RecordKind::Catalog(changes) => changes.iter().map(|change| change.len() + 3).sum(),
             RecordKind::Policy(VoterPolicy::Pinned { names }) => names.iter().map(|name| name.as_str().len() + 2).sum(),
             _ => 0,
         };
-        RECORD_BYTES + texts
+        let author =
+            self.author.iter().flat_map(|author| [&author.account, &author.credential, &author.address, &author.node]);
+        RECORD_BYTES + texts + author.map(|text| text.len()).sum::<usize>()
     }
 }
 
@@ -133,11 +152,17 @@ impl History {
 
     /// Adds a record.
     pub fn push(&mut self, time: WallTime, epoch: Epoch, kind: RecordKind) {
-        let record = Record { number: self.next, time, epoch, kind };
+        self.push_by(time, epoch, kind, None);
+    }
+
+    /// Adds a record of something that a caller asked for.
+    pub fn push_by(&mut self, time: WallTime, epoch: Epoch, kind: RecordKind, author: Option<Author>) {
+        let most = if matches!(kind, RecordKind::Refused { .. }) { MAX_REFUSALS } else { MAX_RECORDS };
+        let record = Record { number: self.next, time, epoch, kind, author };
         self.next += 1;
         self.bytes += record.bytes();
         self.records.push_back(record);
-        while self.records.len() > MAX_RECORDS || self.bytes > MAX_HISTORY_BYTES {
+        while self.records.len() > most || self.bytes > MAX_HISTORY_BYTES {
             let Some(oldest) = self.records.pop_front() else { return };
             self.bytes -= oldest.bytes();
         }
@@ -145,8 +170,8 @@ impl History {
 
     /// Adds the records of another history after these.
     pub(super) fn append(&mut self, other: Self) {
-        for Record { time, epoch, kind, .. } in other.records {
-            self.push(time, epoch, kind);
+        for Record { time, epoch, kind, author, .. } in other.records {
+            self.push_by(time, epoch, kind, author);
         }
     }
 

@@ -2,7 +2,10 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use crate::types::{Duration, Epoch, Path, WallTime};
+use crate::{
+    access::AccountLimits,
+    types::{Duration, Epoch, Path, WallTime},
+};
 
 /// Most bytes of a value.
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
@@ -27,6 +30,8 @@ pub struct ValuesChange {
     pub conditions: Vec<Condition>,
     /// The edits, at most one for each path.
     pub edits: Vec<Edit>,
+    /// The account to which the values count, and its limits; none while the cluster has no access rules.
+    pub writer: Option<(Arc<str>, AccountLimits)>,
 }
 
 /// A condition on a value.
@@ -89,6 +94,10 @@ pub enum Outcome {
     Fenced,
     /// The id was used for another change.
     OtherRequest,
+    /// The account would have more values than this.
+    AccountValues(u64),
+    /// The values of the account would have more bytes than this.
+    AccountBytes(u64),
 }
 
 impl ValuesChange {

@@ -41,6 +41,8 @@ pub enum Effect {
     Evictions(Vec<Eviction>),
     /// The cluster remembers that no session lasts for longer than this after its last sign of life.
     LongestTtl(Duration),
+    /// The access rules have this revision.
+    AccessRevision(u64),
     /// The cluster's services are these.
     Catalog(Arc<Catalog>),
     /// A request for the leader arrived.

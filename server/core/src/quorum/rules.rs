@@ -26,6 +26,9 @@ impl Quorum {
         if rules.longest_ttl != self.rules.longest_ttl {
             out.push(Effect::LongestTtl(rules.longest_ttl));
         }
+        if rules.access.revision != self.rules.access.revision {
+            out.push(Effect::AccessRevision(rules.access.revision));
+        }
         let (new, old): (&Catalog, &Catalog) = (&rules.catalog, &self.rules.catalog);
         if new.revision != old.revision || new.finished.len() != old.finished.len() || new.kept != old.kept {
             out.push(Effect::Catalog(rules.catalog.clone()));

@@ -189,7 +189,7 @@ impl Claims {
     fn ask_for(&mut self, slot: &Slot, out: Out<'_>) {
         let Some(session) = self.session else {
             if !self.wanted.is_empty() && !self.tickets.contains_key(&Asked::Open) {
-                let request = Request { session: None, id: None, act: Act::Open(self.opening()) };
+                let request = Request { session: None, id: None, act: Act::Open(self.opening()), permission: None };
                 self.send(Asked::Open, request, true, out);
             }
             return;

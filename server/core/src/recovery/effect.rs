@@ -210,5 +210,5 @@ pub(super) type Out<'a> = &'a mut Vec<Effect>;
 
 /// A request on behalf of a session of this node's own.
 pub(super) fn request(session: (crate::types::SessionId, crate::types::Secret), act: Act) -> Request {
-    Request { session: Some(session), id: None, act }
+    Request { session: Some(session), id: None, act, permission: None }
 }

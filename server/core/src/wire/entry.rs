@@ -18,6 +18,7 @@ pub struct Entry {
 
 /// What an entry changes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly all entries are requests, so a box would only add an allocation")]
 pub enum EntryKind {
     /// A grant begins.
     Begin(Begin),
@@ -46,6 +47,8 @@ pub enum EntryKind {
     },
     /// The sessions of a lost state are over: names are granted again.
     HoldOffOver,
+    /// The access rules have this revision now.
+    Rules(u64),
 }
 
 /// A grant begins.

@@ -13,6 +13,21 @@ pub struct Request {
     pub id: Option<Arc<str>>,
     /// The requested action.
     pub act: Act,
+    /// How the access rules allowed it; none for requests of agents, and for those that only renew or release.
+    pub permission: Option<Permission>,
+}
+
+/// How the access rules allowed a request.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Permission {
+    /// The revision of the rules.
+    pub rules_revision: u64,
+    /// The account of the caller.
+    pub account: Arc<str>,
+    /// Its limit of sessions; zero for none.
+    pub sessions: u32,
+    /// Its limit of names and barriers; zero for none.
+    pub names: u32,
 }
 
 /// The action of a request.
@@ -106,6 +121,14 @@ pub enum Act {
     },
     /// No action. The answer contains the current revision.
     Sync,
+}
+
+impl Act {
+    /// Whether it only renews or releases what a session holds. No change of the access rules forbids that (A7).
+    #[must_use]
+    pub fn only_keeps_or_releases(&self) -> bool {
+        matches!(self, Self::Renew | Self::Close | Self::Unbind { .. } | Self::Release { .. } | Self::Leave { .. })
+    }
 }
 
 /// The properties of a new session.
@@ -357,6 +380,8 @@ pub enum Denial {
     OutOfRange(RangeKind),
     /// The id belongs to another request.
     OtherRequest,
+    /// Older access rules than this revision allowed the request. The agent must decide again.
+    Outdated(u64),
     /// A limit is reached.
     Limit {
         /// The limit.
@@ -397,6 +422,10 @@ pub enum LimitKind {
     Participants,
     /// Pending requests.
     Requests,
+    /// Sessions of one account.
+    AccountSessions,
+    /// Names, places in queues and barriers of one account.
+    AccountNames,
 }
 
 /// Values with a range.

@@ -32,6 +32,8 @@ pub enum Record {
         generations: u64,
         /// Whether names are not granted yet.
         held_off: bool,
+        /// The revision of the access rules.
+        rules_revision: u64,
     },
     /// A session. Its names and barriers have records of their own.
     Session(Session),
@@ -111,6 +113,8 @@ pub struct Session {
     pub group: Arc<str>,
     /// The client that owns it.
     pub client: Arc<str>,
+    /// The account that opened it; empty for the sessions of agents.
+    pub account: Arc<str>,
     /// The node that opened it.
     pub node: NodeName,
     /// The member to which it belongs, if it is the own session of a member.

@@ -232,7 +232,8 @@ impl World {
         self.clients.tickets.insert(ticket, (number, asked));
         let client = &self.clients.all[number];
         let session = client.session.as_ref().map(|live| (live.id, live.secret));
-        let (host, request) = (client.host, Request { session, id, act });
+        let host = client.host;
+        let request = Request { session, id, permission: self.permission(ticket, host, &act), act };
         self.handle(host, Event::Command(Command::Coordinate { ticket, request, patience }));
         ticket
     }
@@ -348,6 +349,7 @@ impl World {
 
     fn answered(&mut self, number: usize, ticket: u64, asked: Asked, answer: Answer) {
         let Answer { outcome, .. } = answer;
+        self.check_permission(ticket, &outcome);
         match asked {
             Asked::Renewal(sent, session) => {
                 self.clients.tickets.remove(&ticket);
@@ -372,7 +374,7 @@ impl World {
                 }
                 match outcome {
                     Ok(done) => self.done(number, sent, &errand.act, &done),
-                    Err(Denial::Uncertain) => {
+                    Err(Denial::Uncertain | Denial::Outdated(_)) => {
                         let now = self.client_time(number);
                         self.errand(number, errand.act, errand.id, now);
                     }

@@ -415,22 +415,30 @@ impl World {
 
     /// An agent that leads has a change of the catalog taken, if there is one that can and the catalog is sound then.
     pub(super) fn commit_catalog(&mut self, edits: Vec<Edit>) -> Option<Arc<Catalog>> {
+        let most = self.loss_times().most;
+        let rules = self.commit_change(|rules| {
+            let mut catalog = Catalog::clone(&rules.catalog);
+            catalog.apply(edits.clone());
+            catalog
+                .faults_within(most)
+                .is_empty()
+                .then_some(ChangeKind::Catalog { edits, expected: rules.catalog.revision })
+        });
+        Some(rules?.catalog)
+    }
+
+    /// The same for any change that an operator derives from the rules. Returns the rules after it.
+    pub(super) fn commit_change(&mut self, change: impl FnOnce(&Rules) -> Option<ChangeKind>) -> Option<Rules> {
         let leads = |host: &usize| self.is_leader(*host) && self.has_majority(*host);
         let host = (0..self.hosts.len()).find(leads)?;
         let wall = self.hosts[host].now(self.time).wall;
-        let most = self.loss_times().most;
         let log = self.log_mut(host)?;
-        let mut catalog = Catalog::clone(&log.database.rules.catalog);
-        let expected = catalog.revision;
-        catalog.apply(edits.clone());
-        if !catalog.faults_within(most).is_empty() {
-            return None;
-        }
+        let kind = change(&log.database.rules)?;
         log.index += 1;
-        log.database.apply(Change { wall, kind: ChangeKind::Catalog { edits, expected } });
-        let catalog = log.database.rules.catalog.clone();
+        log.database.apply(Change { wall, kind });
+        let rules = log.database.rules.clone();
         self.tell_rules(host);
-        Some(catalog)
+        Some(rules)
     }
 
     /// The newest catalog, while there is an agent that leads.

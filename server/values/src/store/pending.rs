@@ -15,6 +15,7 @@ use crate::{
     requests::Requests,
     table::{self, FORMAT, Fault, HEAD, Head, META, REQUESTS, STAGE, STAGED, VALUES, VERSION, damaged},
     view::Value,
+    writers::Writers,
 };
 
 /// As many changes, or bytes, are in one transaction of the file.
@@ -25,6 +26,7 @@ const LARGE: u64 = 4 * 1024 * 1024;
 pub(super) struct Pending {
     pub(super) head: Head,
     requests: Requests,
+    writers: Writers,
     pub(super) recent: Recent,
     /// Bytes that were changed and may not be on the disk.
     pub(super) unsettled: u64,
@@ -64,7 +66,8 @@ impl Pending {
         };
         let requests = Requests::load(&read.open_table(REQUESTS)?)?;
         let recent = Recent::after(head.revision);
-        Ok(Self { head, requests, recent, unsettled: 0, batch: None, is_broken: false })
+        let writers = Writers::load(&meta, &read.open_table(VALUES)?)?;
+        Ok(Self { head, requests, writers, recent, unsettled: 0, batch: None, is_broken: false })
     }
 
     /// Gives up the newest changes that are not part of the file: the log has them.
@@ -86,9 +89,12 @@ impl Pending {
             return Err(io::Error::other("an earlier change could not be written").into());
         }
         let Some(Batch { write, .. }) = self.batch.take() else { return Ok(()) };
-        let head = self.head;
+        let (head, writers) = (self.head, &self.writers);
         let committed = (move || {
-            table::put_head(&mut write.open_table(META)?, &head)?;
+            let mut meta = write.open_table(META)?;
+            table::put_head(&mut meta, &head)?;
+            writers.store(&mut meta)?;
+            drop(meta);
             Ok(write.commit()?)
         })();
         self.checked(committed)
@@ -129,7 +135,7 @@ impl Pending {
                 let path = checked(key, value)?;
                 if staged.insert(path, value)?.is_none() {
                     stage.count += 1;
-                    stage.bytes += (path.len() + value.len() - table::MARK) as u64;
+                    stage.bytes += table::share(path, value).1;
                 }
             }
             meta.insert(STAGE, stage.encode().as_slice())?;
@@ -165,14 +171,17 @@ impl Pending {
         write.rename_table(STAGED, VALUES)?;
         // Revisions go on above all that were ever given, also by the cluster of the backup.
         let newest = newest(&write.open_table(VALUES)?)?;
+        let writers = Writers::count(&write.open_table(VALUES)?)?;
         let head = Head { applied: index, revision: self.head.revision.max(newest) + 1, count, bytes };
         {
             let mut meta = write.open_table(META)?;
             meta.remove(STAGE)?;
+            writers.store(&mut meta)?;
             table::put_head(&mut meta, &head)?;
         }
         write.commit()?;
         self.head = head;
+        self.writers = writers;
         self.recent = Recent::after(head.revision);
         self.unsettled += 1;
         Ok(())
@@ -214,9 +223,13 @@ impl Pending {
             if let Err(unmet) = change.check(now, epoch, look)? {
                 return Ok(unmet);
             }
+            if let Some(limit) = self.writers.exceeded(&values, change)? {
+                return Ok(limit);
+            }
+            let writer = change.writer.as_ref().map_or("", |(account, _)| account);
             let revision = head.revision + 1;
             for edit in &change.edits {
-                changes.extend(carry_out(&mut values, &mut head, edit, revision, now)?);
+                changes.extend(carry_out(&mut values, &mut head, &mut self.writers, writer, edit, revision, now)?);
             }
         }
         if !changes.is_empty() {
@@ -252,6 +265,8 @@ fn newest(values: &impl ReadableTable<&'static str, &'static [u8]>) -> Result<u6
 fn carry_out(
     values: &mut Table<'_, &'static str, &'static [u8]>,
     head: &mut Head,
+    writers: &mut Writers,
+    writer: &str,
     edit: &Edit,
     revision: u64,
     now: WallTime,
@@ -260,6 +275,7 @@ fn carry_out(
     let before = match values.get(path)? {
         Some(found) => {
             let (mark, value) = table::value(path, found.value())?;
+            writers.remove(path, found.value());
             Some((mark, value.len()))
         }
         None => None,
@@ -272,7 +288,9 @@ fn carry_out(
         Some(value) => {
             let created = before.map_or(revision, |(mark, _)| mark.created);
             let mark = Mark { created, modified: revision, time: now };
-            values.insert(path, table::value_out(path, mark, value).as_slice())?;
+            let entry = table::value_out(path, mark, writer, value);
+            values.insert(path, entry.as_slice())?;
+            writers.add(path, &entry);
             head.count += 1;
             head.bytes += (path.len() + value.len()) as u64;
             Some(Value { mark, value: value.clone() })

@@ -265,3 +265,35 @@ fn the_clusters_own_values_are_hidden_and_stay_when_a_backup_is_restored() {
     assert_eq!(*store.view().unwrap().get(&path("_quorate/seat")).unwrap().unwrap().value, *b"2");
     assert_eq!(store.usage().count, 3);
 }
+
+#[test]
+fn the_values_of_an_account_are_counted_after_a_restart_a_copy_and_a_restore() {
+    let limits = quorate_core::access::AccountLimits { values: 2, value_bytes: 10, ..<_>::default() };
+    let by = |account: &str, path, value: &[u8]| ValuesChange {
+        writer: Some((account.into(), limits)),
+        ..set(path, Some(value))
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let first = Store::open(folder.path()).unwrap();
+    apply(&first, 1, &by("alice", "a", b"1"));
+    apply(&first, 2, &by("alice", "b", b"2"));
+    let [copy, restored] = [(); 2].map(|()| Store::in_memory().unwrap());
+    let mut incoming = copy.receive().unwrap();
+    first.pieces().unwrap().for_each(|piece| incoming.take(&piece.unwrap()).unwrap());
+    incoming.finish(CLUSTER).unwrap();
+    first
+        .backup()
+        .unwrap()
+        .zip(0..)
+        .for_each(|(piece, number)| restored.stage(1 + number, 1, number, &piece.unwrap()).unwrap());
+    restored.activate(9, 1).unwrap();
+    first.settle().unwrap();
+    drop(first);
+    for store in [Store::open(folder.path()).unwrap(), copy, restored] {
+        assert_eq!(apply(&store, 10, &by("alice", "c", b"3")), Outcome::AccountValues(2));
+        assert_eq!(apply(&store, 11, &by("alice", "a", b"12345678")), Outcome::AccountBytes(10));
+        apply(&store, 12, &by("bob", "a", b"4"));
+        apply(&store, 13, &by("alice", "c", b"3"));
+        assert_eq!((all(&store).into_values().collect::<Vec<_>>().concat(), store.usage().bytes), (b"423".to_vec(), 6));
+    }
+}

@@ -169,6 +169,12 @@ impl Restore {
                     return Err(ApiError::Conflict("another restore started at the same time").into());
                 }
             }
+            context.audit("restore requested");
+            // The backup may have brought spaces back.
+            if backup.database.rules.access.revision > 0 {
+                context.gate.rules.refresh().await;
+                context.await_rules(context.gate.rules.get().revision).await?;
+            }
         }
         Ok(RestoreResponse {
             header: context.header(),
@@ -211,7 +217,7 @@ impl Restore {
             count += quorate_values::count(&piece).map_err(|why| damaged(&why.to_string()))?;
             if !self.dry_run {
                 let kind = Some(Kind::StagedValues(StagedValues { restore_id, number, bytes: piece }));
-                let change = Change { unix_millis: wall().0, kind }.encode_to_vec();
+                let change = Change { unix_millis: wall().0, author: None, kind }.encode_to_vec();
                 if context.propose(proposal_of(change)).await? == Applied::Unknown {
                     return Err(ApiError::Conflict("another restore started at the same time").into());
                 }

@@ -54,7 +54,9 @@ impl AdminService for Admin {
     async fn backup(&self, _: Request<BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
         // In a box, since the compiler does not lay out futures that nest more deeply.
         let backup = Box::pin(backup::backup(&self.0));
-        Ok(Response::new(Box::pin(backup.await?)))
+        let backup = backup.await?;
+        self.0.audit("backup requested");
+        Ok(Response::new(Box::pin(backup)))
     }
 
     async fn restore(&self, request: Request<Streaming<RestoreRequest>>) -> Result<Response<RestoreResponse>, Status> {

@@ -17,16 +17,16 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status};
 
 use super::shared::{
-    context::{Context, Watcher},
+    context::{Context, Watcher, filtered},
     coordination::{barrier, barriers},
     error::ApiError,
     implicit::Implicit,
     page::{self, Listing},
     present::{Present, Seen},
-    request::{claimable, client_of, label, path, prefix, proof, request_id, span},
+    request::{claimable, client_of, label, path, prefix, proof, readable, request_id, span},
     watch::{Watch, stream},
 };
-use crate::driver::Access;
+use crate::{access::Permit, driver::Access};
 
 /// The time of a session that is a call.
 const TTL: Duration = Duration::from_secs(5);
@@ -136,7 +136,7 @@ impl BarrierService for Barriers {
     }
 
     async fn get_barrier(&self, request: Request<GetBarrierRequest>) -> Result<Response<GetBarrierResponse>, Status> {
-        let wanted = path("path", &request.into_inner().path)?;
+        let wanted = readable("path", &request.into_inner().path)?;
         let (found, at) = self.0.look(false, move |access| seen(access, &wanted)).await?;
         let barrier = Some(found.ok_or(ApiError::Denied(Denial::NotThere))?);
         Ok(Response::new(GetBarrierResponse { header: self.0.header_when(at), barrier }))
@@ -150,22 +150,28 @@ impl BarrierService for Barriers {
         let prefix = prefix("prefix", request.prefix)?;
         let (size, listing) = (page::size(request.page_size, PAGE)?, Listing::of("barriers", &prefix));
         let after = listing.text(&request.page_token)?;
+        let sight = Permit::current().sight();
+        let (shown, wanted) = (sight.clone(), prefix.clone());
         let page = move |access: Access<'_>| {
             let after = after.as_deref().unwrap_or_default();
-            let all = access.state().into_iter().flat_map(|state| barriers(state, &prefix, after));
+            let all = access.state().into_iter().flat_map(|state| barriers(state, &shown, &wanted, after));
             all.filter(|barrier| barrier.path != after).take(size + 1).collect::<Vec<_>>()
         };
         let (mut barriers, at) = self.0.look(false, page).await?;
         let next_page_token =
             page::cut(&mut barriers, size).map(|last| listing.after_text(&last.path)).unwrap_or_default();
-        Ok(Response::new(ListBarriersResponse { header: self.0.header_when(at), barriers, next_page_token }))
+        Ok(Response::new(ListBarriersResponse {
+            header: filtered(self.0.header_when(at), &sight, &prefix),
+            barriers,
+            next_page_token,
+        }))
     }
 
     async fn watch_barrier(
         &self,
         request: Request<WatchBarrierRequest>,
     ) -> Result<Response<Self::WatchBarrierStream>, Status> {
-        let wanted = path("path", &request.into_inner().path)?;
+        let wanted = readable("path", &request.into_inner().path)?;
         let watcher = self.0.watcher()?;
         let name = wanted.clone();
         let concerns = move |news: &News| match &news.what {

@@ -21,7 +21,7 @@ use super::shared::{
     error::ApiError,
     leader::granted,
     present::{Present, Seen},
-    request::{claimable, is_latest, path, proof, request_id, span},
+    request::{claimable, is_latest, path, proof, readable, request_id, span},
     watch::{Watch, stream},
 };
 use crate::driver::Access;
@@ -76,7 +76,7 @@ impl ElectionService for Elections {
 
     async fn get_leader(&self, request: Request<GetLeaderRequest>) -> Result<Response<GetLeaderResponse>, Status> {
         let GetLeaderRequest { path: text, consistency } = request.into_inner();
-        let election = path("path", &text)?;
+        let election = readable("path", &text)?;
         let found = move |access: Access<'_>| leader(access.state(), &election);
         let (found, at) = self.0.look(is_latest(consistency), found).await?;
         let leader = found?.map(|leader| binding(&leader));
@@ -87,7 +87,7 @@ impl ElectionService for Elections {
         &self,
         request: Request<ObserveLeaderRequest>,
     ) -> Result<Response<Self::ObserveLeaderStream>, Status> {
-        let election = path("path", &request.into_inner().path)?;
+        let election = readable("path", &request.into_inner().path)?;
         let watcher = self.0.watcher()?;
         let name = election.clone();
         let concerns = move |news: &News| match &news.what {

@@ -4,7 +4,10 @@
 //! the stream does not wait for it.
 
 use prost::Message;
-use quorate_core::coordination::{News, State, What, state::BarrierStep};
+use quorate_core::{
+    access::Sight,
+    coordination::{News, State, What, state::BarrierStep},
+};
 use quorate_proto::v1::{
     self, BarrierStepKind, CoordinationSnapshot, EventKind, NameChange, NameUnbound, SessionChange, SessionEnded,
     SnapshotReason, event, name_change, session_change,
@@ -14,7 +17,7 @@ use tokio::sync::watch;
 use crate::{
     api::shared::{
         context::Context,
-        coordination::{barriers, binding, bindings, duration, reason, session, weight},
+        coordination::{barriers, binding, bindings, duration, free_text, reason, session, weight},
         cursor::Point,
         error::ApiError,
         news::{NewsFeed, Step},
@@ -43,30 +46,34 @@ impl Wanted {
         (sessions || names || barriers).then_some(Self { sessions, names, barriers, prefix })
     }
 
-    fn standing(&self, access: Access<'_>) -> Standing {
+    fn standing(&self, access: Access<'_>, sight: &Sight) -> Standing {
         let Some(state) = access.state() else { return Standing::default() };
         let if_wanted = |wanted: bool| wanted.then_some(state).into_iter();
         Standing {
-            sessions: if_wanted(self.sessions).flat_map(State::sessions).map(|known| session(known, access)).collect(),
+            sessions: if_wanted(self.sessions)
+                .flat_map(State::sessions)
+                .map(|known| session(known, access, sight))
+                .collect(),
             bindings: if_wanted(self.names)
-                .flat_map(|state| bindings(state, &self.prefix, ""))
+                .flat_map(|state| bindings(state, sight, &self.prefix, ""))
                 .map(|bound| binding(&bound))
                 .collect(),
-            barriers: if_wanted(self.barriers).flat_map(|state| barriers(state, &self.prefix, "")).collect(),
+            barriers: if_wanted(self.barriers).flat_map(|state| barriers(state, sight, &self.prefix, "")).collect(),
         }
     }
 
     /// What changed, as events tell it; none when that is not wanted.
     #[must_use]
-    pub fn event(&self, News { revision, what }: &News) -> Option<event::Kind> {
+    pub fn event(&self, News { revision, what }: &News, sight: &Sight) -> Option<event::Kind> {
         let revision = revision.0;
         let named = |path: &str| path.starts_with(&self.prefix);
         Some(match what {
             What::Opened { session, about } if self.sessions => {
                 let opened = v1::Session {
                     session_id: session.to_string(),
-                    label: about.label.to_string(),
-                    group: about.group.to_string(),
+                    account: about.account.to_string(),
+                    label: free_text(&about.label, sight),
+                    group: free_text(&about.group, sight),
                     ttl: duration(about.ttl),
                     node_name: about.node.to_string(),
                     ..v1::Session::default()
@@ -75,7 +82,7 @@ impl Wanted {
                 event::Kind::Session(SessionChange { revision, change })
             }
             What::Ended { session, label, end } if self.sessions => {
-                let (session_id, label) = (session.to_string(), label.to_string());
+                let (session_id, label) = (session.to_string(), free_text(label, sight));
                 let ended = SessionEnded { session_id, label, reason: reason(*end).into() };
                 let change = Some(session_change::Change::Ended(ended));
                 event::Kind::Session(SessionChange { revision, change })
@@ -168,6 +175,16 @@ impl StandingFeed {
         self.at
     }
 
+    /// Whether the access rules hide some of the wanted paths.
+    #[must_use]
+    pub fn is_filtered(&self) -> bool {
+        self.sight().hides_some(&self.wanted.prefix)
+    }
+
+    fn sight(&self) -> Sight {
+        self.feed.as_ref().map(|feed| feed.sight().clone()).unwrap_or_default()
+    }
+
     /// The next that is to be told, as messages with the point after each. Nothing is lost when the call is given up.
     ///
     /// # Errors
@@ -191,7 +208,8 @@ impl StandingFeed {
             }
             Step::News(news) => {
                 self.at = news.last().map(|(at, _)| *at).or(self.at);
-                Told::Events(news.iter().filter_map(|(at, one)| Some((*at, self.wanted.event(one)?))).collect())
+                let sight = self.sight();
+                Told::Events(news.iter().filter_map(|(at, one)| Some((*at, self.wanted.event(one, &sight)?))).collect())
             }
             Step::Quiet(at) => {
                 self.at = Some(at);
@@ -209,7 +227,7 @@ impl StandingFeed {
             .await
             .map_err(|_| ApiError::Stopping)?;
         let wanted = self.wanted.clone();
-        let feed = NewsFeed::open(context, self.at, move |access| wanted.standing(access)).await?;
+        let feed = NewsFeed::open(context, self.at, move |access, sight| wanted.standing(access, sight)).await?;
         self.feed.insert(feed).next(context).await
     }
 }

@@ -3,21 +3,26 @@
 use std::sync::Arc;
 
 use quorate_core::{
+    access::{Need, Right, Sight},
     database::{Record, RecordKind},
     types::{NodeName, VoterPolicy, WallTime},
 };
 use quorate_proto::v1::{
-    HistoryEviction, HistoryForced, HistoryGrant, HistoryKind, HistoryRecord, HistoryRestore, HistorySetting,
-    HistoryView, ListHistoryRequest, ListHistoryResponse, history_record::Kind,
+    HistoryAction, HistoryEviction, HistoryForced, HistoryGrant, HistoryKind, HistoryRecord, HistoryRestore,
+    HistorySetting, HistoryView, ListHistoryRequest, ListHistoryResponse, Refusal, history_record::Kind,
 };
 
-use crate::api::shared::{
-    context::Context,
-    error::ApiError,
-    map,
-    page::{self, Listing},
-    request::wall_time,
-    settings,
+use crate::{
+    access::{Permit, records::caller},
+    api::shared::{
+        context::Context,
+        coordination::free_text,
+        error::ApiError,
+        map,
+        page::{self, Listing},
+        request::{require, wall_time},
+        settings,
+    },
 };
 
 /// Records of a page unless told.
@@ -34,27 +39,35 @@ pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result
     let kinds = kinds(&request.kinds)?;
     let pages = Listing::of("history", &format!("{} {} {:?}", since.0, until.0, request.kinds));
     let after = pages.number(&request.page_token)?;
+    let refusals = kinds.contains(&HistoryKind::Refusal);
+    if refusals {
+        require(Need::Right(Right::Root))?;
+    }
+    if refusals && kinds.len() > 1 {
+        return Err(ApiError::bad_request("kinds", "refusals have a history of their own: ask for them alone"));
+    }
     let database = context.database().await?;
+    let (history, sight) = (if refusals { &database.refusals } else { &database.history }, Permit::current().sight());
     let asked = |record: &&Record| {
         let in_time = record.time >= since && record.time <= until;
         let wanted = kinds.is_empty() || kinds.contains(&kind(&record.kind));
         in_time && wanted && after.is_none_or(|after| record.number > after)
     };
-    let found = database.history.iter().filter(asked).take(size + 1);
-    let mut records: Vec<_> = found.map(record).collect();
+    let found = history.iter().filter(asked).take(size + 1);
+    let mut records: Vec<_> = found.map(|one| record(one, &sight)).collect();
     let last = page::cut(&mut records, size).map(|record| record.number);
     Ok(ListHistoryResponse {
         header: context.header_of(&database),
         next_page_token: last.map(|number| pages.after_number(number)).unwrap_or_default(),
         records,
-        history_dropped: database.history.iter().next().is_some_and(|first| first.number > 0),
+        history_dropped: history.iter().next().is_some_and(|first| first.number > 0),
     })
 }
 
 fn kinds(asked: &[i32]) -> Result<Vec<HistoryKind>, ApiError> {
     let known = |number: &i32| match HistoryKind::try_from(*number) {
         Ok(HistoryKind::Unspecified) | Err(_) => {
-            Err(ApiError::bad_request("kinds", format!("{number} is not a kind of record; allowed are 1 to 6")))
+            Err(ApiError::bad_request("kinds", format!("{number} is not a kind of record; allowed are 1 to 8")))
         }
         Ok(kind) => Ok(kind),
     };
@@ -69,10 +82,13 @@ fn kind(kind: &RecordKind) -> HistoryKind {
         RecordKind::Evicted { .. } | RecordKind::Readmitted { .. } => HistoryKind::Eviction,
         RecordKind::Restored { .. } => HistoryKind::Restore,
         RecordKind::Forced { .. } => HistoryKind::Forced,
+        RecordKind::Action(_) => HistoryKind::Action,
+        RecordKind::Refused { .. } => HistoryKind::Refusal,
     }
 }
 
-fn record(record: &Record) -> HistoryRecord {
+fn record(record: &Record, sight: &Sight) -> HistoryRecord {
+    let caller = record.author.as_ref().map(caller);
     let names = |names: &[NodeName]| names.iter().map(NodeName::to_string).collect();
     let eviction = |name: &NodeName, evicted, reason: &str| {
         Kind::Eviction(HistoryEviction { node_name: name.to_string(), evicted, reason: reason.to_owned() })
@@ -101,6 +117,10 @@ fn record(record: &Record) -> HistoryRecord {
         RecordKind::Restored { made, epoch } => {
             Kind::Restore(HistoryRestore { made_time: Some(map::timestamp(*made)), backup_epoch: epoch.0 })
         }
+        RecordKind::Action(text) => Kind::Action(HistoryAction { text: free_text(text, sight) }),
+        RecordKind::Refused { text, count } => {
+            Kind::Refusal(Refusal { caller: caller.clone(), text: text.clone(), count: *count })
+        }
         RecordKind::Forced { by } => Kind::Forced(HistoryForced { node_name: by.to_string() }),
     };
     HistoryRecord {
@@ -108,6 +128,7 @@ fn record(record: &Record) -> HistoryRecord {
         time: Some(map::timestamp(record.time)),
         epoch: record.epoch.0,
         kind: Some(kind),
+        caller,
     }
 }
 

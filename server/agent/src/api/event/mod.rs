@@ -37,7 +37,7 @@ pub struct Events(pub Arc<Context>);
 fn kinds(asked: &[i32]) -> Result<Vec<EventKind>, ApiError> {
     let known = |number: &i32| match EventKind::try_from(*number) {
         Ok(EventKind::Unspecified) | Err(_) => {
-            Err(ApiError::bad_request("kinds", format!("{number} is not a kind of event; allowed are 1 to 8")))
+            Err(ApiError::bad_request("kinds", format!("{number} is not a kind of event; allowed are 1 to 9")))
         }
         Ok(kind) => Ok(kind),
     };

@@ -4,11 +4,15 @@
 
 use std::{sync::Arc, time::SystemTime};
 
-use quorate_core::types::ViewId;
+use quorate_core::{
+    access::{Need, Right},
+    types::ViewId,
+};
 use quorate_proto::v1::{
-    Bookmark, Event, EventKind, EventSnapshot, SnapshotReason, WatchEventsResponse, event,
+    Bookmark, Event, EventKind, EventSnapshot, Refusal, SnapshotReason, WatchEventsResponse, event,
     watch_events_response::Message,
 };
+use tokio::sync::broadcast;
 
 use super::{
     coordination::{StandingFeed, Told, Wanted},
@@ -22,6 +26,7 @@ use crate::{
         events::{kind_of, told_of},
         leader::At,
         map, quorum,
+        request::require,
         watch::{Feed, Step, Watch},
     },
     driver::{Beginning, ClusterEvent, Seen},
@@ -37,6 +42,7 @@ pub struct EventWatch {
     head: Option<ViewId>,
     standing: Option<StandingFeed>,
     recovery: Option<RecoveryFeed>,
+    refusals: Option<broadcast::Receiver<Refusal>>,
 }
 
 impl EventWatch {
@@ -52,11 +58,24 @@ impl EventWatch {
         prefix: String,
     ) -> Result<Self, ApiError> {
         let (_, point) = context.cursors.read_both(cursor)?;
+        let refusals = kinds.contains(&EventKind::Refusal).then(|| context.gate.audit.refusals());
+        if refusals.is_some() {
+            require(Need::Right(Right::Root))?;
+        }
         let feed = Feed::open(context, cursor, false).await?;
         let standing = Wanted::of(&kinds, prefix).map(|wanted| StandingFeed::new(context, wanted, point));
         let recovers = kinds.is_empty() || kinds.contains(&EventKind::Recovery);
         let recovery = recovers.then(|| RecoveryFeed::new(&context.recovery));
-        Ok(Self { context: Arc::clone(context), feed, kinds, seen: Seen::default(), head: None, standing, recovery })
+        Ok(Self {
+            context: Arc::clone(context),
+            feed,
+            kinds,
+            seen: Seen::default(),
+            head: None,
+            standing,
+            recovery,
+            refusals,
+        })
     }
 
     fn begin(&mut self, beginning: Beginning, reason: SnapshotReason) -> Message {
@@ -93,15 +112,7 @@ impl EventWatch {
             Step::Quiet => Some(Message::Bookmark(Bookmark {})),
             Step::Changed(_) | Step::AllChanged => None,
         };
-        let header = self.context.header_at(self.head.as_ref());
-        let cursor = self.cursor(self.point());
-        said.into_iter()
-            .map(|message| WatchEventsResponse {
-                header: header.clone(),
-                cursor: cursor.clone(),
-                message: Some(message),
-            })
-            .collect()
+        said.into_iter().map(|message| self.say(message)).collect()
     }
 
     fn on_told(&self, told: Told) -> Vec<WatchEventsResponse> {
@@ -129,21 +140,23 @@ impl EventWatch {
     }
 
     fn on_news(&self, news: News) -> Vec<WatchEventsResponse> {
-        let (header, cursor) = (self.context.header_at(self.head.as_ref()), self.cursor(self.point()));
-        let said = |message: Message| WatchEventsResponse {
-            header: header.clone(),
-            cursor: cursor.clone(),
-            message: Some(message),
-        };
         match news {
-            News::Snapshot(snapshot) => vec![said(Message::Recovery(*snapshot))],
+            News::Snapshot(snapshot) => vec![self.say(Message::Recovery(*snapshot))],
             News::Changes(changes) => {
-                let observed_time = Some(SystemTime::now().into());
-                let event =
-                    |change| Event { cursor: cursor.clone(), observed_time, kind: Some(event::Kind::Recovery(change)) };
-                changes.into_iter().map(|change| said(Message::Event(event(change)))).collect()
+                changes.into_iter().map(|change| self.local_event(event::Kind::Recovery(change))).collect()
             }
         }
+    }
+
+    /// An event that has no place of its own in the cursor.
+    fn local_event(&self, kind: event::Kind) -> WatchEventsResponse {
+        let (cursor, observed_time) = (self.cursor(self.point()), Some(SystemTime::now().into()));
+        self.say(Message::Event(Event { cursor, observed_time, kind: Some(kind) }))
+    }
+
+    fn say(&self, message: Message) -> WatchEventsResponse {
+        let (header, cursor) = (self.context.header_at(self.head.as_ref()), self.cursor(self.point()));
+        WatchEventsResponse { header, cursor, message: Some(message) }
     }
 }
 
@@ -163,16 +176,30 @@ async fn news(recovery: &mut Option<RecoveryFeed>) -> Result<News, ApiError> {
     }
 }
 
+/// The next refusal; none, ever, when they are not wanted. A reader that is minutes behind misses some.
+async fn refusal(refusals: &mut Option<broadcast::Receiver<Refusal>>) -> Refusal {
+    while let Some(open) = refusals.as_mut().filter(|open| !open.is_closed()) {
+        if let Ok(refusal) = open.recv().await {
+            return refusal;
+        }
+    }
+    std::future::pending().await
+}
+
 impl Watch for EventWatch {
     type Message = WatchEventsResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchEventsResponse>, ApiError> {
-        let said = tokio::select! {
+        let mut said = tokio::select! {
             biased;
             step = self.feed.next() => { let step = step?; self.on_step(step) }
             told = told(&mut self.standing, &self.context) => { let told = told?; self.on_told(told) }
             news = news(&mut self.recovery) => { let news = news?; self.on_news(news) }
+            refusal = refusal(&mut self.refusals) => vec![self.local_event(event::Kind::Refusal(refusal))],
         };
+        if self.standing.as_ref().is_some_and(StandingFeed::is_filtered) {
+            said.iter_mut().flat_map(|one| &mut one.header).for_each(|header| header.filtered = true);
+        }
         if !said.is_empty() {
             self.feed.sent();
         }

@@ -7,15 +7,16 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::{Stream, stream::try_unfold};
 use quorate_core::{
-    coordination::{End, Reply},
+    coordination::{End, Patience, Reply},
     types::{Path, SessionId, Token},
-    wire::{Act, Claim, Denial},
+    wire::{Act, Claim, Denial, Request},
 };
 use quorate_proto::v1::{HoldLockResponse, LockExtended, LockHeld, LockLost, LockQueued, hold_lock_response::Message};
 use tokio::time::sleep;
 use tonic::Status;
 
 use crate::{
+    access::Permit,
     api::shared::{
         context::Context,
         coordination::{duration, reason, token},
@@ -37,6 +38,7 @@ const TOLD: usize = 100;
 #[derive(Debug)]
 pub struct Hold {
     context: Arc<Context>,
+    permit: Permit,
     claim: Claim,
     proof: Proof,
     /// The session that the call is; its time, as it is extended.
@@ -59,7 +61,17 @@ impl Hold {
     /// Of a session of the caller, which the caller keeps alive.
     pub fn of(context: &Arc<Context>, claim: Claim, proof: Proof) -> Self {
         let (context, told_of_queue) = (Arc::clone(context), false);
-        Self { context, claim, proof, own: None, asked: None, told_of_queue, held: None, over: false }
+        Self {
+            context,
+            permit: Permit::current(),
+            claim,
+            proof,
+            own: None,
+            asked: None,
+            told_of_queue,
+            held: None,
+            over: false,
+        }
     }
 
     /// Of the call itself.
@@ -83,7 +95,17 @@ impl Hold {
         loop {
             let call = match self.asked.take() {
                 Some(call) => call,
-                None => self.context.begin_call(Some(self.proof), None, Act::Acquire(self.claim.clone())).await?,
+                None => {
+                    // No change of the access rules takes a lock from its holder (A7).
+                    let permission = self.permit.permission().filter(|_| self.held.is_none());
+                    let request = Request {
+                        session: Some(self.proof),
+                        id: None,
+                        act: Act::Acquire(self.claim.clone()),
+                        permission,
+                    };
+                    self.context.handle.coordinate(request, Patience::Lost).await?
+                }
             };
             let call = self.asked.insert(call);
             let answered = tokio::select! {
@@ -94,6 +116,7 @@ impl Hold {
                 ((Ok(done), at), Some(call)) => return Ok(Held { call, token: granted(&done)?, at }),
                 // This agent missed what became of it: it may be held by now.
                 ((Ok(_) | Err(Denial::Uncertain), _), _) => {}
+                ((Err(Denial::Outdated(revision)), _), _) => self.permit.review(revision).await?,
                 ((Err(denial), _), _) => return Err(ApiError::Denied(denial)),
             }
         }

@@ -6,6 +6,7 @@ use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::{
+    access::{Need, Reach},
     types::{Epoch, Token},
     wire::{Act, Claim, Denial, Mode, NameKind},
 };
@@ -22,7 +23,7 @@ use super::shared::{
     error::ApiError,
     leader::granted,
     page::first_part,
-    request::{claimable, client_of, is_latest, label, path, proof, request_id, span},
+    request::{claimable, client_of, is_latest, label, path, proof, readable, request_id, require, span},
 };
 use crate::driver::Access;
 
@@ -76,7 +77,7 @@ impl Locks {
     }
 
     async fn get(&self, request: GetLockRequest) -> Result<GetLockResponse, ApiError> {
-        let wanted = path("path", &request.path)?;
+        let wanted = readable("path", &request.path)?;
         let found = move |access: Access<'_>| {
             let Some(state) = access.state() else { return Ok(GetLockResponse::default()) };
             let name = state.name(wanted.as_str());
@@ -132,6 +133,7 @@ impl LockService for Locks {
         let client = client_of(request.extensions());
         let HoldLockRequest { session, claim, ttl, label: text } = request.into_inner();
         let claim = claimed(claim)?;
+        require(Need::Path(claim.path.clone(), Reach::Use))?;
         let ttl = ttl.map(|ttl| span("ttl", ttl)).transpose()?.unwrap_or(TTL);
         let text = label("label", &text)?;
         let hold = if session.is_empty() {

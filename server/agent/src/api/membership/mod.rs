@@ -3,7 +3,7 @@
 pub mod changes;
 mod watch;
 
-use std::{pin::Pin, sync::Arc};
+use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::{
@@ -21,6 +21,7 @@ use tonic::{Request, Response, Status};
 use self::watch::{MembershipWatch, figures_interval};
 use super::shared::{
     context::Context,
+    deadline::in_time,
     error::ApiError,
     map,
     page::{self, Listing},
@@ -32,6 +33,9 @@ use super::shared::{
 const MAX_REASON: usize = 256;
 /// Nodes of a page unless told.
 const PAGE: usize = 1000;
+
+/// How long a departure waits for its record in the history. The agent cannot write it afterwards.
+const LAST_RECORD: Duration = Duration::from_millis(500);
 
 /// The service.
 #[derive(Clone, Debug)]
@@ -81,6 +85,7 @@ impl Membership {
         }
         let outcome = self.0.handle.evict(name.clone(), request.reason).await?;
         check(outcome, &name, "is evicted already")?;
+        self.0.audit(format!("eviction of {name} requested"));
         Ok(EvictNodeResponse { header: self.0.header() })
     }
 
@@ -88,6 +93,7 @@ impl Membership {
         let name = node_name("node_name", &request.node_name)?;
         let outcome = self.0.handle.readmit(name.clone()).await?;
         check(outcome, &name, "is not evicted")?;
+        self.0.audit(format!("readmission of {name} requested"));
         Ok(ReadmitNodeResponse { header: self.0.header() })
     }
 }
@@ -136,6 +142,10 @@ impl MembershipService for Membership {
     }
 
     async fn leave(&self, _: Request<LeaveRequest>) -> Result<Response<LeaveResponse>, Status> {
+        self.0.audit(format!("departure of {} requested", self.0.about.identity.name));
+        if self.0.handle.epoch() > 0 {
+            in_time(LAST_RECORD, self.0.gate.audit.recorded()).await;
+        }
         let confirmed = self.0.handle.leave().await.map_err(ApiError::from)?;
         Ok(Response::new(LeaveResponse { header: self.0.header(), confirmed }))
     }

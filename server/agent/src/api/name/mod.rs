@@ -19,14 +19,14 @@ use tonic::{Request, Response, Status};
 
 use self::watch::NameWatch;
 use super::shared::{
-    context::Context,
+    context::{Context, filtered},
     coordination::{binding, bindings, duration, token, weight},
     error::ApiError,
     page::{self, Listing},
-    request::{claimable, is_latest, path, prefix, proof, request_id, session_id},
+    request::{claimable, is_latest, path, prefix, proof, readable, request_id, session_id},
     watch::stream,
 };
-use crate::driver::Access;
+use crate::{access::Permit, driver::Access};
 
 /// How many bindings a page has when the client says nothing.
 const PAGE: usize = 100;
@@ -64,6 +64,8 @@ impl Names {
         let (size, listing) = (page::size(request.page_size, PAGE)?, Listing::of("names", &prefix));
         let after = listing.text(&request.page_token)?;
         let after = after.map(|text| place(&text).ok_or(ApiError::BadPageToken)).transpose()?;
+        let sight = Permit::current().sight();
+        let (shown, wanted) = (sight.clone(), prefix.clone());
         let page = move |access: Access<'_>| {
             let from = after.as_ref().map_or("", |(path, _)| path.as_str());
             let is_later = |one: &Binding| {
@@ -72,7 +74,7 @@ impl Names {
                     .is_none_or(|(path, session)| (one.path.as_str(), one.session) > (path.as_str(), *session))
             };
             let state = access.state().into_iter();
-            let rest = state.flat_map(|state| bindings(state, &prefix, from)).filter(is_later);
+            let rest = state.flat_map(|state| bindings(state, &shown, &wanted, from)).filter(is_later);
             (rest.take(size + 1).collect::<Vec<_>>(), access.all_reserved().and_then(duration))
         };
         let ((page, all_reserved_for), at) = self.0.look(is_latest(request.consistency), page).await?;
@@ -81,7 +83,12 @@ impl Names {
         let last = bindings.last().filter(|_| bindings.len() < found);
         let next_page_token =
             last.map(|last| listing.after_text(&format!("{} {}", last.session_id, last.path))).unwrap_or_default();
-        Ok(ListNamesResponse { header: self.0.header_when(at), bindings, next_page_token, all_reserved_for })
+        Ok(ListNamesResponse {
+            header: filtered(self.0.header_when(at), &sight, &prefix),
+            bindings,
+            next_page_token,
+            all_reserved_for,
+        })
     }
 }
 
@@ -105,7 +112,7 @@ impl NameService for Names {
 
     async fn get_name(&self, request: Request<GetNameRequest>) -> Result<Response<GetNameResponse>, Status> {
         let GetNameRequest { path: text, consistency } = request.into_inner();
-        let wanted = path("path", &text)?;
+        let wanted = readable("path", &text)?;
         let found = move |access: Access<'_>| {
             let name = access.state().and_then(|state| state.name(wanted.as_str()));
             let sessions = name.into_iter().flat_map(|name| name.holders.keys().map(move |session| (name, session)));
@@ -125,6 +132,7 @@ impl NameService for Names {
         let text = request.into_inner().path;
         let path = (!text.is_empty()).then(|| path("path", &text)).transpose()?;
         let (_, at) = self.0.coordinate(None, None, Act::EndReservation { path }).await?;
+        self.0.audit(format!("reservation of {} ended", if text.is_empty() { "all names" } else { &text }));
         Ok(Response::new(EndReservationResponse { header: self.0.header_when(at) }))
     }
 

@@ -2,13 +2,16 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use quorate_core::coordination::{News, What, state::Binding};
+use quorate_core::{
+    access::Sight,
+    coordination::{News, What, state::Binding},
+};
 use quorate_proto::v1::{
     Bookmark, NameSnapshot, NameUnbound, SnapshotReason, WatchNamesResponse, watch_names_response::Message,
 };
 
 use crate::api::shared::{
-    context::{Context, Watcher},
+    context::{Context, Watcher, filtered},
     coordination::{binding, bindings, reason, weight},
     cursor::Point,
     error::ApiError,
@@ -37,9 +40,9 @@ impl NameWatch {
         let cursor = context.cursors.read_point(cursor)?;
         let watcher = context.watcher()?;
         let wanted = prefix.clone();
-        let snapshot = move |access: crate::driver::Access<'_>| {
+        let snapshot = move |access: crate::driver::Access<'_>, sight: &Sight| {
             let state = access.state().into_iter();
-            state.flat_map(|state| bindings(state, &wanted, "").collect::<Vec<_>>()).collect()
+            state.flat_map(|state| bindings(state, sight, &wanted, "").collect::<Vec<_>>()).collect()
         };
         let feed = NewsFeed::open(context, cursor, snapshot).await?;
         let (context, ready) = (Arc::clone(context), VecDeque::new());
@@ -48,7 +51,7 @@ impl NameWatch {
 
     fn say(&mut self, at: Point, resumable: bool, message: Message) {
         let cursor = if resumable { self.context.cursors.write_point(at) } else { String::new() };
-        let header = self.context.header_when(At(at.revision));
+        let header = filtered(self.context.header_when(At(at.revision)), self.feed.sight(), &self.prefix);
         self.ready.push_back(WatchNamesResponse { header, cursor, message: Some(message) });
     }
 

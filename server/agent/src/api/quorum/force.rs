@@ -38,6 +38,7 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
     };
     let members = members(context);
     if !request.dry_run {
+        context.audit("new cluster requested");
         // After the limit, the answer has the state of quorum at that time.
         let _ = timeout(PATIENCE, formed(context, cluster)).await;
     }

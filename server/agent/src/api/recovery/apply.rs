@@ -17,7 +17,7 @@ use quorate_proto::{
     v1::{self, ApplyServicesRequest, ApplyServicesResponse, ServiceChange, service::Kind},
 };
 
-use super::{ApiError, Recoveries, TRIES};
+use super::{ApiError, Recoveries, TRIES, rights};
 use crate::{consensus, definition, services::metadata};
 
 impl Recoveries {
@@ -35,6 +35,7 @@ impl Recoveries {
                 return Err(ApiError::Conflict("the service definitions have changed since that revision"));
             }
             let (edits, changes) = plan(catalog, &services, request.prune);
+            rights::check_edits(catalog, &edits)?;
             check(catalog, &edits, most)?;
             let mut response = ApplyServicesResponse {
                 header: self.0.header_of(&database),

@@ -9,7 +9,7 @@ use quorate_proto::{
     v1::{ControlServiceRequest, Maintenance, control_service_request::Action},
 };
 
-use super::{ApiError, Recoveries};
+use super::{ApiError, Recoveries, rights};
 use crate::api::shared::request::node_name;
 
 /// Most bytes of a reason.
@@ -19,6 +19,7 @@ impl Recoveries {
     /// Does what is asked for; returns the revision of definitions and decisions after that.
     pub(super) async fn control(&self, request: ControlServiceRequest) -> Result<u64, ApiError> {
         let action = request.action.ok_or_else(|| ApiError::bad_request("action", "is missing"))?;
+        rights::check_action(&action)?;
         match action {
             Action::Start(name) => self.intend("action.start", &name, Wish::Start).await,
             Action::Stop(name) => self.intend("action.stop", &name, Wish::Stop).await,
@@ -110,7 +111,14 @@ impl Recoveries {
     /// Has the primary do something at once.
     async fn direct(&self, asked: Asked, service: &str, node: &str) -> Result<u64, ApiError> {
         match self.ask(asked).await? {
-            Answered::Done(_) => Ok(self.catalog().await?.revision),
+            Answered::Done(_) => {
+                self.0.audit(if node.is_empty() {
+                    format!("restart of {service} requested")
+                } else {
+                    format!("move of {service} to {node} requested")
+                });
+                Ok(self.catalog().await?.revision)
+            }
             Answered::Refused(refusal) => Err(match refusal.kind() {
                 RecoveryRefusalKind::UnknownNode => ApiError::NodeNotFound { name: node.to_owned() },
                 RecoveryRefusalKind::CannotMove => ApiError::CannotMove(refusal.text),

@@ -4,6 +4,7 @@ mod apply;
 mod control;
 mod output;
 mod participate;
+mod rights;
 mod watch;
 
 use std::{collections::BTreeSet, pin::Pin, sync::Arc, time::Duration};

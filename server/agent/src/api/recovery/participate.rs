@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
 use crate::{
+    access::Permit,
     api::shared::{context::Context, error::ApiError, request::span, watch::QUIET},
     driver::Participation,
     recovery_status::phase_out,
@@ -35,6 +36,7 @@ pub(super) struct Program {
     context: Arc<Context>,
     said: Streaming<ParticipateRequest>,
     part: Participation,
+    permit: Permit,
 }
 
 impl Program {
@@ -53,13 +55,14 @@ impl Program {
             ApiError::LimitReached { limit, .. } => ApiError::LimitReached { what: "participants", limit },
             other => other,
         })?;
-        Ok(Self { context, said, part })
+        Ok(Self { context, said, part, permit: Permit::current() })
     }
 
     /// What it is told.
     pub fn stream(self) -> impl Stream<Item = Result<ParticipateResponse, Status>> + Send {
         try_unfold(self, async |mut program| {
             let told = program.next().await?;
+            program.permit.review(0).await.map_err(ApiError::from)?;
             let header = program.context.header();
             Ok(told.map(|told| (ParticipateResponse { header, message: Some(told) }, program)))
         })

@@ -19,7 +19,7 @@ use tonic::{Extensions, Request, Response, Status, Streaming};
 
 use self::tie::Process;
 use super::shared::{
-    context::Context,
+    context::{Context, filtered},
     coordination::{duration, session},
     deadline::in_time,
     error::ApiError,
@@ -27,7 +27,10 @@ use super::shared::{
     page::{self, Listing},
     request::{Proof, client_of, label, proof, request_id, session_id, session_token, span},
 };
-use crate::driver::{Access, Call};
+use crate::{
+    access::Permit,
+    driver::{Access, Call},
+};
 
 /// The time of a session when the client says nothing.
 const TTL: Duration = Duration::from_secs(10);
@@ -136,22 +139,27 @@ impl SessionService for Sessions {
         &self,
         request: Request<Streaming<KeepAliveRequest>>,
     ) -> Result<Response<Self::KeepAliveStream>, Status> {
-        let begun = (self.clone(), request.into_inner(), None);
-        let answers = try_unfold(begun, async |(service, mut signs, mut last)| {
-            let answer = service.next_answer(&mut signs, &mut last).await?;
-            Ok(answer.map(|answer| (answer, (service, signs, last))))
+        let begun = (self.clone(), Permit::current(), request.into_inner(), None);
+        let answers = try_unfold(begun, async |(service, permit, mut signs, mut last)| {
+            let answer = permit.clone().scope(service.next_answer(&mut signs, &mut last)).await?;
+            Ok(answer.map(|answer| (answer, (service, permit, signs, last))))
         });
         Ok(Response::new(Box::pin(answers)))
     }
 
     async fn get_session(&self, request: Request<GetSessionRequest>) -> Result<Response<GetSessionResponse>, Status> {
         let id = session_id("session_id", &request.into_inner().session_id)?;
+        let sight = Permit::current().sight();
+        let shown = sight.clone();
         let found = move |access: Access<'_>| {
             let known = access.state().and_then(|state| state.session(id));
-            known.map(|known| session(known, access)).ok_or_else(|| absent(access.state(), id))
+            known.map(|known| session(known, access, &shown)).ok_or_else(|| absent(access.state(), id))
         };
         let (found, at) = self.0.look(false, found).await?;
-        Ok(Response::new(GetSessionResponse { header: self.0.header_when(at), session: Some(found?) }))
+        Ok(Response::new(GetSessionResponse {
+            header: filtered(self.0.header_when(at), &sight, ""),
+            session: Some(found?),
+        }))
     }
 
     async fn list_sessions(
@@ -163,21 +171,29 @@ impl SessionService for Sessions {
         let after = listing.text(&page_token)?;
         let after =
             after.map(|text| session_id("page_token", &text)).transpose().map_err(|_| ApiError::BadPageToken)?;
+        let sight = Permit::current().sight();
+        let shown = sight.clone();
         let page = move |access: Access<'_>| {
             let all = access.state().into_iter().flat_map(state::State::sessions);
             let rest = all.filter(|known| after.is_none_or(|after| known.id > after));
-            rest.take(size + 1).map(|known| session(known, access)).collect::<Vec<_>>()
+            rest.take(size + 1).map(|known| session(known, access, &shown)).collect::<Vec<_>>()
         };
         let (mut sessions, at) = self.0.look(false, page).await?;
         let next_page_token =
             page::cut(&mut sessions, size).map(|last| listing.after_text(&last.session_id)).unwrap_or_default();
-        Ok(Response::new(ListSessionsResponse { header: self.0.header_when(at), sessions, next_page_token }))
+        Ok(Response::new(ListSessionsResponse {
+            header: filtered(self.0.header_when(at), &sight, ""),
+            sessions,
+            next_page_token,
+        }))
     }
 
     async fn end_session(&self, request: Request<EndSessionRequest>) -> Result<Response<EndSessionResponse>, Status> {
         let EndSessionRequest { session_id: id, release_now } = request.into_inner();
-        let act = Act::EndSession { session: session_id("session_id", &id)?, at_once: release_now };
+        let session = session_id("session_id", &id)?;
+        let act = Act::EndSession { session, at_once: release_now };
         let (_, at) = self.0.coordinate(None, None, act).await?;
+        self.0.audit(format!("session {session} ended"));
         Ok(Response::new(EndSessionResponse { header: self.0.header_when(at) }))
     }
 

@@ -2,7 +2,10 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use quorate_core::types::{Address, Identity, Network, ViewId, WallTime};
+use quorate_core::{
+    access::Sight,
+    types::{Address, Identity, Network, ViewId, WallTime},
+};
 use quorate_proto::v1::ResponseHeader;
 use quorate_values::Since;
 use tokio::{
@@ -12,7 +15,12 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map};
-use crate::{driver::Handle, metrics::Metrics, problems::Problems};
+use crate::{
+    access::{Gate, Permit, WatchPlace},
+    driver::Handle,
+    metrics::Metrics,
+    problems::Problems,
+};
 
 /// What the agent says of itself.
 #[derive(Clone, Debug)]
@@ -23,6 +31,8 @@ pub struct About {
     pub cluster: String,
     /// Its name and those of the clusters above it, the next one first.
     pub levels: Vec<String>,
+    /// Its name as a site of the cluster above; empty without one.
+    pub site: String,
     /// How many clusters of clusters are between it and that of the agent.
     pub level: u32,
     /// Who the node is.
@@ -50,6 +60,8 @@ pub struct About {
 pub struct Context {
     /// The way to the driver.
     pub handle: Handle,
+    /// Access control.
+    pub gate: Arc<Gate>,
     /// The agent.
     pub about: About,
     /// Cursors of this cluster.
@@ -72,6 +84,7 @@ pub struct Context {
 pub struct Watcher {
     permit: Option<OwnedSemaphorePermit>,
     context: Arc<Context>,
+    _place: WatchPlace,
 }
 
 impl Context {
@@ -79,6 +92,7 @@ impl Context {
     #[must_use]
     pub fn new(
         handle: Handle,
+        gate: Arc<Gate>,
         about: About,
         metrics: Metrics,
         max_watchers: usize,
@@ -89,7 +103,7 @@ impl Context {
         let watchers = Arc::new(Semaphore::new(max_watchers));
         let recovery = Follower::new(handle.clone(), stopping.clone());
         let (problems, value_news) = (Problems::default(), Coalesced::default());
-        Self { handle, about, cursors, recovery, stopping, problems, value_news, metrics, watchers, max_watchers }
+        Self { handle, gate, about, cursors, recovery, stopping, problems, value_news, metrics, watchers, max_watchers }
     }
 
     /// The same with what tells of problems.
@@ -113,6 +127,7 @@ impl Context {
             view_id: head.map(map::view_id),
             epoch: self.handle.epoch(),
             revision: 0,
+            filtered: false,
         })
     }
 
@@ -122,21 +137,33 @@ impl Context {
         self.header_at(self.handle.view().view.as_ref().map(|view| &view.id))
     }
 
+    /// Records in the history what the caller did. Changes of the cluster database need no such call.
+    pub fn audit(&self, text: impl Into<String>) {
+        Permit::current().audit(text.into());
+    }
+
     /// Takes a place among the watch streams.
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
     pub fn watcher(self: &Arc<Self>) -> Result<Watcher, ApiError> {
+        let place = Permit::current().watch()?;
         let permit = Arc::clone(&self.watchers).try_acquire_owned();
         let limit = Some(self.max_watchers);
         let permit = permit.map_err(|_| ApiError::LimitReached { what: "watch streams", limit })?;
         self.count_watchers();
-        Ok(Watcher { permit: Some(permit), context: Arc::clone(self) })
+        Ok(Watcher { permit: Some(permit), context: Arc::clone(self), _place: place })
     }
 
     fn count_watchers(&self) {
         self.metrics.watchers(self.max_watchers - self.watchers.available_permits());
     }
+}
+
+/// The header of a list or a watch of the paths that begin with `prefix`.
+#[must_use]
+pub fn filtered(header: Option<ResponseHeader>, sight: &Sight, prefix: &str) -> Option<ResponseHeader> {
+    header.map(|header| ResponseHeader { filtered: sight.hides_some(prefix), ..header })
 }
 
 impl Drop for Watcher {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_core::{
+    access::Sight,
     coordination::{
         End, State,
         state::{self, Binding},
@@ -64,10 +65,17 @@ pub fn duration(span: Duration) -> Option<prost_types::Duration> {
     Some(map::duration(span))
 }
 
-/// The bindings of all paths that begin with `prefix`, from one on.
-pub fn bindings<'a>(state: &'a State, prefix: &'a str, from: &'a str) -> impl Iterator<Item = Binding> + 'a {
+/// The visible bindings of all paths that begin with `prefix`, from one on.
+pub fn bindings<'a>(
+    state: &'a State,
+    sight: &'a Sight,
+    prefix: &'a str,
+    from: &'a str,
+) -> impl Iterator<Item = Binding> + 'a {
     let names = state.names_from(from.max(prefix)).take_while(move |(path, _)| path.as_str().starts_with(prefix));
-    names.flat_map(|(path, name)| name.holders.keys().filter_map(move |session| name.binding(path, *session)))
+    names
+        .filter(|(path, _)| sight.shows(path.as_str()))
+        .flat_map(|(path, name)| name.holders.keys().filter_map(move |session| name.binding(path, *session)))
 }
 
 /// Why something ended, as the API tells it.
@@ -85,27 +93,41 @@ fn count(items: usize) -> u32 {
     u32::try_from(items).unwrap_or(u32::MAX)
 }
 
-/// A session, as the API tells it.
+/// A text such as the label of a session. It may name a path, so callers from whom paths are hidden do not get it (A2).
 #[must_use]
-pub fn session(known: &state::Session, access: Access<'_>) -> v1::Session {
+pub fn free_text(text: &str, sight: &Sight) -> String {
+    if sight.is_full() { text.to_owned() } else { String::new() }
+}
+
+/// A session, as far as the caller may see it.
+#[must_use]
+pub fn session(known: &state::Session, access: Access<'_>, sight: &Sight) -> v1::Session {
+    let [names, barriers] =
+        [&known.names, &known.barriers].map(|paths| paths.iter().filter(|path| sight.shows(path.as_str())));
     v1::Session {
         session_id: known.id.to_string(),
-        label: known.label.to_string(),
-        group: known.group.to_string(),
+        account: known.account.to_string(),
+        label: free_text(&known.label, sight),
+        group: free_text(&known.group, sight),
         ttl: duration(known.ttl),
         node_name: known.node.to_string(),
         left: access.left(known.id).and_then(duration),
-        paths: first_texts(&known.names),
-        barrier_paths: first_texts(&known.barriers),
-        path_count: count(known.names.len()),
-        barrier_path_count: count(known.barriers.len()),
+        paths: first_texts(names.clone()),
+        barrier_paths: first_texts(barriers.clone()),
+        path_count: count(names.count()),
+        barrier_path_count: count(barriers.count()),
     }
 }
 
-/// The barriers whose paths begin with `prefix`, from one on.
-pub fn barriers<'a>(state: &'a State, prefix: &'a str, from: &'a str) -> impl Iterator<Item = v1::Barrier> + 'a {
+/// The visible barriers whose paths begin with `prefix`, from one on.
+pub fn barriers<'a>(
+    state: &'a State,
+    sight: &'a Sight,
+    prefix: &'a str,
+    from: &'a str,
+) -> impl Iterator<Item = v1::Barrier> + 'a {
     let all = state.barriers_from(from.max(prefix)).take_while(move |(path, _)| path.as_str().starts_with(prefix));
-    all.map(|(path, known)| barrier(state, path, known))
+    all.filter(|(path, _)| sight.shows(path.as_str())).map(|(path, known)| barrier(state, path, known))
 }
 
 pub fn barrier(state: &State, path: &Path, known: &state::Barrier) -> v1::Barrier {

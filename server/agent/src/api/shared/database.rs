@@ -12,6 +12,7 @@ use super::{
     error::ApiError,
 };
 use crate::{
+    access::Permit,
     clock::wall,
     consensus::{self, Answer},
 };
@@ -36,9 +37,10 @@ impl Context {
     /// [`ApiError::QuorumLost`], [`ApiError::OutcomeUnknown`], [`ApiError::Stopping`].
     pub async fn propose(&self, proposal: Vec<u8>) -> Result<Applied, ApiError> {
         let (begun, patience) = (Instant::now(), patience(PATIENCE));
-        let mut unsure = false;
+        let (permit, mut unsure) = (Permit::current(), false);
         loop {
-            match self.handle.propose(proposal.clone()).await? {
+            match self.handle.propose(consensus::signed(&proposal, permit.signature())).await? {
+                Answer::Applied(Applied::Outdated(revision)) => permit.review(revision).await?,
                 Answer::Applied(applied) => return Ok(applied),
                 Answer::Refused => {}
                 Answer::Unknown => unsure = true,
@@ -61,7 +63,13 @@ impl Context {
         if self.handle.cluster().is_none() {
             return Err(ApiError::unformed());
         }
-        in_time(PATIENCE, self.handle.database()).await.ok_or(ApiError::QuorumLost)??.ok_or(ApiError::QuorumLost)
+        let database = in_time(PATIENCE, self.handle.database())
+            .await
+            .ok_or(ApiError::QuorumLost)??
+            .ok_or(ApiError::QuorumLost)?;
+        self.gate.rules.offer(&database.rules.access);
+        Permit::current().review(0).await?;
+        Ok(database)
     }
 
     /// What an answer out of the database was true at.

@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt};
 
 use super::reasons::{limit_of, range_of, why_broken};
-use crate::driver::HandleError;
+use crate::{access::AccessError, driver::HandleError};
 
 /// How an operator allows a host name.
 const ALLOW: &str = "to allow a host name, add it to api.allowed_hosts (--api-allowed-host, QUORATE_API_ALLOWED_HOST)";
@@ -127,6 +127,17 @@ pub enum ApiError {
         /// The origin, as the request has it.
         origin: String,
     },
+    /// Access control stopped the call. Nothing was changed.
+    #[error("{0}")]
+    Access(#[from] AccessError),
+    /// A member does not support what the call needs. Nothing was changed.
+    #[error("member '{name}' is too old for {feature}: upgrade it first")]
+    TooOld {
+        /// The member.
+        name: String,
+        /// What it lacks.
+        feature: &'static str,
+    },
     /// A fault of the agent itself.
     #[error("{0}")]
     Internal(&'static str),
@@ -151,6 +162,7 @@ fn denied(denial: &Denial) -> String {
         Denial::Changed { modified } => format!("the binding was last changed at revision {modified}"),
         Denial::OtherKind { kind } => format!("the name is already in use as {}", kind_word(*kind)),
         Denial::OtherMode { mode } => format!("the name is already in use with mode {}", mode_word(*mode)),
+        Denial::Outdated(_) => AccessError::NoRules.to_string(),
         Denial::OtherPlan => "barrier exists with different settings".into(),
         Denial::NotThere => "barrier is empty, or this session has not joined".into(),
         Denial::OtherGroup => "the barrier waits for a group, and this session does not belong to it".into(),
@@ -205,6 +217,7 @@ fn kind_of(denial: &Denial) -> (Code, ErrorReason) {
         Denial::NotThere => (Code::NotFound, ErrorReason::BarrierNotThere),
         Denial::Broken { .. } | Denial::Forgotten => (Code::Aborted, ErrorReason::BarrierBroken),
         Denial::OfAgent => (Code::FailedPrecondition, ErrorReason::ClusterState),
+        Denial::Outdated(_) => (Code::Unavailable, ErrorReason::NotServed),
         Denial::Uncertain => (Code::Unavailable, ErrorReason::OutcomeUnknown),
         Denial::OutOfRange(_) => (Code::InvalidArgument, ErrorReason::BadRequest),
         Denial::OtherRequest => (Code::InvalidArgument, ErrorReason::RequestIdUsed),
@@ -254,14 +267,18 @@ impl ApiError {
             Self::Stopping => (Code::Unavailable, ErrorReason::Stopping),
             Self::BadCursor(_) => (Code::InvalidArgument, ErrorReason::BadCursor),
             Self::BadPageToken => (Code::InvalidArgument, ErrorReason::BadPageToken),
-            Self::LimitReached { .. } => (Code::ResourceExhausted, ErrorReason::LimitReached),
+            Self::LimitReached { .. } | Self::Access(AccessError::Limit(..)) => {
+                (Code::ResourceExhausted, ErrorReason::LimitReached)
+            }
             Self::EvictionState { .. } => (Code::FailedPrecondition, ErrorReason::EvictionState),
             Self::QuorumLost | Self::NoSeat => (Code::Unavailable, ErrorReason::QuorumLost),
             Self::OutcomeUnknown => (Code::Unavailable, ErrorReason::OutcomeUnknown),
-            Self::ClusterState { .. } => (Code::FailedPrecondition, ErrorReason::ClusterState),
+            Self::ClusterState { .. } | Self::TooOld { .. } => (Code::FailedPrecondition, ErrorReason::ClusterState),
             Self::BadBackup(_) => (Code::InvalidArgument, ErrorReason::BadBackup),
             Self::Conflict(_) => (Code::Aborted, ErrorReason::Conflict),
-            Self::NotServed => (Code::Unavailable, ErrorReason::NotServed),
+            Self::Access(AccessError::Denied { .. }) => (Code::PermissionDenied, ErrorReason::AccessDenied),
+            Self::Access(AccessError::Key(_)) => (Code::Unauthenticated, ErrorReason::BadKey),
+            Self::NotServed | Self::Access(AccessError::NoRules) => (Code::Unavailable, ErrorReason::NotServed),
             Self::Denied(denial) => kind_of(denial),
             Self::ValueChanged { .. } => (Code::Aborted, ErrorReason::ValueChanged),
             Self::ServiceInvalid(_) => (Code::InvalidArgument, ErrorReason::ServiceInvalid),
@@ -287,6 +304,13 @@ impl ApiError {
                 let limit = limit.map(|limit| ("limit", limit.to_string()));
                 [("limit_of", (*what).to_owned())].into_iter().chain(limit).collect()
             }
+            Self::Access(AccessError::Denied { account, lacks, .. }) => {
+                vec![("account", account.to_string()), ("lacks", lacks.clone())]
+            }
+            Self::Access(AccessError::Limit(what, limit)) => {
+                vec![("limit_of", (*what).to_owned()), ("limit", limit.to_string())]
+            }
+            Self::TooOld { name, .. } => vec![("state", "too_old".to_owned()), ("node_name", name.clone())],
             Self::Denied(denial) => metadata_of(denial),
             Self::HostNotAllowed { host } => vec![("host", host.clone())],
             Self::OriginNotAllowed { origin } => vec![("origin", origin.clone())],

@@ -11,7 +11,7 @@ use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{context::Context, error::ApiError, leader::opening, request::Proof};
-use crate::clock::Clock;
+use crate::{access::Permit, clock::Clock};
 
 /// A session that lasts as long as this.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ impl Implicit {
         let (extend, end) = watch::channel(begun + ttl);
         let (stop, until) = (CancellationToken::new(), Until { clock: Arc::clone(&clock), end });
         let lease = Lease { context: Arc::clone(context), proof: (session, secret), ttl, clock, extend };
-        tokio::spawn(lease.keep(stop.clone()));
+        tokio::spawn(lease.keep(Permit::current(), stop.clone()));
         Ok(Self { proof: (session, secret), until, _end: stop.drop_guard() })
     }
 
@@ -103,12 +103,16 @@ struct Lease {
 
 impl Lease {
     /// Keeps it alive until `stop`, then closes it.
-    async fn keep(self, stop: CancellationToken) {
+    async fn keep(self, permit: Permit, stop: CancellationToken) {
         let Self { context, proof, ttl, clock, extend } = self;
         loop {
             tokio::select! {
                 () = stop.cancelled() => break,
                 () = sleep(ttl / 3) => {}
+            }
+            // The session of a removed account runs out. Closing it would free a lock on which the client still relies (A7).
+            if permit.require_session(proof.1).is_err() {
+                return;
             }
             let sent = clock.now().at;
             tokio::select! {

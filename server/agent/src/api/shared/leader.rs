@@ -3,8 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
+    access::{Need, Reach},
     coordination::{Patience, Reply},
-    types::{Epoch, Revision, Secret, Token},
+    types::{Epoch, Path, Revision, Secret, Token},
     wire::{Act, Denial, Done, Opening, Request},
 };
 use quorate_proto::v1::ResponseHeader;
@@ -12,7 +13,10 @@ use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::{context::Context, deadline::in_time, error::ApiError, request::Proof};
-use crate::driver::{Access, Call, Committed};
+use crate::{
+    access::{AccessError, Permit},
+    driver::{Access, Call, Committed},
+};
 
 /// The limit of a call that does not wait for other clients. It covers a change of the leader.
 pub const PATIENCE: Duration = Duration::from_secs(10);
@@ -66,22 +70,51 @@ impl Context {
     }
 
     /// Asks; again when this agent has missed what became of it, which the same id makes safe.
-    async fn await_answer(&self, request: Request, patience: Patience) -> Result<Answered, ApiError> {
+    async fn await_answer(&self, mut request: Request, patience: Patience) -> Result<Answered, ApiError> {
+        let permit = Permit::current();
+        self.authorize(&permit, &request).await?;
         loop {
+            request.permission = if request.act.only_keeps_or_releases() { None } else { permit.permission() };
             let mut call = self.handle.coordinate(request.clone(), patience).await?;
             match answer(&mut call).await? {
                 (Err(Denial::Uncertain), _) => {}
+                (Err(Denial::Outdated(revision)), _) => permit.review(revision).await?,
                 (outcome, at) => return Ok((outcome.map_err(ApiError::Denied)?, at)),
             }
         }
     }
 
-    /// A request whose answer and end are told one after the other.
+    /// Checks the path of a request.
+    async fn authorize(&self, permit: &Permit, request: &Request) -> Result<(), ApiError> {
+        let need = match (&request.act, request.session) {
+            // Only a holder may release a hidden path. The answer would tell others whether it is in use (A2).
+            (Act::Unbind { path, .. } | Act::Release { path, .. } | Act::Leave { path }, Some(proof))
+                if permit.is_hidden(path) =>
+            {
+                self.is_stranger(proof, path.clone()).await?.then(|| Need::Path(path.clone(), Reach::See))
+            }
+            (act, _) => Need::of_act(act),
+        };
+        Ok(need.map_or(Ok(()), |need| permit.require(need))?)
+    }
+
+    /// Whether a session exists, and has no place at this path.
+    async fn is_stranger(&self, (session, secret): Proof, path: Path) -> Result<bool, ApiError> {
+        let (synced, _) = answer(&mut self.begin_call(None, None, Act::Sync).await?).await?;
+        synced.map_err(ApiError::Denied)?;
+        let look = self.handle.look(move |access| {
+            let known = access.state().and_then(|state| state.check(session, secret).ok());
+            known.is_some_and(|known| !known.names.contains(&path) && !known.barriers.contains(&path))
+        });
+        Ok(look.await?)
+    }
+
+    /// A request whose answer and end are told one after the other. Access rules do not apply to it.
     ///
     /// # Errors
     /// [`ApiError::Stopping`].
     pub async fn begin_call(&self, session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Result<Call, ApiError> {
-        Ok(self.handle.coordinate(Request { session, id, act }, Patience::Lost).await?)
+        Ok(self.handle.coordinate(Request { session, id, act, permission: None }, Patience::Lost).await?)
     }
 
     /// Looks at the state of this agent. With `latest`, it first asks the leader for the end of the log, and waits for that revision.
@@ -93,16 +126,23 @@ impl Context {
         latest: bool,
         look: impl FnOnce(Access<'_>) -> T + Send + 'static,
     ) -> Result<(T, At), ApiError> {
+        let permit = Permit::current();
+        let sight = permit.sight();
         if latest {
             self.coordinate(None, None, Act::Sync).await?;
         }
         // An agent that has just started gets its copy before long.
         self.await_committed(|committed| committed.origin != Epoch::default()).await?;
         let seen = self.handle.look(|access| {
-            let at = access.state().map(|state| (state.origin(), state.revision()));
+            let at = access.state().map(|state| (state.origin(), state.revision(), state.rules_revision()));
             at.map(|at| (look(access), at))
         });
-        let (value, (origin, revision)) = seen.await?.ok_or(ApiError::NotServed)?;
+        let (value, (origin, revision, rules)) = seen.await?.ok_or(ApiError::NotServed)?;
+        // The state must not be newer than the rules by which the caller sees it.
+        permit.review(rules).await?;
+        if permit.sight() != sight {
+            return Err(AccessError::NoRules.into());
+        }
         // The leader is ahead of the committed entries. An answer must not show what may still be lost.
         let reached =
             self.await_committed(|committed| committed.origin != origin || committed.revision >= revision).await?;
@@ -132,7 +172,7 @@ impl Context {
 fn request(session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Request {
     let repeats = matches!(act, Act::Renew | Act::Close | Act::Sync);
     let id = id.or_else(|| (!repeats).then(|| Uuid::new_v4().simple().to_string().into()));
-    Request { session, id, act }
+    Request { session, id, act, permission: None }
 }
 
 /// The answer to a call.
@@ -151,7 +191,8 @@ pub async fn answer(call: &mut Call) -> Result<(Result<Done, Denial>, At), ApiEr
 /// What a session that is opened through this agent is to be.
 #[must_use]
 pub fn opening(context: &Context, ttl: Duration, text: Arc<str>, group: Arc<str>, client: Arc<str>) -> Opening {
-    let (secret, node) = (Secret(*Uuid::new_v4().as_bytes()), context.about.identity.name.clone());
+    let (secret, node) =
+        (Permit::current().bind(Secret(*Uuid::new_v4().as_bytes())), context.about.identity.name.clone());
     Opening { ttl, secret, label: text, group, client, node, member: None }
 }
 

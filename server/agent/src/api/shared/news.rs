@@ -2,11 +2,13 @@
 //!
 //! The beginning and the place in the stream of changes are taken in one step of the driver, so nothing is missed or told
 //! twice in between (E1). When a reader is too slow, or its agent got a new copy, the stream starts over and says so.
+//! So it does when the access rules change which paths the reader may see.
 
 use std::{fmt, sync::Arc};
 
 use quorate_core::{
-    coordination::{News, Update},
+    access::Sight,
+    coordination::{News, Update, What},
     types::Revision,
 };
 use quorate_proto::v1::SnapshotReason;
@@ -21,7 +23,7 @@ use super::{
     error::ApiError,
     watch::QUIET,
 };
-use crate::driver::Access;
+use crate::{access::Permit, driver::Access};
 
 /// The next thing a reader has to deal with.
 #[derive(Debug)]
@@ -34,11 +36,17 @@ pub enum Step<T> {
     Quiet(Point),
 }
 
+/// Makes what a stream begins with.
+type Snapshot<T> = Arc<dyn Fn(Access<'_>, &Sight) -> T + Send + Sync>;
+
 /// The changes for one reader; `T` is what it begins with.
 pub struct NewsFeed<T> {
-    snapshot: Arc<dyn Fn(Access<'_>) -> T + Send + Sync>,
+    snapshot: Snapshot<T>,
     live: broadcast::Receiver<Arc<Update>>,
-    beginning: Option<Step<T>>,
+    /// The next step, while the access rules for it are checked.
+    pending: Option<Step<T>>,
+    /// What the reader could see when the stream began, or started over.
+    sight: Sight,
     /// Why it has to start over, if it has to.
     stale: Option<SnapshotReason>,
     at: Point,
@@ -59,9 +67,9 @@ impl<T: Send + 'static> NewsFeed<T> {
     pub async fn open(
         context: &Context,
         cursor: Option<Point>,
-        snapshot: impl Fn(Access<'_>) -> T + Send + Sync + 'static,
+        snapshot: impl Fn(Access<'_>, &Sight) -> T + Send + Sync + 'static,
     ) -> Result<Self, ApiError> {
-        let snapshot: Arc<dyn Fn(Access<'_>) -> T + Send + Sync> = Arc::new(snapshot);
+        let snapshot: Snapshot<T> = Arc::new(snapshot);
         if let Some(cursor) = cursor {
             // Another agent may be ahead of this one: what it told is here before long.
             context
@@ -70,7 +78,20 @@ impl<T: Send + 'static> NewsFeed<T> {
         }
         let reason = if cursor.is_some() { SnapshotReason::HistoryDropped } else { SnapshotReason::Start };
         let (live, beginning, at) = begin(context, cursor, reason, &snapshot).await?;
-        Ok(Self { snapshot, live, beginning: Some(beginning), stale: None, at, quiet_at: Instant::now() + QUIET })
+        Ok(Self {
+            snapshot,
+            live,
+            pending: Some(beginning),
+            sight: Permit::current().sight(),
+            stale: None,
+            at,
+            quiet_at: Instant::now() + QUIET,
+        })
+    }
+
+    /// The paths that the reader may see.
+    pub fn sight(&self) -> &Sight {
+        &self.sight
     }
 
     /// Puts the next sign off: something was sent.
@@ -86,11 +107,30 @@ impl<T: Send + 'static> NewsFeed<T> {
         loop {
             if let Some(reason) = self.stale {
                 // The reader gets the changes that it missed, if they are still known. Otherwise the stream starts over.
-                let (live, beginning, at) = begin(context, Some(self.at), reason, &self.snapshot).await?;
-                (self.live, self.beginning, self.at, self.stale) = (live, Some(beginning), at, None);
+                let sight = Permit::current().sight();
+                let (cursor, reason) =
+                    if sight == self.sight { (Some(self.at), reason) } else { (None, SnapshotReason::AccessChanged) };
+                let (live, beginning, at) =
+                    begin(context, cursor.filter(|_| reason != SnapshotReason::AccessChanged), reason, &self.snapshot)
+                        .await?;
+                self.sight = sight;
+                (self.live, self.pending, self.at, self.stale) = (live, Some(beginning), at, None);
             }
-            if let Some(beginning) = self.beginning.take() {
-                return Ok(beginning);
+            if self.pending.is_some() {
+                let permit = Permit::current();
+                let least = if let Some(Step::News(news)) = &self.pending { newest_rules(news) } else { None };
+                permit.review(least.unwrap_or_default()).await?;
+                match self.pending.take().filter(|_| permit.sight() == self.sight) {
+                    Some(Step::News(mut news)) => {
+                        news.retain(|(_, one)| is_visible(one, &self.sight));
+                        return Ok(Step::News(news));
+                    }
+                    Some(step) => return Ok(step),
+                    None => {
+                        self.stale = Some(SnapshotReason::AccessChanged);
+                        continue;
+                    }
+                }
             }
             self.stale = Some(tokio::select! {
                 biased;
@@ -102,7 +142,8 @@ impl<T: Send + 'static> NewsFeed<T> {
                             if update.revision > self.at.revision {
                                 self.at = Point { revision: update.revision, told: WHOLE, ..self.at };
                             }
-                            return Ok(Step::News(fresh));
+                            self.pending = Some(Step::News(fresh));
+                            continue;
                         }
                         _ => SnapshotReason::HistoryDropped,
                     },
@@ -111,7 +152,8 @@ impl<T: Send + 'static> NewsFeed<T> {
                 },
                 () = sleep_until(self.quiet_at) => {
                     self.sent();
-                    return Ok(Step::Quiet(self.at));
+                    self.pending = Some(Step::Quiet(self.at));
+                    continue;
                 }
             });
         }
@@ -125,9 +167,9 @@ async fn begin<T: Send + 'static>(
     context: &Context,
     cursor: Option<Point>,
     reason: SnapshotReason,
-    snapshot: &Arc<dyn Fn(Access<'_>) -> T + Send + Sync>,
+    snapshot: &Snapshot<T>,
 ) -> Result<Beginning<T>, ApiError> {
-    let snapshot = Arc::clone(snapshot);
+    let (snapshot, sight) = (Arc::clone(snapshot), Permit::current().sight());
     let look = move |access: Access<'_>| {
         let live = access.watch();
         let here = access.state().map(|state| (state.origin(), state.revision())).unwrap_or_default();
@@ -140,12 +182,30 @@ async fn begin<T: Send + 'static>(
             (Some(missed), Some(cursor)) => {
                 // What is not committed yet comes live.
                 let last = missed.last().map(|last| Point { revision: last.revision, told: WHOLE, ..cursor });
-                (live, Step::News(after(cursor, missed.into_iter())), last.unwrap_or(cursor))
+                let missed = after(cursor, missed.into_iter());
+                match newest_rules(&missed) {
+                    // Nobody knows any more which paths the reader could see before.
+                    Some(_) => (live, Step::Begin(here, SnapshotReason::AccessChanged, snapshot(access, &sight)), here),
+                    None => (live, Step::News(missed), last.unwrap_or(cursor)),
+                }
             }
-            _ => (live, Step::Begin(here, reason, snapshot(access)), here),
+            _ => (live, Step::Begin(here, reason, snapshot(access, &sight)), here),
         }
     };
     Ok(context.look(false, look).await?.0)
+}
+
+/// The revision of the access rules after these changes, if they changed it.
+fn newest_rules(news: &[(Point, News)]) -> Option<u64> {
+    news.iter().rev().find_map(|(_, one)| if let What::Rules(revision) = one.what { Some(revision) } else { None })
+}
+
+fn is_visible(news: &News, sight: &Sight) -> bool {
+    match &news.what {
+        What::Bound(binding) | What::Unbound { binding, .. } => sight.shows(binding.path.as_str()),
+        What::Barrier { path, .. } | What::Unqueued { path, .. } => sight.shows(path.as_str()),
+        What::Begun { .. } | What::Rules(_) | What::Opened { .. } | What::Ended { .. } => true,
+    }
 }
 
 fn before(revision: Revision) -> Revision {

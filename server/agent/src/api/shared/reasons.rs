@@ -11,6 +11,8 @@ pub fn limit_of(kind: LimitKind) -> &'static str {
     match kind {
         LimitKind::Sessions => "sessions",
         LimitKind::ClientSessions => "sessions of one client",
+        LimitKind::AccountSessions => "sessions of one account",
+        LimitKind::AccountNames => "names and barriers of one account",
         LimitKind::Names => "names and barriers",
         LimitKind::SessionNames => "names and barriers of one session",
         LimitKind::ValueBytes => "bytes of a value",

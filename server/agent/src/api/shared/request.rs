@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
+    access::{Need, Reach},
     types::{Epoch, MAX_LABEL, MAX_PATH, NodeName, Path, Secret, SessionId, WallTime},
     wire::Denial,
 };
@@ -10,7 +11,7 @@ use quorate_proto::v1::Consistency;
 use tonic::Extensions;
 
 use super::error::ApiError;
-use crate::transport::SocketInfo;
+use crate::{access::Permit, transport::SocketInfo};
 
 /// The first segment of names that are the cluster's own: those of the instances of services are there.
 const OWN: &str = "_quorate";
@@ -24,10 +25,10 @@ pub fn session_token(session: SessionId, secret: Secret) -> String {
     format!("{session}.{:032x}", u128::from_be_bytes(secret.0))
 }
 
-/// Reads that text.
+/// Reads that text, and checks that the session belongs to the caller's account.
 ///
 /// # Errors
-/// [`ApiError::BadRequest`], or [`ApiError::Denied`] when there is none.
+/// [`ApiError::BadRequest`], [`ApiError::Access`], or [`ApiError::Denied`] when there is none.
 pub fn proof(text: &str) -> Result<Proof, ApiError> {
     if text.is_empty() {
         return Err(ApiError::Denied(Denial::NoSession));
@@ -37,7 +38,10 @@ pub fn proof(text: &str) -> Result<Proof, ApiError> {
         let secret = u128::from_str_radix(secret, 16).ok().filter(|_| secret.len() == 32)?;
         Some((session_id_of(id)?, Secret(secret.to_be_bytes())))
     };
-    read().ok_or_else(|| ApiError::bad_request("session", "is not a session token that OpenSession returned"))
+    let proof =
+        read().ok_or_else(|| ApiError::bad_request("session", "is not a session token that OpenSession returned"))?;
+    Permit::current().require_session(proof.1)?;
+    Ok(proof)
 }
 
 fn session_id_of(text: &str) -> Option<SessionId> {
@@ -60,6 +64,24 @@ pub fn session_id(field: &'static str, text: &str) -> Result<SessionId, ApiError
 /// [`ApiError::BadRequest`].
 pub fn path(field: &'static str, text: &str) -> Result<Path, ApiError> {
     Path::new(text).map_err(|error| ApiError::bad_request(field, error.to_string()))
+}
+
+/// Checks something that the current call needs.
+///
+/// # Errors
+/// [`ApiError::Access`].
+pub fn require(need: Need) -> Result<(), ApiError> {
+    Ok(Permit::current().require(need)?)
+}
+
+/// Reads the path of something that a client wants to read, and checks that it may.
+///
+/// # Errors
+/// [`ApiError::BadRequest`], [`ApiError::Access`].
+pub fn readable(field: &'static str, text: &str) -> Result<Path, ApiError> {
+    let path = path(field, text)?;
+    require(Need::Path(path.clone(), Reach::See))?;
+    Ok(path)
 }
 
 /// Reads the path of something that a client wants to have.
@@ -101,15 +123,16 @@ pub fn span(field: &'static str, span: prost_types::Duration) -> Result<Duration
     Duration::try_from(span).map_err(|_| ApiError::bad_request(field, "must not be negative"))
 }
 
-/// Reads what paths begin with.
+/// Reads what paths begin with. An empty list must not suggest that a forbidden path is free.
 ///
 /// # Errors
-/// [`ApiError::BadRequest`].
+/// [`ApiError::BadRequest`]; [`ApiError::Access`] when all these paths are hidden.
 pub fn prefix(field: &'static str, text: String) -> Result<String, ApiError> {
     if text.len() > MAX_PATH || text.chars().any(char::is_control) {
         let problem = format!("must have at most {MAX_PATH} bytes and no control characters");
         return Err(ApiError::bad_request(field, problem));
     }
+    require(Need::Prefix(text.clone()))?;
     Ok(text)
 }
 

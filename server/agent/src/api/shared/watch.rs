@@ -18,7 +18,10 @@ use super::{
     context::{Context, Watcher},
     error::ApiError,
 };
-use crate::driver::{Beginning, ClusterEvent, Reason, Seen, Subscription};
+use crate::{
+    access::Permit,
+    driver::{Beginning, ClusterEvent, Reason, Seen, Subscription},
+};
 
 /// Time between two bookmarks while all is quiet.
 pub const QUIET: Duration = Duration::from_secs(2);
@@ -175,11 +178,12 @@ pub trait Watch: Send + 'static {
     fn next(&mut self) -> impl Future<Output = Result<Vec<Self::Message>, ApiError>> + Send;
 }
 
-/// The messages of `watch` as a stream that ends with its error.
+/// The messages of `watch` as a stream that ends with its error, or when the access rules stop allowing it.
 pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, Status>> + Send {
+    let permit = Permit::current();
     async_stream::stream! {
         loop {
-            match watch.next().await {
+            match permit.clone().scope(allowed_next(&mut watch)).await {
                 Ok(messages) => {
                     for message in messages {
                         yield Ok(message);
@@ -192,4 +196,10 @@ pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, S
             }
         }
     }
+}
+
+async fn allowed_next<W: Watch>(watch: &mut W) -> Result<Vec<W::Message>, ApiError> {
+    let messages = watch.next().await?;
+    Permit::current().review(0).await?;
+    Ok(messages)
 }

@@ -2,12 +2,14 @@
 
 mod message;
 mod route;
+mod visible;
 mod watch;
 
 use std::{collections::BTreeSet, pin::Pin, sync::Arc};
 
 use futures_util::Stream;
 use quorate_core::{
+    access::{Need, Reach},
     database::values::{Condition, Edit, MAX_CHANGE_BYTES, MAX_EDITS, MAX_VALUE_BYTES, Outcome, ValuesChange},
     wire::Denial,
 };
@@ -23,16 +25,19 @@ use quorate_proto::{
 use quorate_values::Page;
 use tonic::{Request, Response, Status};
 
-use self::message::value;
 use self::watch::ValueWatch;
+use self::{message::value, visible::check_own};
 use super::shared::{
-    context::Context,
+    context::{Context, filtered},
     error::ApiError,
     page::{self, Listing},
-    request::{claimable, is_latest, path, prefix, request_id, span},
+    request::{claimable, is_latest, prefix, readable, request_id, require, span},
     watch::stream,
 };
-use crate::values::{self, change_out};
+use crate::{
+    access::Permit,
+    values::{self, change_out},
+};
 
 /// How many values a page has when the client says nothing.
 const PAGE: usize = 100;
@@ -52,7 +57,7 @@ fn conditions(all: Vec<v1::ValueCondition>) -> Result<(Vec<Condition>, Vec<HeldN
     }
     let (mut on_values, mut held) = (Vec::new(), Vec::new());
     for v1::ValueCondition { path: text, condition } in all {
-        let path = path("conditions.path", &text)?;
+        let path = readable("conditions.path", &text)?;
         match condition.ok_or_else(|| ApiError::bad_request("conditions.condition", "is missing"))? {
             Kind::ModifiedRevision(revision) => on_values.push(Condition::Modified { path, revision }),
             Kind::OlderThan(age) => {
@@ -104,8 +109,9 @@ impl Values {
 
     /// Makes a change; its revision, and how many values it set or deleted.
     async fn change(&self, edits: Vec<Edit>, asked: Vec<v1::ValueCondition>, id: &str) -> Result<(u64, u32), ApiError> {
+        edits.iter().try_for_each(|edit| require(Need::Path(edit.path.clone(), Reach::Use)))?;
         let (conditions, held) = conditions(asked)?;
-        let change = ValuesChange { id: request_id(id)?, fence: None, conditions, edits };
+        let change = ValuesChange { id: request_id(id)?, fence: None, conditions, edits, writer: None };
         if change.bytes() > MAX_CHANGE_BYTES {
             let problem = format!("has {} bytes in all; at most {MAX_CHANGE_BYTES} are allowed", change.bytes());
             return Err(ApiError::bad_request("edits", problem));
@@ -115,7 +121,7 @@ impl Values {
             id: change.id.clone().or_else(|| Some(uuid::Uuid::new_v4().simple().to_string().into())),
             ..change
         };
-        let request = ValuesRequest { held, kind: Some(Asked::Change(change_out(&change))) };
+        let request = ValuesRequest { held, author: None, kind: Some(Asked::Change(change_out(&change))) };
         match self.0.ask_values(request, true).await?.1 {
             Told::Outcome(outcome) => {
                 match values::outcome(outcome)
@@ -126,6 +132,8 @@ impl Values {
                         Err(ApiError::ValueChanged { path: path.to_string(), modified })
                     }
                     Outcome::OtherRequest => Err(ApiError::Denied(Denial::OtherRequest)),
+                    Outcome::AccountValues(most) => Err(full("values of one account", most)),
+                    Outcome::AccountBytes(most) => Err(full("bytes of the values of one account", most)),
                     Outcome::Fenced => Err(ApiError::QuorumLost),
                 }
             }
@@ -147,7 +155,8 @@ impl ValueService for Values {
 
     async fn get_value(&self, request: Request<GetValueRequest>) -> Result<Response<GetValueResponse>, Status> {
         let GetValueRequest { path: text, consistency } = request.into_inner();
-        path("path", &text)?;
+        readable("path", &text)?;
+        check_own(&text)?;
         let read = ReadValues { path: text, ..ReadValues::default() };
         let (revision, Page { values, .. }) = self.0.read_values(read, is_latest(consistency)).await?;
         let value = values.first().map(|(path, found)| value(path.as_str(), found));
@@ -183,15 +192,22 @@ impl ValueService for Values {
     async fn list_values(&self, request: Request<ListValuesRequest>) -> Result<Response<ListValuesResponse>, Status> {
         let request = request.into_inner();
         let prefix = prefix("prefix", request.prefix)?;
+        check_own(&prefix)?;
         let (size, listing) = (page::size(request.page_size, PAGE)?, Listing::of("values", &prefix));
         let after = listing.text(&request.page_token)?.unwrap_or_default();
         let count = u32::try_from(size).unwrap_or(u32::MAX);
-        let read = ReadValues { path: String::new(), prefix, after, count, paths_only: request.paths_only };
-        let (revision, page) = self.0.read_values(read, is_latest(request.consistency)).await?;
+        let read =
+            ReadValues { path: String::new(), prefix: prefix.clone(), after, count, paths_only: request.paths_only };
+        let sight = Permit::current().sight();
+        let (revision, page) = self.0.visible_values(read, is_latest(request.consistency), &sight).await?;
         let last = page.values.last().filter(|_| page.more);
         let next_page_token = last.map(|(path, _)| listing.after_text(path.as_str())).unwrap_or_default();
         let values = page.values.iter().map(|(path, found)| value(path.as_str(), found)).collect();
-        Ok(Response::new(ListValuesResponse { header: self.header(revision), values, next_page_token }))
+        Ok(Response::new(ListValuesResponse {
+            header: filtered(self.header(revision), &sight, &prefix),
+            values,
+            next_page_token,
+        }))
     }
 
     async fn watch_values(
@@ -199,6 +215,7 @@ impl ValueService for Values {
         request: Request<WatchValuesRequest>,
     ) -> Result<Response<Self::WatchValuesStream>, Status> {
         let WatchValuesRequest { prefix: text, cursor } = request.into_inner();
+        check_own(&text)?;
         let watch = ValueWatch::open(&self.0, prefix("prefix", text)?, &cursor)?;
         Ok(Response::new(Box::pin(stream(watch))))
     }

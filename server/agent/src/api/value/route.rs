@@ -12,6 +12,7 @@ use quorate_values::{Page, Since};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
+    access::Permit,
     api::shared::{context::Context, deadline::patience, error::ApiError},
     values::{self, changes_after, find},
 };
@@ -24,6 +25,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// What came of one try.
 enum Tried {
     Answered(u64, Told),
+    /// The leader has access rules of this newer revision.
+    Outdated(u64),
     /// Nothing was done.
     Refused,
     /// Whether it was done is not known.
@@ -45,6 +48,7 @@ fn read(reply: Result<Option<Answered>, Unanswered>) -> Tried {
         }
         Some(Answered::Values(ValuesAnswer { revision, kind: Some(told) })) => Tried::Answered(revision, told),
         Some(Answered::NotLeader(_) | Answered::NoQuorum(_) | Answered::Busy(_)) => Tried::Refused,
+        Some(Answered::Outdated(revision)) => Tried::Outdated(revision),
         _ => Tried::Unknown,
     }
 }
@@ -61,10 +65,12 @@ impl Context {
             return Err(ApiError::unformed());
         }
         let (begun, patience) = (Instant::now(), patience(PATIENCE));
-        let mut unsure = false;
+        let (permit, mut unsure) = (Permit::current(), false);
         loop {
-            match timeout(PATIENCE, self.handle.values(request.clone())).await.map(|reply| reply.map(read)) {
+            let request = ValuesRequest { author: permit.signature(), ..request.clone() };
+            match timeout(PATIENCE, self.handle.values(request)).await.map(|reply| reply.map(read)) {
                 Ok(Ok(Tried::Answered(revision, told))) => return Ok((revision, told)),
+                Ok(Ok(Tried::Outdated(revision))) => permit.review(revision).await?,
                 Ok(Ok(Tried::Refused)) => {}
                 Ok(Err(stopping)) => return Err(stopping.into()),
                 Ok(Ok(Tried::Unknown)) | Err(_) => unsure = true,
@@ -89,12 +95,18 @@ impl Context {
             if self.handle.cluster().is_none() {
                 return Err(ApiError::unformed());
             }
-            return find(&store, &read).map_err(|why| {
+            let found = find(&store, &read);
+            // The values must not be newer than the rules by which the caller sees them.
+            Permit::current().review(0).await?;
+            return found.map_err(|why| {
                 tracing::error!("the values cannot be read: {why}");
                 ApiError::Internal("the values cannot be read")
             });
         }
-        match self.ask_values(ValuesRequest { held: Vec::new(), kind: Some(Asked::Read(read)) }, false).await? {
+        match self
+            .ask_values(ValuesRequest { held: Vec::new(), author: None, kind: Some(Asked::Read(read)) }, false)
+            .await?
+        {
             (revision, Told::Page(page)) => Ok((
                 revision,
                 values::page(page).map_err(|_| ApiError::Internal("unexpected response to a read of values"))?,
@@ -125,11 +137,14 @@ impl Context {
             };
         }
         let context = Arc::clone(self);
-        self.value_news.ask(revision, || async move { context.leader_news(revision).await }.boxed()).await
+        // All streams share the answer, and each filters it.
+        self.value_news
+            .ask(revision, || Permit::default().scope(async move { context.leader_news(revision).await }).boxed())
+            .await
     }
 
     async fn leader_news(&self, revision: u64) -> Result<Since, ApiError> {
-        let request = ValuesRequest { held: Vec::new(), kind: Some(Asked::AfterRevision(revision)) };
+        let request = ValuesRequest { held: Vec::new(), author: None, kind: Some(Asked::AfterRevision(revision)) };
         match self.ask_values(request, false).await? {
             (_, Told::News(news)) => {
                 values::news(news).map_err(|_| ApiError::Internal("unexpected response to a read of values"))

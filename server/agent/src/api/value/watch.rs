@@ -5,7 +5,10 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use quorate_core::types::{Epoch, Revision};
+use quorate_core::{
+    access::Sight,
+    types::{Epoch, Revision},
+};
 use quorate_proto::{
     store::v1::ReadValues,
     v1::{
@@ -17,11 +20,14 @@ use quorate_values::{Changed, Since};
 use tokio::time::Instant;
 
 use super::message::value;
-use crate::api::shared::{
-    context::{Context, Watcher},
-    cursor::{Point, WHOLE},
-    error::ApiError,
-    watch::{QUIET, Watch},
+use crate::{
+    access::Permit,
+    api::shared::{
+        context::{Context, Watcher, filtered},
+        cursor::{Point, WHOLE},
+        error::ApiError,
+        watch::{QUIET, Watch},
+    },
 };
 
 /// Most values of one message.
@@ -32,6 +38,8 @@ const PAGE: u32 = 1000;
 pub struct ValueWatch {
     context: Arc<Context>,
     prefix: String,
+    /// The paths that the reader may see.
+    sight: Sight,
     /// All changes up to this revision were told.
     at: u64,
     /// The last path of each page of the snapshot, with the revision of the page.
@@ -43,6 +51,11 @@ pub struct ValueWatch {
     _watcher: Watcher,
 }
 
+/// A cursor resumes a stream only for a reader that sees the same paths.
+fn mark(sight: &Sight) -> u32 {
+    if sight.is_full() { WHOLE } else { sight.fingerprint() }
+}
+
 impl ValueWatch {
     /// A stream of what begins with `prefix`, after `cursor` or from now on.
     ///
@@ -50,32 +63,48 @@ impl ValueWatch {
     /// [`ApiError::BadCursor`], [`ApiError::LimitReached`].
     pub fn open(context: &Arc<Context>, prefix: String, cursor: &str) -> Result<Self, ApiError> {
         let point = context.cursors.read_point(cursor)?;
+        let sight = Permit::current().sight();
         let (at, snapshot) = match point {
             None => (0, Some((SnapshotReason::Start, String::new()))),
-            Some(Point { origin: Epoch(0), revision, .. }) => (revision.0, None),
+            Some(Point { origin: Epoch(0), revision, told }) if told == mark(&sight) => (revision.0, None),
+            Some(Point { origin: Epoch(0), .. }) => (0, Some((SnapshotReason::AccessChanged, String::new()))),
             // The cluster was formed anew since.
             Some(Point { origin: Epoch(u64::MAX), .. }) => (0, Some((SnapshotReason::HistoryDropped, String::new()))),
             Some(_) => return Err(ApiError::BadCursor("is not a cursor of durable values")),
         };
         let (watcher, quiet_at) = (context.watcher()?, Instant::now() + QUIET);
         let (context, pages, ready) = (Arc::clone(context), Vec::new(), VecDeque::new());
-        Ok(Self { context, prefix, at, pages, snapshot, quiet_at, ready, _watcher: watcher })
+        Ok(Self { context, prefix, sight, at, pages, snapshot, quiet_at, ready, _watcher: watcher })
     }
 
     fn say(&mut self, revision: u64, resumable: bool, message: Message) {
-        let point = Point { origin: Epoch(0), revision: Revision(self.at), told: WHOLE };
+        let point = Point { origin: Epoch(0), revision: Revision(self.at), told: mark(&self.sight) };
         // Until all pages are of one moment, there is no moment to go on from.
         let is_whole = self.pages.iter().all(|(_, page)| *page <= self.at);
         let cursor = if resumable && is_whole { self.context.cursors.write_point(point) } else { String::new() };
         let header = self.context.header().map(|header| ResponseHeader { revision, ..header });
-        self.ready.push_back(WatchValuesResponse { header, cursor, message: Some(message) });
+        self.ready.push_back(WatchValuesResponse {
+            header: filtered(header, &self.sight, &self.prefix),
+            cursor,
+            message: Some(message),
+        });
+    }
+
+    /// Starts over if the access rules have changed what the reader may see. Returns whether they have.
+    fn follow_sight(&mut self) -> bool {
+        let sight = Permit::current().sight();
+        let has_changed = sight != self.sight;
+        if has_changed {
+            (self.sight, self.snapshot) = (sight, Some((SnapshotReason::AccessChanged, String::new())));
+        }
+        has_changed
     }
 
     /// The next page of all values.
     async fn page(&mut self, reason: SnapshotReason, after: String) -> Result<(), ApiError> {
         let is_first = after.is_empty();
         let read = ReadValues { prefix: self.prefix.clone(), after, count: PAGE, ..ReadValues::default() };
-        let (revision, page) = self.context.read_values(read, false).await?;
+        let (revision, page) = self.context.visible_values(read, false, &self.sight).await?;
         if is_first {
             (self.at, self.pages) = (revision, Vec::new());
         }
@@ -100,7 +129,10 @@ impl ValueWatch {
             if is_last {
                 self.at = changed.revision;
             }
-            if !changed.path.as_str().starts_with(&self.prefix) || self.is_told(changed) {
+            if !changed.path.as_str().starts_with(&self.prefix)
+                || !self.sight.shows(changed.path.as_str())
+                || self.is_told(changed)
+            {
                 continue;
             }
             let message = match &changed.value {
@@ -125,7 +157,12 @@ impl Watch for ValueWatch {
                 continue;
             }
             let quiet = self.quiet_at.saturating_duration_since(Instant::now());
-            match self.context.values_after(self.at, quiet).await? {
+            let since = self.context.values_after(self.at, quiet).await?;
+            Permit::current().review(0).await?;
+            if self.follow_sight() {
+                continue;
+            }
+            match since {
                 Since::Changes(changes) => self.news(&changes),
                 Since::Forgotten => {
                     let reason = match self.pages.is_empty() && self.at == 0 {

@@ -35,6 +35,8 @@ both_ways!(limit_out, limit, LimitKind, pb::LimitKind, "denial.limit", {
     Queue = Queue,
     Participants = Participants,
     Requests = Requests,
+    AccountSessions = AccountSessions,
+    AccountNames = AccountNames,
 });
 
 pub(super) fn denial_out(denial: &Denial) -> pb::Denial {
@@ -55,6 +57,7 @@ pub(super) fn denial_out(denial: &Denial) -> pb::Denial {
         Denial::Uncertain => plain(Plain::Uncertain),
         Denial::OtherRequest => plain(Plain::OtherRequest),
         Denial::OfAgent => plain(Plain::OfAgent),
+        Denial::Outdated(revision) => Why::Outdated(*revision),
         Denial::Held { by } => Why::HeldBy(session_out(*by)),
         Denial::Changed { modified } => Why::ChangedRevision(modified.0),
         Denial::OtherKind { kind } => Why::OtherKind(kind_out(*kind)),
@@ -71,6 +74,7 @@ pub(super) fn denial_out(denial: &Denial) -> pb::Denial {
 pub(super) fn denial(from: pb::Denial) -> Result<Denial, WireError> {
     Ok(match required("denial.why", from.why)? {
         Why::Plain(from) => plain(from)?,
+        Why::Outdated(revision) => Denial::Outdated(revision),
         Why::HeldBy(from) => Denial::Held { by: session(from) },
         Why::ChangedRevision(modified) => Denial::Changed { modified: Revision(modified) },
         Why::OtherKind(from) => Denial::OtherKind { kind: kind(from)? },

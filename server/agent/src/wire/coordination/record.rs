@@ -24,14 +24,17 @@ use crate::wire::{
 
 pub(crate) fn record_out(record: &Record) -> pb::Record {
     let kind = match record {
-        Record::Head { origin, epoch, begin, revision, generations, held_off } => Kind::Head(pb::StateHead {
-            origin_epoch: origin.0,
-            epoch: epoch.0,
-            begin: begin.as_ref().map(begin_out),
-            revision: revision.0,
-            generations: *generations,
-            held_off: *held_off,
-        }),
+        Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision } => {
+            Kind::Head(pb::StateHead {
+                origin_epoch: origin.0,
+                epoch: epoch.0,
+                begin: begin.as_ref().map(begin_out),
+                revision: revision.0,
+                generations: *generations,
+                held_off: *held_off,
+                rules_revision: *rules_revision,
+            })
+        }
         Record::Session(known) => Kind::Session(known_session_out(known)),
         Record::Name { path, kind, delayed } => Kind::Name(pb::NameRecord {
             path: path.to_string(),
@@ -76,6 +79,7 @@ pub(crate) fn record(from: pb::Record) -> Result<Record, WireError> {
             revision: Revision(from.revision),
             generations: from.generations,
             held_off: from.held_off,
+            rules_revision: from.rules_revision,
         },
         Kind::Session(from) => Record::Session(known_session(from)?),
         Kind::Name(from) => {
@@ -130,6 +134,7 @@ fn known_session_out(known: &Session) -> pb::SessionRecord {
     };
     pb::SessionRecord {
         id: Some(session_out(known.id)),
+        account: known.account.to_string(),
         opening: Some(opening_out(&Opening { ttl, secret, label, group, client, node, member })),
         request_id: known.request.as_deref().unwrap_or_default().to_owned(),
         done: known.done.iter().map(remembered).collect(),
@@ -155,6 +160,7 @@ fn known_session(from: pb::SessionRecord) -> Result<Session, WireError> {
         label,
         group,
         client,
+        account: text("session.account", from.account)?.into(),
         node,
         member,
         request: (!request.is_empty()).then(|| Arc::from(request)),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_core::{
     types::{Duration, Epoch, Revision, Secret, Token},
-    wire::{Act, Claim, Departure, Mode, NameKind, Opening, Parties, Plan, Request},
+    wire::{Act, Claim, Departure, Mode, NameKind, Opening, Parties, Permission, Plan, Request},
 };
 use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind, plan::Parties as PartiesOut};
 
@@ -78,7 +78,10 @@ pub(super) fn request_out(request: &Request) -> pb::ClientRequest {
         }
     };
     let id = request.id.as_deref().unwrap_or_default().to_owned();
-    pb::ClientRequest { session, secret: secret.unwrap_or_default(), id, act: Some(act) }
+    let permission = request.permission.clone().map(|Permission { rules_revision, account, sessions, names }| {
+        pb::Permission { rules_revision, account: account.to_string(), sessions, names }
+    });
+    pb::ClientRequest { session, permission, secret: secret.unwrap_or_default(), id, act: Some(act) }
 }
 
 pub(super) fn request(from: pb::ClientRequest) -> Result<Request, WireError> {
@@ -138,7 +141,15 @@ pub(super) fn request(from: pb::ClientRequest) -> Result<Request, WireError> {
         },
     };
     let id = text("request.id", from.id)?;
-    Ok(Request { session, id: (!id.is_empty()).then(|| Arc::from(id)), act })
+    let permission = from.permission.map(|pb::Permission { rules_revision, account, sessions, names }| {
+        text("permission.account", account).map(|account| Permission {
+            rules_revision,
+            account: account.into(),
+            sessions,
+            names,
+        })
+    });
+    Ok(Request { session, permission: permission.transpose()?, id: (!id.is_empty()).then(|| Arc::from(id)), act })
 }
 
 pub(super) fn opening_out(opening: &Opening) -> pb::Opening {

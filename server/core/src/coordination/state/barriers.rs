@@ -147,6 +147,7 @@ impl Step<'_> {
         let known = self.state.sessions.get(&session);
         if !known.is_some_and(|session| session.barriers.contains(path)) {
             fits(LimitKind::SessionNames, known.map_or(0, Session::places), limits.session_names)?;
+            self.state.accounts.check_place(self.permission, known)?;
         }
         fits(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
         match self.state.barriers.get(path) {
@@ -352,6 +353,7 @@ impl State {
             && session.barriers.insert(path.clone())
         {
             barrier.visitors += 1;
+            self.accounts.add_places(session, 1);
             self.bytes += PLACE_BYTES;
         }
     }

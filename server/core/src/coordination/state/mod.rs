@@ -7,6 +7,7 @@
 //! The state has no clock: the primary appends an entry when a session expires or a delay ends. A refused request
 //! changes nothing, so the primary tries each request on its own state and appends only accepted ones.
 
+mod accounts;
 mod barrier;
 mod barriers;
 mod limits;
@@ -37,7 +38,7 @@ pub use crate::wire::{
 use crate::{
     settings::Limits,
     types::{Duration, Epoch, Path, Revision, Secret, SessionId, Token},
-    wire::{Act, Begin, Denial, Done, Entry, EntryKind, NameKind, Participant, Request},
+    wire::{Act, Begin, Denial, Done, Entry, EntryKind, NameKind, Participant, Permission, Request},
 };
 
 /// The state.
@@ -56,6 +57,9 @@ pub struct State {
     opened: BTreeMap<Arc<str>, SessionId>,
     /// How many sessions each client has.
     clients: BTreeMap<Arc<str>, usize>,
+    accounts: accounts::Accounts,
+    /// The revision of the access rules.
+    rules_revision: u64,
     /// The sessions of each group.
     groups: BTreeMap<Arc<str>, BTreeSet<SessionId>>,
     names: BTreeMap<Path, Name>,
@@ -87,6 +91,7 @@ struct Step<'a> {
     revision: Revision,
     epoch: Epoch,
     limits: Option<&'a Limits>,
+    permission: Option<&'a Permission>,
     /// For how long members whose sessions end with this entry could not act any more.
     over: Duration,
     news: Vec<News>,
@@ -134,6 +139,12 @@ impl State {
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
+    }
+
+    /// The revision of the access rules.
+    #[must_use]
+    pub fn rules_revision(&self) -> u64 {
+        self.rules_revision
     }
 
     /// A session.
@@ -218,7 +229,9 @@ impl State {
         let before = self.revision;
         let (revision, epoch) = (entry.revision, entry.epoch);
         let (news, clocks, over) = (Vec::new(), Vec::new(), Duration::ZERO);
-        let mut step = Step { state: self, revision, epoch, limits, over, news, clocks };
+        let permission =
+            if let EntryKind::Request { request, .. } = &entry.kind { request.permission.as_ref() } else { None };
+        let mut step = Step { state: self, revision, epoch, limits, permission, over, news, clocks };
         let outcome = step.run(&entry.kind);
         let Step { news, clocks, .. } = step;
         // Entries in the log were not refused by the primary.
@@ -236,6 +249,10 @@ impl Step<'_> {
             EntryKind::DelayOver { path, since } => self.delay_over(path, *since),
             EntryKind::Overdue { path, generation } => self.overdue(path, *generation),
             EntryKind::HoldOffOver => self.hold_off_over(),
+            EntryKind::Rules(revision) => {
+                self.state.rules_revision = *revision;
+                self.tell(What::Rules(*revision));
+            }
         }
         Ok(Done::Synced)
     }
@@ -250,6 +267,9 @@ impl Step<'_> {
     }
 
     fn request(&mut self, request: &Request) -> Result<Done, Denial> {
+        if self.permission.is_some_and(|permission| permission.rules_revision < self.state.rules_revision) {
+            return Err(Denial::Outdated(self.state.rules_revision));
+        }
         match &request.act {
             Act::Open(opening) => return self.open(opening, request.id.as_ref()),
             // Anybody may know the current revision.

@@ -231,8 +231,9 @@ impl Step<'_> {
     fn check_room(&self, session: SessionId, path: &Path, value: &[u8]) -> Result<(), Denial> {
         let Some(limits) = self.limits else { return Ok(()) };
         self.check_value(value)?;
-        let places = self.state.sessions.get(&session).map_or(0, Session::places);
-        fits(LimitKind::SessionNames, places, limits.session_names)?;
+        let known = self.state.sessions.get(&session);
+        fits(LimitKind::SessionNames, known.map_or(0, Session::places), limits.session_names)?;
+        self.state.accounts.check_place(self.permission, known)?;
         fits(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
         match self.state.names.get(path) {
             Some(name) => fits(LimitKind::Holders, name.holders.len(), limits.holders),
@@ -333,15 +334,19 @@ impl State {
 
     pub(super) fn occupy(&mut self, session: SessionId, path: &Path, value: usize) {
         self.bytes += NAME_BYTES + path.as_str().len() + value;
-        if let Some(session) = self.sessions.get_mut(&session) {
-            session.names.insert(path.clone());
+        if let Some(session) = self.sessions.get_mut(&session)
+            && session.names.insert(path.clone())
+        {
+            self.accounts.add_places(session, 1);
         }
     }
 
     fn vacate(&mut self, session: SessionId, path: &Path, value: usize) {
         self.bytes -= NAME_BYTES + path.as_str().len() + value;
-        if let Some(session) = self.sessions.get_mut(&session) {
-            session.names.remove(path);
+        if let Some(session) = self.sessions.get_mut(&session)
+            && session.names.remove(path)
+        {
+            self.accounts.add_places(session, -1);
         }
     }
 }

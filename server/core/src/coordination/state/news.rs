@@ -26,6 +26,8 @@ pub enum What {
         /// Its view.
         view: ViewId,
     },
+    /// The access rules have this revision now.
+    Rules(u64),
     /// A session was opened.
     Opened {
         /// The session.
@@ -72,6 +74,8 @@ pub enum What {
 /// Properties of a session.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct About {
+    /// The account that opened it.
+    pub account: Arc<str>,
     /// A label for humans.
     pub label: Arc<str>,
     /// The group it belongs to; empty for none.

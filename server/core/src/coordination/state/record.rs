@@ -10,8 +10,9 @@ impl State {
     #[must_use]
     pub fn records(&self) -> Vec<Record> {
         let (origin, epoch, begin, revision) = (self.origin, self.epoch, self.begin.clone(), self.revision);
-        let (generations, held_off) = (self.generations, self.held_off);
-        let mut records = Vec::from([Record::Head { origin, epoch, begin, revision, generations, held_off }]);
+        let (generations, held_off, rules_revision) = (self.generations, self.held_off, self.rules_revision);
+        let mut records =
+            Vec::from([Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision }]);
         records.extend(self.sessions.values().cloned().map(|mut session| {
             session.names.clear();
             session.barriers.clear();
@@ -46,8 +47,9 @@ impl State {
     /// Adds a record to a state that is being restored. Records that make no sense are ignored.
     pub fn restore(&mut self, record: Record) {
         match record {
-            Record::Head { origin, epoch, begin, revision, generations, held_off } => {
-                *self = Self { origin, epoch, begin, revision, generations, held_off, ..Self::default() };
+            Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision } => {
+                *self =
+                    Self { origin, epoch, begin, revision, generations, held_off, rules_revision, ..Self::default() };
             }
             Record::Session(session) => self.admit(session),
             Record::Name { path, kind, delayed } => {

@@ -14,7 +14,7 @@ use alloc::{
 const REMEMBERED: usize = 64;
 
 impl Session {
-    pub(super) fn new(id: SessionId, opening: &Opening, request: Option<Arc<str>>) -> Self {
+    pub(super) fn new(id: SessionId, opening: &Opening, request: Option<Arc<str>>, account: Arc<str>) -> Self {
         Self {
             id,
             secret: opening.secret,
@@ -25,6 +25,7 @@ impl Session {
             node: opening.node.clone(),
             member: opening.member.clone(),
             request,
+            account,
             names: BTreeSet::new(),
             barriers: BTreeSet::new(),
             done: VecDeque::new(),
@@ -34,7 +35,13 @@ impl Session {
     /// Its properties for watchers.
     #[must_use]
     pub fn about(&self) -> About {
-        About { label: self.label.clone(), group: self.group.clone(), ttl: self.ttl, node: self.node.clone() }
+        About {
+            account: self.account.clone(),
+            label: self.label.clone(),
+            group: self.group.clone(),
+            ttl: self.ttl,
+            node: self.node.clone(),
+        }
     }
 
     /// How many names and barriers it is at.

@@ -10,10 +10,11 @@ use crate::{
 
 impl Step<'_> {
     pub(super) fn open(&mut self, opening: &Opening, request: Option<&Arc<str>>) -> Result<Done, Denial> {
+        let account = self.permission.map(|permission| permission.account.clone()).unwrap_or_default();
         if let Some(id) = request.and_then(|request| self.state.opened.get(request))
             && let Some(known) = self.state.sessions.get(id)
         {
-            if known.client != opening.client {
+            if known.client != opening.client || known.account != account {
                 return Err(Denial::OtherRequest);
             }
             // Its client is heard of again.
@@ -28,10 +29,11 @@ impl Step<'_> {
             fits(LimitKind::Sessions, self.state.sessions.len(), limits.sessions)?;
             let own = self.state.clients.get(&opening.client).copied().unwrap_or_default();
             fits(LimitKind::ClientSessions, own, limits.client_sessions)?;
+            self.state.accounts.check_session(self.permission)?;
             fits(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
         }
         let id = SessionId { epoch: self.epoch, number: self.revision.0 };
-        let session = Session::new(id, opening, request.cloned());
+        let session = Session::new(id, opening, request.cloned(), account);
         let about = session.about();
         self.state.admit(session);
         self.run_session(id);
@@ -87,6 +89,7 @@ impl Step<'_> {
 impl super::State {
     pub(super) fn admit(&mut self, session: Session) {
         self.bytes += session.bytes();
+        self.accounts.add_session(&session);
         *self.clients.entry(session.client.clone()).or_default() += 1;
         if let Some(request) = &session.request {
             self.opened.insert(request.clone(), session.id);
@@ -100,6 +103,7 @@ impl super::State {
     fn dismiss(&mut self, id: SessionId) -> Option<Session> {
         let session = self.sessions.remove(&id)?;
         self.bytes -= session.bytes();
+        self.accounts.remove_session(&session);
         if let Some(count) = self.clients.get_mut(&session.client) {
             *count -= 1;
             if *count == 0 {

@@ -75,7 +75,7 @@ impl Trial {
 
     fn ask(&mut self, session: Option<SessionId>, id: Option<&str>, act: Act) -> Result<Done, Denial> {
         let session = session.map(|session| (session, SECRET));
-        let request = Request { session, id: id.map(Arc::from), act };
+        let request = Request { session, id: id.map(Arc::from), act, permission: None };
         self.apply(EntryKind::Request { from: (node("n1"), 1), request })
     }
 
@@ -240,7 +240,7 @@ fn s1_a_lock_is_free_at_once_only_when_its_own_holder_says_that_it_has_ended() {
     trial.apply(EntryKind::Expire(a)).unwrap();
     assert_eq!(trial.ask(Some(a), None, ended(earlier)), Err(Denial::NotHeld), "of another holder");
     let session = Some((a, Secret([9; 16])));
-    let request = Request { session, id: None, act: ended(held) };
+    let request = Request { session, id: None, act: ended(held), permission: None };
     let asked = trial.apply(EntryKind::Request { from: (node("n1"), 0), request });
     assert_eq!(asked, Err(Denial::NotHeld), "of another session");
     assert_eq!(trial.holders(), []);
@@ -362,7 +362,7 @@ fn who_proves_nothing_gets_nothing() {
     let mut trial = Trial::new();
     let a = trial.open();
     assert_eq!(trial.ask(None, None, Act::Renew), Err(Denial::NoSession));
-    let request = Request { session: Some((a, Secret([0; 16]))), id: None, act: Act::Close };
+    let request = Request { session: Some((a, Secret([0; 16]))), id: None, act: Act::Close, permission: None };
     let kind = EntryKind::Request { from: (node("n1"), 1), request };
     assert_eq!(trial.apply(kind), Err(Denial::WrongSecret));
     let later = SessionId { epoch: Epoch(1), number: 999 };

@@ -1,0 +1,136 @@
+//! `quorate access`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use crate::rules::Others;
+
+pub(super) const ACCESS_EXAMPLES: &str = "\
+Without a command, shows the mode, the accounts, the spaces and the keys.
+
+Examples:
+  quorate access whoami
+  quorate access report --as-rules > rules.toml
+  quorate access apply rules.toml --dry-run
+  quorate access key create deploy --ttl 90d > deploy.key
+  quorate access why alice AcquireLock db/migrate
+  quorate access enforce
+  quorate access confirm";
+
+const RULES_EXAMPLE: &str = r#"A file with rules:
+  [accounts.alice]
+  shows = ["os:alice", "uri:spiffe://prod/alice"]
+  groups = ["dba"]
+  may = ["see", "use", "operate:db", "define:web"]
+  limits = { sessions = 100, requests_per_second = 1000 }
+
+  [spaces.db]
+  owner = "service:db"
+  group = "dba"
+  others = "see""#;
+
+#[derive(Debug, Args)]
+pub struct AccessArgs {
+    #[command(subcommand)]
+    pub action: Option<AccessAction>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum AccessAction {
+    /// Show your account, credentials and rights
+    Whoami,
+    /// Print the rules as a file for `apply`
+    Rules,
+    /// List the calls that the rules refuse, or would refuse if they were enforced
+    Report {
+        /// Print the rules with the rights added that these calls need
+        #[arg(long)]
+        as_rules: bool,
+    },
+    /// Replace all accounts and spaces with those of a file
+    #[command(after_help = RULES_EXAMPLE)]
+    Apply {
+        /// The rules (TOML); - for standard input
+        file: PathBuf,
+        /// Show the changes, but change nothing
+        #[arg(long)]
+        dry_run: bool,
+        /// Only if this is the current revision
+        #[arg(long, value_name = "REVISION")]
+        expected_revision: Option<u64>,
+        /// Do not ask before accounts or spaces are removed
+        #[arg(short, long)]
+        yes: bool,
+    },
+    /// Enforce the rules on trial; the previous mode returns unless you confirm
+    Enforce {
+        /// Length of the trial, 1s to 24h
+        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "10m")]
+        trial: Duration,
+    },
+    /// End the trial and keep the rules enforced
+    Confirm,
+    /// Switch to the mode guarded: only calls that need root or define are checked
+    Guard,
+    /// Switch to the mode open: everybody may do everything
+    Open,
+    /// Explain whether enforced rules allow a call; exit code 12 if they do not
+    Why {
+        /// An account, or a credential such as os:alice
+        account: String,
+        /// A method of the API, such as AcquireLock
+        method: String,
+        /// The path; for ControlService the service, for ApplyServices the user
+        path: Option<String>,
+    },
+    /// Create, list and revoke access keys
+    #[command(subcommand)]
+    Key(KeyAction),
+    /// Change one space inside a space that you own
+    #[command(subcommand)]
+    Space(SpaceAction),
+}
+
+#[derive(Debug, Subcommand)]
+pub enum KeyAction {
+    /// Create a key and print it; it cannot be shown again
+    Create {
+        /// An account of the rules
+        account: String,
+        /// How long the key is valid, 1s to 3660d
+        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "90d")]
+        ttl: Duration,
+    },
+    /// List the keys
+    List,
+    /// Revoke a key
+    Revoke {
+        /// The id of the key, as `list` shows it
+        id: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum SpaceAction {
+    /// Create or replace a space
+    Set {
+        /// The path that it protects, with all paths below it
+        path: String,
+        /// The account that owns it
+        #[arg(long, value_name = "ACCOUNT")]
+        owner: String,
+        /// A group that may use it
+        #[arg(long)]
+        group: Option<String>,
+        /// What other accounts may do
+        #[arg(long, value_enum, default_value_t)]
+        others: Others,
+    },
+    /// Remove a space; its paths then belong to the space around it
+    Remove {
+        /// Its path
+        path: String,
+    },
+}

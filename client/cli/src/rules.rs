@@ -1,0 +1,154 @@
+//! Access rules as operators write them. The JSON output has the same shape.
+
+use std::collections::BTreeMap;
+
+use clap::ValueEnum;
+use quorate::v1;
+use serde::{Deserialize, Serialize};
+
+/// All accounts and spaces.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Rules {
+    accounts: BTreeMap<String, Account>,
+    spaces: BTreeMap<String, Space>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct Account {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    shows: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    groups: Vec<String>,
+    may: Vec<String>,
+    limits: Option<Limits>,
+}
+
+/// A limit of 0 is rejected: a reader would take it for "nothing", and the API for "no limit".
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Limits {
+    sessions: Limit<u32>,
+    names: Limit<u32>,
+    values: Limit<u32>,
+    value_bytes: Limit<u64>,
+    watches: Limit<u32>,
+    requests_per_second: Limit<u32>,
+}
+
+type Limit<T> = Option<std::num::NonZero<T>>;
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Space {
+    owner: String,
+    group: Option<String>,
+    #[serde(default)]
+    others: Others,
+}
+
+/// What other accounts may do in a space.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum Others {
+    /// Neither read nor write
+    #[default]
+    Nothing,
+    /// Read
+    See,
+    /// Read and write
+    Use,
+}
+
+/// A space as a message.
+pub fn space(path: String, owner: String, group: Option<String>, others: Others) -> v1::Space {
+    let others = match others {
+        Others::Nothing => v1::SpaceAccess::Nothing,
+        Others::See => v1::SpaceAccess::See,
+        Others::Use => v1::SpaceAccess::Use,
+    };
+    v1::Space { path, owner, group: group.unwrap_or_default(), others: others.into() }
+}
+
+impl Rules {
+    /// Reads a file. The error names the line.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        toml::from_str(text).map_err(|why| {
+            format!("line {}: {}", crate::definition::line(text, why.span().unwrap_or_default().start), why.message())
+        })
+    }
+
+    /// The text of a file.
+    pub fn to_toml(&self) -> String {
+        // These types have nothing that TOML lacks.
+        toml::to_string(self).unwrap_or_default()
+    }
+}
+
+impl From<Rules> for v1::AccessRules {
+    fn from(Rules { accounts, spaces }: Rules) -> Self {
+        let accounts = accounts.into_iter().map(|(name, Account { shows, groups, may, limits })| {
+            let limits = limits.map(|Limits { sessions, names, values, value_bytes, watches, requests_per_second }| {
+                let [sessions, names, values, watches, requests_per_second] =
+                    [sessions, names, values, watches, requests_per_second].map(|limit| limit.map_or(0, Into::into));
+                v1::AccountLimits {
+                    sessions,
+                    names,
+                    values,
+                    value_bytes: value_bytes.map_or(0, Into::into),
+                    watches,
+                    requests_per_second,
+                }
+            });
+            v1::Account { name, shows, groups, may, limits }
+        });
+        let spaces = spaces.into_iter().map(|(path, Space { owner, group, others })| space(path, owner, group, others));
+        Self { accounts: accounts.collect(), spaces: spaces.collect() }
+    }
+}
+
+impl From<v1::AccessRules> for Rules {
+    fn from(v1::AccessRules { accounts, spaces }: v1::AccessRules) -> Self {
+        let accounts = accounts.into_iter().map(|v1::Account { name, shows, groups, may, limits }| {
+            let limits = limits.filter(|limits| *limits != v1::AccountLimits::default()).map(|limits| Limits {
+                sessions: limits.sessions.try_into().ok(),
+                names: limits.names.try_into().ok(),
+                values: limits.values.try_into().ok(),
+                value_bytes: limits.value_bytes.try_into().ok(),
+                watches: limits.watches.try_into().ok(),
+                requests_per_second: limits.requests_per_second.try_into().ok(),
+            });
+            (name, Account { shows, groups, may, limits })
+        });
+        let spaces = spaces.into_iter().map(|space| {
+            let others = match space.others() {
+                v1::SpaceAccess::Unspecified | v1::SpaceAccess::Nothing => Others::Nothing,
+                v1::SpaceAccess::See => Others::See,
+                v1::SpaceAccess::Use => Others::Use,
+            };
+            (
+                space.path,
+                Space { owner: space.owner, group: Some(space.group).filter(|group| !group.is_empty()), others },
+            )
+        });
+        Self { accounts: accounts.collect(), spaces: spaces.collect() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn printed_rules_are_read_again_and_mistakes_name_their_line() {
+        let text = "\u{feff}[accounts.'service:a']\r\nmay = ['see']\r\nlimits.names = 3\r\n[spaces.'a/\"b']\r\nowner = 'x'\r\nothers = 'see'";
+        let printed = Rules::from(v1::AccessRules::from(Rules::parse(text).unwrap())).to_toml();
+        assert_eq!(Rules::parse(&printed), Rules::parse(text));
+        for wrong in ["[accounts.a]\ncan = []", "[accounts.a]\nlimits.names = 0", "\n[spaces.a]"] {
+            assert!(Rules::parse(wrong).unwrap_err().starts_with("line 2: "), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Callers, access rules, keys and refusals as text.
+
+use prost_types::Timestamp;
+use quorate::v1;
+
+use super::history::when;
+use crate::output::{Paint, Tone, lines};
+use crate::rules::Rules;
+use crate::words::{clean, count, or_dash, word};
+
+fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; N]>, paint: Paint) -> String {
+    let mut table = paint.table(header);
+    table.add_rows(rows.map(|row| row.map(|text| paint.cell(or_dash(&text), Tone::Plain))));
+    lines(&table)
+}
+
+/// Who made a call, in one line.
+pub fn caller(v1::Caller { account, credential, address, node_name }: &v1::Caller) -> String {
+    let credential = if credential.is_empty() { String::new() } else { format!(" ({credential})") };
+    clean(&format!("by {account}{credential} from {address} at {node_name}"))
+}
+
+/// Refused calls, without their caller.
+pub fn refusal(refusal: &v1::Refusal, paint: Paint) -> String {
+    format!("{}  {}: {}", paint.text("refused", Tone::Bad), count(refusal.count as usize, "call"), clean(&refusal.text))
+}
+
+pub fn whoami(answer: &v1::GetCallerResponse) -> String {
+    let rows = [
+        ("Account", answer.caller.clone().unwrap_or_default().account),
+        ("Shows", answer.shows.join(", ")),
+        ("Groups", answer.groups.join(", ")),
+        ("May", answer.may.join(", ")),
+        ("Mode", mode(answer.mode, None)),
+    ];
+    rows.map(|(name, value)| format!("{name:<9}{}\n", clean(&or_dash(&value)))).concat()
+}
+
+/// A mode, and what it means.
+pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
+    match (v1::AccessMode::try_from(mode), trial_end) {
+        (Ok(v1::AccessMode::Open), _) => "open: everybody may do everything".to_owned(),
+        (Ok(v1::AccessMode::Guarded), _) => "guarded: only calls that need root or define are checked".to_owned(),
+        (_, Some(_)) => format!("enforced on trial until {}; to keep it, run: quorate access confirm", when(trial_end)),
+        _ => word::<v1::AccessMode>(mode),
+    }
+}
+
+pub fn state(answer: &v1::GetAccessResponse, paint: Paint) -> String {
+    let v1::AccessRules { accounts, spaces } = answer.rules.clone().unwrap_or_default();
+    let mut parts = vec![format!(
+        "Mode      {}\nRevision  {}\n",
+        mode(answer.mode, answer.trial_end_time.as_ref()),
+        answer.revision
+    )];
+    if !accounts.is_empty() {
+        let rows =
+            accounts.into_iter().map(|one| [one.name, one.shows.join(", "), one.groups.join(", "), one.may.join(", ")]);
+        parts.push(table(["ACCOUNT", "SHOWS", "GROUPS", "MAY"], rows, paint));
+    }
+    if !spaces.is_empty() {
+        let rows = spaces.into_iter().map(|one| [one.path, one.owner, one.group, word::<v1::SpaceAccess>(one.others)]);
+        parts.push(table(["SPACE", "OWNER", "GROUP", "OTHERS"], rows, paint));
+    }
+    parts.extend((!answer.keys.is_empty()).then(|| keys(&answer.keys, paint)));
+    parts.join("\n")
+}
+
+pub fn keys(keys: &[v1::AccessKey], paint: Paint) -> String {
+    let rows = keys.iter().map(|key| [key.key_id.clone(), key.account.clone(), when(key.expire_time.as_ref())]);
+    table(["KEY", "ACCOUNT", "EXPIRES"], rows, paint)
+}
+
+/// Which calls a report covers.
+fn coverage(answer: &v1::GetAccessReportResponse) -> Vec<String> {
+    let mut all = vec![format!("The report covers calls since {}.", when(answer.since_time.as_ref()))];
+    all.extend(
+        answer.silent_nodes.iter().map(|name| format!("The calls at {} are missing: it did not answer.", clean(name))),
+    );
+    all.extend(answer.truncated.then(|| "Some calls are missing: there were too many kinds of them.".to_owned()));
+    all
+}
+
+pub fn report(answer: &v1::GetAccessReportResponse, paint: Paint) -> String {
+    let rows = answer.refused.iter().cloned().map(|calls| {
+        let v1::Caller { account, credential, address, node_name } = calls.caller.unwrap_or_default();
+        let method = calls.method.rsplit('/').next().unwrap_or_default().to_owned();
+        [account, credential, address, node_name, method, calls.lacks, calls.count.to_string()]
+    });
+    let calls = match answer.refused.is_empty() {
+        true => "The rules allow all calls.\n".to_owned(),
+        false => table(["ACCOUNT", "CREDENTIAL", "FROM", "NODE", "METHOD", "LACKS", "CALLS"], rows, paint),
+    };
+    format!("{calls}{}\n", coverage(answer).join("\n"))
+}
+
+pub fn draft(answer: &v1::GetAccessReportResponse) -> String {
+    format!(
+        "# A draft: it grants every right that a caller has tried to use, but no access to spaces. Review it.\n# {}\n\n{}",
+        coverage(answer).join("\n# "),
+        Rules::from(answer.draft.clone().unwrap_or_default()).to_toml()
+    )
+}

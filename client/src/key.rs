@@ -1,0 +1,97 @@
+//! The access key of a client.
+
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use tonic::metadata::AsciiMetadataValue;
+
+use crate::error::OptionsError;
+
+/// The variable that names a key file. Agents set it for their services.
+const VARIABLE: &str = "QUORATE_KEY_FILE";
+/// Most bytes of a key.
+const MAX_KEY: usize = 512;
+/// Most bytes that are read from a file.
+const MAX_FILE: u64 = 4096;
+
+/// Where the key comes from.
+#[derive(Clone, Default)]
+pub(crate) enum KeySource {
+    #[default]
+    Variable,
+    File(PathBuf),
+    Text(String),
+}
+
+impl KeySource {
+    /// The value of the metadata `authorization`; none without a key.
+    pub(crate) fn load(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
+        let path = match (self, std::env::var_os(VARIABLE)) {
+            (Self::Text(text), _) => {
+                return bearer(text.as_bytes()).map(Some).map_err(|why| OptionsError::Key(why.into()));
+            }
+            (Self::File(path), _) => path.clone(),
+            (Self::Variable, Some(path)) => path.into(),
+            (Self::Variable, None) => return Ok(None),
+        };
+        let bad = |why: &dyn fmt::Display| OptionsError::Key(format!("{}: {why}", path.display()));
+        match (read(&path), self) {
+            (Ok(bytes), _) => bearer(&bytes).map(Some).map_err(|why| bad(&why)),
+            // A service may have changed its user or its root folder.
+            (Err(why), Self::Variable)
+                if matches!(why.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) =>
+            {
+                Ok(None)
+            }
+            (Err(why), _) => Err(bad(&why)),
+        }
+    }
+}
+
+fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(MAX_FILE).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+fn bearer(bytes: &[u8]) -> Result<AsciiMetadataValue, &'static str> {
+    const FORM: &str = "a key is one line of at most 512 printable ASCII characters without spaces";
+    let key = match bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).trim_ascii() {
+        [] => return Err("it is empty"),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] => return Err("it is UTF-16: save it as UTF-8"),
+        key if key.len() <= MAX_KEY && key.iter().all(u8::is_ascii_graphic) => key,
+        _ => return Err(FORM),
+    };
+    let mut value = AsciiMetadataValue::try_from([b"Bearer ", key].concat()).map_err(|_| FORM)?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+impl fmt::Debug for KeySource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Variable => f.write_str(VARIABLE),
+            Self::File(path) => path.fmt(f),
+            Self::Text(_) => f.write_str("(hidden)"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn a_key_is_read_as_editors_save_it_and_is_never_shown() {
+        assert_eq!(bearer(b"\xef\xbb\xbf qk.1\r\n").unwrap(), "Bearer qk.1");
+        for (bytes, why) in [(&b"\n"[..], "empty"), (b"\xff\xfeq\0", "UTF-16"), (b"qk.1\nqk.2", "one line")] {
+            assert!(bearer(bytes).unwrap_err().contains(why));
+        }
+        let source = KeySource::Text("qk.1".into());
+        assert!(!format!("{source:?} {:?}", source.load()).contains("qk.1"));
+    }
+}

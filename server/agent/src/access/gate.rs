@@ -1,0 +1,94 @@
+//! The parts of access control on one level of an agent, and their tasks.
+
+use std::{path::Path, sync::Arc};
+
+use quorate_core::access::{AccessMode, AccessState, Author, Credentials, Subject};
+use tokio::sync::mpsc;
+
+use super::{
+    audit::Audit, file, keys::ServiceKeys, limits::Usage, questions, report::Report, rulebook::Rulebook, trial,
+};
+use crate::{
+    driver::{AccessQuestion, Handle},
+    metrics::Metrics,
+};
+
+/// What a gate knows of its agent.
+#[derive(Clone, Debug, Default)]
+pub struct GateOptions {
+    /// The name of the node.
+    pub node: Arc<str>,
+    /// The least strict mode that this agent uses.
+    pub least_mode: AccessMode,
+    /// Where it keeps a copy of the rules. The seat of a site has no folder.
+    pub folder: Option<Arc<Path>>,
+    /// The keys of its services.
+    pub service_keys: ServiceKeys,
+}
+
+/// Access control on one level of an agent.
+#[derive(Debug)]
+pub struct Gate {
+    /// The rules.
+    pub rules: Rulebook,
+    /// Actions and refusals on their way to the history.
+    pub audit: Audit,
+    pub(super) report: Report,
+    pub(super) usage: Usage,
+    pub(super) options: GateOptions,
+    pub(super) handle: Handle,
+    pub(super) metrics: Metrics,
+}
+
+impl Gate {
+    /// A gate with the rules that this node has stored.
+    #[must_use]
+    pub fn new(handle: Handle, options: GateOptions, metrics: Metrics) -> Arc<Self> {
+        let rules = Rulebook::new(handle.clone(), options.folder.as_deref());
+        Arc::new(Self {
+            rules,
+            audit: Audit::new(),
+            report: Report::new(),
+            usage: Usage::default(),
+            options,
+            handle,
+            metrics,
+        })
+    }
+
+    /// The work beside the calls. It never ends.
+    pub fn run(self: Arc<Self>, asked: mpsc::Receiver<AccessQuestion>) -> impl Future<Output = ()> + Send {
+        // It must see changes from before its first poll.
+        let keep = self.options.folder.clone().map(|folder| file::keep(folder, self.rules.watch()));
+        async move {
+            tokio::join!(
+                self.rules.follow(),
+                futures_util::future::OptionFuture::from(keep),
+                questions::serve(self.clone(), asked),
+                trial::run(&self),
+                self.audit.fold(),
+                self.audit.record(&self.handle),
+                self.show_mode(),
+            );
+        }
+    }
+
+    /// The mode at this agent.
+    #[must_use]
+    pub fn mode(&self, rules: &AccessState) -> AccessMode {
+        rules.mode.max(self.options.least_mode)
+    }
+
+    pub(super) fn author(&self, credentials: &Credentials, subject: &Subject) -> Author {
+        let Subject { account, credential, .. } = subject.clone();
+        Author { account, credential, address: credentials.address.clone(), node: self.options.node.clone() }
+    }
+
+    async fn show_mode(&self) {
+        let mut rules = self.rules.watch();
+        rules.mark_changed();
+        while rules.changed().await.is_ok() {
+            self.metrics.access().mode(self.mode(&rules.borrow_and_update()));
+        }
+    }
+}

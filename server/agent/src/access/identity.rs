@@ -1,0 +1,147 @@
+//! What a request proves about its caller.
+
+use std::{net::IpAddr, sync::Arc};
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use hyper::{
+    header::{AUTHORIZATION, HeaderMap},
+    http::Extensions,
+};
+use prost::Message;
+use quorate_core::access::{Credentials, KeyError};
+use quorate_proto::store::v1 as pb;
+use rustix::process::geteuid;
+
+use super::{gate::Gate, keys, local_user};
+use crate::transport::{Local, SocketInfo};
+
+/// Marks a call of the web page. The user of a browser does not count: any page that it shows could use it.
+#[derive(Clone, Copy, Debug)]
+pub struct PageVisitor {
+    /// Where the browser is.
+    pub address: IpAddr,
+    /// Whether the call changes something. Then the rules decide in every mode.
+    pub changes: bool,
+}
+
+/// The credentials of a caller, as a lower level has checked them.
+#[derive(Clone, Debug, Default)]
+pub struct Vouched(pub Arc<Credentials>);
+
+impl Vouched {
+    /// As a header, for the agent that has the seat.
+    #[must_use]
+    pub fn encode(&self) -> String {
+        let Credentials { shows, address, owner, socket, proven, weak, strict } = (*self.0).clone();
+        let (shows, address) = (shows.iter().map(ToString::to_string).collect(), address.to_string());
+        BASE64_STANDARD.encode(pb::Credentials { shows, address, owner, socket, proven, weak, strict }.encode_to_vec())
+    }
+
+    /// Reads that header.
+    #[must_use]
+    pub fn decode(header: &[u8]) -> Option<Self> {
+        let message = pb::Credentials::decode(BASE64_STANDARD.decode(header).ok()?.as_slice()).ok()?;
+        let pb::Credentials { shows, address, owner, socket, proven, weak, strict } = message;
+        let (shows, address) = (shows.into_iter().map(Arc::from).collect(), address.into());
+        Some(Self(Arc::new(Credentials { shows, address, owner, socket, proven, weak, strict })))
+    }
+}
+
+/// What a request shows.
+#[derive(Debug)]
+pub(super) struct Shown {
+    pub credentials: Arc<Credentials>,
+    /// Why its access key does not count.
+    pub bad_key: Option<KeyError>,
+    /// Whether it has a bearer token that is no key, such as that of a proxy.
+    pub other_token: bool,
+}
+
+pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -> Shown {
+    let only = |credentials| Shown { credentials, bad_key: None, other_token: false };
+    let (credentials, is_local, is_tls) =
+        match (from.get::<Vouched>(), from.get::<SocketInfo>(), from.get::<PageVisitor>()) {
+            (Some(Vouched(credentials)), ..) => return only(credentials.clone()),
+            (_, Some(socket), _) => (
+                socket.credentials.get_or_init(|| Arc::new(of_connection(socket))).clone(),
+                is_local(socket),
+                socket.is_tls,
+            ),
+            (_, _, Some(PageVisitor { address, changes })) => {
+                let credentials =
+                    Credentials { address: address.to_string().into(), strict: *changes, ..Credentials::default() };
+                (Arc::new(credentials), address.is_loopback(), false)
+            }
+            _ => (Arc::default(), false, false),
+        };
+    let mut shown = only(credentials);
+    match bearer(headers) {
+        None => {}
+        // Only the agent of its node knows the key of a service. Elsewhere its other credentials count.
+        Some(key) if key.starts_with(keys::SERVICE) => {
+            if let Some(service) = gate.options.service_keys.credential(key).filter(|_| is_local) {
+                let shows = &mut Arc::make_mut(&mut shown.credentials).shows;
+                shows.insert(shows.iter().take_while(|shown| !shown.starts_with("os:")).count(), service);
+            }
+        }
+        Some(key) if !key.starts_with(keys::ACCOUNT) => shown.other_token = true,
+        Some(_) if !is_local && !is_tls => shown.bad_key = Some(KeyError::PlainText),
+        Some(key) => match key_id(gate, key).await {
+            Some(id) => {
+                let credentials = Arc::make_mut(&mut shown.credentials);
+                credentials.shows.insert(0, format!("key:{id}").into());
+                // A caller that shows a key gets the rights of that key, even if it is root.
+                (credentials.proven, credentials.owner) = (true, false);
+            }
+            None => shown.bad_key = Some(KeyError::Unknown),
+        },
+    }
+    shown
+}
+
+fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+/// The id of a key, if its secret is right. The key may be newer than this agent's rules.
+async fn key_id<'a>(gate: &Gate, key: &'a str) -> Option<&'a str> {
+    let id = key.split('.').nth(1)?;
+    let stored = || gate.rules.get().keys.get(id).map(|key| key.hash);
+    let hash = match stored() {
+        Some(hash) => hash,
+        None => {
+            gate.rules.refresh().await;
+            stored()?
+        }
+    };
+    (hash == keys::hash(key)).then_some(id)
+}
+
+fn is_local(socket: &SocketInfo) -> bool {
+    match socket.local {
+        Local::Tcp(local) => socket.remote.ip().to_canonical().is_loopback() || socket.remote.ip() == local.ip(),
+        Local::Unix { .. } => true,
+    }
+}
+
+/// The names in the client's certificate, then its user.
+fn of_connection(socket: &SocketInfo) -> Credentials {
+    let (uid, address) = match socket.local {
+        Local::Unix { uid } => (Some(uid), "socket".to_owned()),
+        Local::Tcp(local) => {
+            let uid = is_local(socket).then(|| local_user::uid(socket.remote, local)).flatten();
+            (uid, socket.remote.ip().to_canonical().to_string())
+        }
+    };
+    let names = socket.certificate.iter().flat_map(|certificate| quorate_tls::identities(certificate));
+    let users = uid.and_then(local_user::name).into_iter().chain(uid.map(|uid| uid.to_string()));
+    Credentials {
+        shows: names.chain(users.map(|user| format!("os:{user}"))).map(Arc::from).collect(),
+        address: address.into(),
+        owner: uid.is_some_and(|uid| uid == 0 || uid == geteuid().as_raw()),
+        socket: matches!(socket.local, Local::Unix { .. }),
+        proven: socket.certificate.is_some(),
+        ..Credentials::default()
+    }
+}

@@ -1,0 +1,71 @@
+//! The texts of keys: `qk.ID.SECRET` for accounts, and `qs.SECRET` for running services.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex},
+};
+
+use ring::digest::{SHA256, digest};
+use uuid::Uuid;
+
+use super::lock;
+
+/// How the key of an account begins.
+pub(super) const ACCOUNT: &str = "qk.";
+/// How the key of a service begins.
+pub(super) const SERVICE: &str = "qs.";
+
+/// The hash of a key. Keys have 244 random bits, so a fast hash without salt is enough.
+#[must_use]
+pub fn hash(text: &str) -> [u8; 32] {
+    let mut hash = [0; 32];
+    hash.copy_from_slice(digest(&SHA256, text.as_bytes()).as_ref());
+    hash
+}
+
+fn secret() -> String {
+    format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple())
+}
+
+/// The id and the text of a new key for an account.
+#[must_use]
+pub fn for_account() -> (String, String) {
+    let id = secret()[..12].to_owned();
+    let text = format!("{ACCOUNT}{id}.{}", secret());
+    (id, text)
+}
+
+/// The text of a new key for a service.
+#[must_use]
+pub fn for_service() -> String {
+    format!("{SERVICE}{}", secret())
+}
+
+/// The keys of the services that run on this node. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct ServiceKeys(Arc<Mutex<HashMap<[u8; 32], Arc<str>>>>);
+
+/// A key of a service is valid until this is dropped.
+#[derive(Debug)]
+pub struct ValidKey(ServiceKeys, [u8; 32]);
+
+impl ServiceKeys {
+    /// Makes a key valid.
+    #[must_use]
+    pub fn add(&self, text: &str, service: &str) -> ValidKey {
+        let hash = hash(text);
+        lock(&self.0).insert(hash, format!("service:{service}").into());
+        ValidKey(self.clone(), hash)
+    }
+
+    /// The credential that a key proves.
+    pub(super) fn credential(&self, text: &str) -> Option<Arc<str>> {
+        lock(&self.0).get(&hash(text)).cloned()
+    }
+}
+
+impl Drop for ValidKey {
+    fn drop(&mut self) {
+        lock(&self.0.0).remove(&self.1);
+    }
+}

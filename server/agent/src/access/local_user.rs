@@ -1,0 +1,104 @@
+//! The user at the other end of a TCP connection within this machine.
+//!
+//! The kernel finds the client's socket by its addresses (sock_diag(7)). Where that interface is missing, the agent
+//! searches `/proc/net/tcp`, which lists all sockets. Only an established socket counts: a closed one shows uid 0.
+
+use std::{
+    fs,
+    io::{self, Read},
+    net::{IpAddr, SocketAddr},
+};
+
+use socket2::{Domain, Protocol, Socket, Type};
+
+const AF_NETLINK: i32 = 16;
+const NETLINK_SOCK_DIAG: i32 = 4;
+const SOCK_DIAG_BY_FAMILY: u16 = 20;
+const NLM_F_REQUEST: u16 = 1;
+const IPPROTO_TCP: u8 = 6;
+const ESTABLISHED: u8 = 1;
+
+/// The uid of the client; none if it is not on this machine, or has closed the connection.
+pub(super) fn uid(client: SocketAddr, server: SocketAddr) -> Option<u32> {
+    let [client, server] = [client, server].map(|end| SocketAddr::new(end.ip().to_canonical(), end.port()));
+    ask_kernel(client, server).unwrap_or_else(|_| search_proc(client, server))
+}
+
+/// The name of a user in `/etc/passwd`.
+pub(super) fn name(uid: u32) -> Option<String> {
+    let (file, uid) = (fs::read("/etc/passwd").ok()?, uid.to_string());
+    let users = String::from_utf8_lossy(&file);
+    users.lines().find(|line| line.split(':').nth(2) == Some(&uid))?.split(':').next().map(str::to_owned)
+}
+
+fn octets(ip: IpAddr) -> Vec<u8> {
+    match ip {
+        IpAddr::V4(ip) => ip.octets().into(),
+        IpAddr::V6(ip) => ip.octets().into(),
+    }
+}
+
+fn ask_kernel(client: SocketAddr, server: SocketAddr) -> io::Result<Option<u32>> {
+    // struct nlmsghdr, then struct inet_diag_req_v2.
+    let mut request = [0; 72];
+    let mut put = |at: usize, bytes: &[u8]| request[at..at + bytes.len()].copy_from_slice(bytes);
+    put(0, &72_u32.to_ne_bytes());
+    put(4, &SOCK_DIAG_BY_FAMILY.to_ne_bytes());
+    put(6, &NLM_F_REQUEST.to_ne_bytes());
+    put(16, &[i32::from(Domain::for_address(client)) as u8, IPPROTO_TCP]);
+    put(24, &client.port().to_be_bytes());
+    put(26, &server.port().to_be_bytes());
+    put(28, &octets(client.ip()));
+    put(44, &octets(server.ip()));
+    // INET_DIAG_NOCOOKIE
+    put(64, &[0xff; 8]);
+    let mut socket =
+        Socket::new(Domain::from(AF_NETLINK), Type::DGRAM.nonblocking(), Some(Protocol::from(NETLINK_SOCK_DIAG)))?;
+    // The kernel has answered when this returns.
+    socket.send(&request)?;
+    // struct nlmsghdr, then struct inet_diag_msg.
+    let mut answer = [0; 88];
+    if socket.read(&mut answer)? < answer.len() || answer[4..6] != SOCK_DIAG_BY_FAMILY.to_ne_bytes() {
+        return Err(io::ErrorKind::NotFound.into());
+    }
+    let [uid, inode] =
+        [80, 84].map(|at| u32::from_ne_bytes([answer[at], answer[at + 1], answer[at + 2], answer[at + 3]]));
+    Ok((answer[17] == ESTABLISHED && inode != 0).then_some(uid))
+}
+
+fn search_proc(client: SocketAddr, server: SocketAddr) -> Option<u32> {
+    [("/proc/net/tcp", false), ("/proc/net/tcp6", true)].into_iter().find_map(|(file, is_v6)| {
+        let [client, server] = [client, server].map(|end| {
+            let ip = match end.ip() {
+                IpAddr::V4(ip) if is_v6 => ip.to_ipv6_mapped().into(),
+                ip => ip,
+            };
+            let words: Vec<_> =
+                octets(ip).as_chunks().0.iter().map(|word| format!("{:08X}", u32::from_ne_bytes(*word))).collect();
+            format!("{}:{:04X}", words.concat(), end.port())
+        });
+        let (all, wanted) = (fs::read_to_string(file).ok()?, format!(": {client} {server} {ESTABLISHED:02X} "));
+        let fields: Vec<_> = all.lines().find(|line| line.contains(&wanted))?.split_whitespace().collect();
+        fields.get(7).filter(|_| fields.get(9) != Some(&"0"))?.parse().ok()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    #[test]
+    fn an_open_connection_has_a_user_and_a_closed_one_has_none() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let server = listener.local_addr().unwrap();
+        let stream = TcpStream::connect(server).unwrap();
+        let (_accepted, client) = listener.accept().unwrap();
+        let own = Some(rustix::process::geteuid().as_raw());
+        assert_eq!([uid(client, server), search_proc(client, server)], [own; 2]);
+        stream.shutdown(std::net::Shutdown::Both).unwrap();
+        drop(stream);
+        assert_eq!([uid(client, server), search_proc(client, server)], [None; 2]);
+    }
+}

@@ -1,0 +1,147 @@
+//! The right of each method, read from the schema (A1).
+
+use std::{collections::HashMap, sync::LazyLock};
+
+use prost::Message;
+use quorate_core::access::{Need, Right};
+use quorate_proto::{FILE_DESCRIPTOR_SET, v1};
+
+/// How the paths of all methods of the public API begin.
+const PACKAGE: &str = "/quorate.v1.";
+
+static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
+    let declared = in_schema().filter(|method| method.right != v1::Right::Unspecified);
+    declared.map(|method| (method.name.clone(), method)).collect()
+});
+
+/// A method of the public API.
+#[derive(Debug)]
+pub struct Method {
+    /// Its service and name, such as `LockService/AcquireLock`.
+    pub name: String,
+    /// What it requires.
+    pub right: v1::Right,
+    /// Whether its response is a stream.
+    pub streams: bool,
+}
+
+impl Method {
+    /// Whether a request with this path is for the public API. Health and reflection are not.
+    #[must_use]
+    pub fn is_public(path: &str) -> bool {
+        path.starts_with(PACKAGE)
+    }
+
+    /// The method of a request; none if it does not exist or declares no right.
+    #[must_use]
+    pub fn at(path: &str) -> Option<&'static Self> {
+        METHODS.get(path.strip_prefix(PACKAGE)?)
+    }
+
+    /// The method with this name, with or without its service.
+    #[must_use]
+    pub fn named(name: &str) -> Option<&'static Self> {
+        let short = |name: &str| name.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
+        METHODS.values().find(|method| short(&method.name) == short(name))
+    }
+
+    /// What every call of it needs. The service checks the rest, which depends on the request.
+    #[must_use]
+    pub fn need(&self) -> Option<Need> {
+        match self.right {
+            v1::Right::Anyone | v1::Right::Holder => None,
+            v1::Right::See => Some(Need::Right(Right::See)),
+            v1::Right::Use => Some(Need::Right(Right::Use)),
+            v1::Right::Operate => Some(Need::Right(Right::Operate)),
+            v1::Right::OperateService => Some(Need::AnyOperate),
+            v1::Right::Define => Some(Need::AnyDefine),
+            v1::Right::Root | v1::Right::Unspecified => Some(Need::Right(Right::Root)),
+        }
+    }
+
+    /// Whether it is for operators.
+    #[must_use]
+    pub fn is_for_operators(&self) -> bool {
+        !matches!(self.right, v1::Right::Anyone | v1::Right::Holder | v1::Right::See | v1::Right::Use)
+    }
+
+    /// The name of its right, for metrics.
+    #[must_use]
+    pub fn right_name(&self) -> &'static str {
+        match self.right {
+            v1::Right::Anyone => "anyone",
+            v1::Right::Holder => "holder",
+            v1::Right::See => "see",
+            v1::Right::Use => "use",
+            v1::Right::Operate | v1::Right::OperateService => "operate",
+            v1::Right::Define => "define",
+            v1::Right::Root | v1::Right::Unspecified => "root",
+        }
+    }
+}
+
+fn in_schema() -> impl Iterator<Item = Method> {
+    let files = FileSet::decode(FILE_DESCRIPTOR_SET).unwrap_or_default().files;
+    let services = files.into_iter().filter(|file| file.package == "quorate.v1").flat_map(|file| file.services);
+    services.flat_map(|Service { name, methods }| {
+        let method = move |rpc: Rpc| Method {
+            name: format!("{name}/{}", rpc.name),
+            right: rpc.options.unwrap_or_default().right(),
+            streams: rpc.streams,
+        };
+        methods.into_iter().map(method)
+    })
+}
+
+/// The parts of `google.protobuf.FileDescriptorSet` that lead to the option. The types of prost drop extensions.
+#[derive(Message)]
+struct FileSet {
+    #[prost(message, repeated, tag = "1")]
+    files: Vec<File>,
+}
+
+#[derive(Message)]
+struct File {
+    #[prost(string, tag = "2")]
+    package: String,
+    #[prost(message, repeated, tag = "6")]
+    services: Vec<Service>,
+}
+
+#[derive(Message)]
+struct Service {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(message, repeated, tag = "2")]
+    methods: Vec<Rpc>,
+}
+
+#[derive(Message)]
+struct Rpc {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(message, optional, tag = "4")]
+    options: Option<Options>,
+    #[prost(bool, tag = "6")]
+    streams: bool,
+}
+
+#[derive(Message)]
+struct Options {
+    #[prost(enumeration = "v1::Right", tag = "50701")]
+    right: i32,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a1_every_method_declares_a_right() {
+        for method in in_schema() {
+            assert_ne!(method.right, v1::Right::Unspecified, "{} needs `option (required_right)`", method.name);
+        }
+        assert_eq!(Method::at("/quorate.v1.AdminService/Backup").map(|method| method.right), Some(v1::Right::Root));
+        assert!(Method::at("/quorate.v1.AdminService/GetSecrets").is_none());
+    }
+}

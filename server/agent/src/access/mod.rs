@@ -1,0 +1,40 @@
+//! Access control around the decision of the core: who calls, by which rules, and what is remembered of it.
+//!
+//! ```text
+//!   connection, metadata --identity--> Credentials --+
+//!   schema --methods--> right -----------------------+--> Permit (one for each call) --> report, audit, limits
+//!   cluster database, leader, file --> Rulebook -----+
+//! ```
+//!
+//! Each level of an agent has one [`Gate`], which holds these parts.
+
+mod audit;
+mod error;
+mod file;
+mod gate;
+mod identity;
+pub mod keys;
+mod limits;
+mod local_user;
+mod methods;
+mod permit;
+pub mod questions;
+pub mod records;
+mod report;
+mod rulebook;
+mod trial;
+
+pub use self::{
+    error::AccessError,
+    gate::{Gate, GateOptions},
+    identity::{PageVisitor, Vouched},
+    limits::WatchPlace,
+    methods::Method,
+    permit::Permit,
+    report::MAX_KINDS,
+};
+
+/// Locks a mutex whose data is valid after a panic.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

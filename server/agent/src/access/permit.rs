@@ -1,0 +1,304 @@
+//! The access decisions of one call. A permit remembers what the call needed, and decides again when the rules change.
+
+use std::sync::{Arc, Mutex};
+
+use hyper::{HeaderMap, http::Extensions};
+use quorate_core::{
+    access::{
+        ANONYMOUS, AccessMode, AccessState, Author, Credentials, KeyError, Need, Reach, Right, Sight, Subject,
+        bind_secret,
+    },
+    types::{Path, Secret},
+    wire::Permission,
+};
+use quorate_proto::store::v1 as pb;
+use tokio::task::futures::TaskLocalFuture;
+
+use super::{
+    error::AccessError,
+    gate::Gate,
+    identity::{self, Shown, Vouched},
+    limits::WatchPlace,
+    lock,
+    methods::Method,
+    records,
+};
+use crate::{clock::wall, metrics::Decision};
+
+tokio::task_local! {
+    /// The permit of the call that is being served.
+    static CURRENT: Permit;
+}
+
+/// The access decisions of one call. The default is for the agent's own work, and allows everything.
+#[derive(Clone, Debug, Default)]
+pub struct Permit(Option<Arc<Mutex<Call>>>);
+
+#[derive(Debug)]
+struct Call {
+    gate: Arc<Gate>,
+    method: &'static Method,
+    credentials: Arc<Credentials>,
+    rules: Arc<AccessState>,
+    subject: Subject,
+    /// What the call has needed so far.
+    needs: Vec<Need>,
+    /// What the caller may see, once the call has asked.
+    sight: Option<Sight>,
+    /// The worst decision so far.
+    decision: Decision,
+}
+
+impl Permit {
+    /// Identifies the caller of a method, and checks the right of the method.
+    ///
+    /// # Errors
+    /// [`AccessError`].
+    pub async fn issue(
+        gate: Arc<Gate>,
+        method: &'static Method,
+        headers: &HeaderMap,
+        from: &Extensions,
+    ) -> Result<Self, AccessError> {
+        // Not all calls of operators pass a log that would refuse them under older rules (A6).
+        if method.is_for_operators() {
+            gate.rules.refresh().await;
+        }
+        let Shown { credentials, bad_key, other_token } = identity::shown(&gate, headers, from).await;
+        let rules = match gate.rules.current(0).await {
+            Err(_) if credentials.is_superuser() => gate.rules.get(),
+            rules => rules?,
+        };
+        let (subject, decision) = (Subject::default(), Decision::Allowed);
+        let mut call = Call { gate, method, credentials, rules, subject, needs: Vec::new(), sight: None, decision };
+        call.identify()?;
+        if let Some(why) = bad_key {
+            return Err(call.refuse_key(why));
+        }
+        if other_token {
+            call.require(Need::Key)?;
+        }
+        if let Some(need) = method.need() {
+            call.require(need)?;
+            let counted = call.gate.usage.call(&call.subject.account, call.limits().requests_per_second);
+            counted.inspect_err(|_| call.decision = Decision::Limited)?;
+        }
+        Ok(Self(Some(Arc::new(Mutex::new(call)))))
+    }
+
+    /// The permit of the call that is being served. A stream or a spawned task must take it along.
+    #[must_use]
+    pub fn current() -> Self {
+        CURRENT.try_with(Self::clone).unwrap_or_default()
+    }
+
+    /// Makes this the current permit during some work.
+    pub fn scope<F: Future>(self, work: F) -> TaskLocalFuture<Self, F> {
+        CURRENT.scope(self, work)
+    }
+
+    /// Checks something that the call needs.
+    ///
+    /// # Errors
+    /// [`AccessError::Denied`].
+    pub fn require(&self, need: Need) -> Result<(), AccessError> {
+        self.with(|call| call.require(need)).unwrap_or(Ok(()))
+    }
+
+    /// Checks that the caller still owns a session, whatever else it has lost (A7).
+    ///
+    /// # Errors
+    /// [`AccessError::Denied`], [`AccessError::Key`].
+    pub fn require_session(&self, secret: Secret) -> Result<(), AccessError> {
+        let check = |call: &mut Call| {
+            let rules = call.gate.rules.get();
+            let subject = rules.identify(&call.credentials, wall()).map_err(|why| call.refuse_key(why))?;
+            let need = Need::Session(secret);
+            rules.lacks(&subject, &need).map_or(Ok(()), |lack| call.on_lack(&rules, &subject, &need, &lack))
+        };
+        self.with(check).unwrap_or(Ok(()))
+    }
+
+    /// Whether the rules hide this path from the caller, or would if they were enforced.
+    #[must_use]
+    pub fn is_hidden(&self, path: &Path) -> bool {
+        self.with(|call| call.rules.lacks(&call.subject, &Need::Path(path.clone(), Reach::See))).flatten().is_some()
+    }
+
+    /// Decides again under the current rules, which have at least this revision.
+    ///
+    /// # Errors
+    /// [`AccessError`].
+    pub async fn review(&self, least: u64) -> Result<(), AccessError> {
+        let Some(call) = &self.0 else { return Ok(()) };
+        let (gate, is_superuser) = {
+            let call = lock(call);
+            (call.gate.clone(), call.subject.superuser)
+        };
+        let rules = if is_superuser && least == 0 { gate.rules.get() } else { gate.rules.current(least).await? };
+        lock(call).review(rules)
+    }
+
+    /// The paths that the caller may see.
+    #[must_use]
+    pub fn sight(&self) -> Sight {
+        let sight = |call: &mut Call| {
+            let Call { rules, subject, sight, .. } = call;
+            sight
+                .get_or_insert_with(|| {
+                    if rules.mode == AccessMode::Enforced { rules.sight(subject) } else { Sight::default() }
+                })
+                .clone()
+        };
+        self.with(sight).unwrap_or_default()
+    }
+
+    /// Counts a watch stream of the caller.
+    ///
+    /// # Errors
+    /// [`AccessError::Limit`].
+    pub fn watch(&self) -> Result<WatchPlace, AccessError> {
+        let place = self.with(|call| {
+            call.gate
+                .usage
+                .watch(&call.subject.account, call.limits().watches)
+                .inspect_err(|_| call.decision = Decision::Limited)
+        });
+        place.unwrap_or_else(|| Ok(WatchPlace::default()))
+    }
+
+    /// Ties the secret of a new session to the caller's account.
+    #[must_use]
+    pub fn bind(&self, secret: Secret) -> Secret {
+        self.with(|call| bind_secret(secret, &call.subject.account)).unwrap_or(secret)
+    }
+
+    /// The decision, for a request to the primary.
+    #[must_use]
+    pub fn permission(&self) -> Option<Permission> {
+        self.with(|call| {
+            let (account, limits) = (call.subject.account.clone(), call.limits());
+            Permission { rules_revision: call.rules.revision, account, sessions: limits.sessions, names: limits.names }
+        })
+    }
+
+    /// The decision, for an entry of the log.
+    #[must_use]
+    pub fn signature(&self) -> Option<pb::Author> {
+        self.with(|call| pb::Author { rules_revision: call.rules.revision, ..records::author_out(&call.author()) })
+    }
+
+    /// The caller.
+    #[must_use]
+    pub fn author(&self) -> Author {
+        self.with(|call| call.author()).unwrap_or_default()
+    }
+
+    /// What the caller has shown.
+    #[must_use]
+    pub fn credentials(&self) -> Arc<Credentials> {
+        self.with(|call| call.credentials.clone()).unwrap_or_default()
+    }
+
+    /// Records what the caller did.
+    pub fn audit(&self, text: String) {
+        self.with(|call| call.gate.audit.action(&call.author(), text));
+    }
+
+    /// The caller for the level above `site`. There it shows only its account here: users, keys and certificates of
+    /// different sites have nothing to do with each other.
+    #[must_use]
+    pub fn passed(&self, site: &str) -> Vouched {
+        let passed = self.with(|call| {
+            let Subject { account, weak, .. } = &call.subject;
+            let shows = [format!("site:{site}/{account}").into(), format!("account:{account}").into()].into();
+            Vouched(Arc::new(Credentials { shows, weak: *weak, ..(*call.credentials).clone() }))
+        });
+        passed.unwrap_or_default()
+    }
+
+    fn with<T>(&self, work: impl FnOnce(&mut Call) -> T) -> Option<T> {
+        self.0.as_ref().map(|call| work(&mut lock(call)))
+    }
+}
+
+impl Call {
+    fn identify(&mut self) -> Result<(), AccessError> {
+        self.subject = self.rules.identify(&self.credentials, wall()).map_err(|why| self.refuse_key(why))?;
+        Ok(())
+    }
+
+    fn review(&mut self, rules: Arc<AccessState>) -> Result<(), AccessError> {
+        if rules.revision <= self.rules.revision {
+            // A key expires without a change of the rules.
+            return if self.credentials.proven { self.identify() } else { Ok(()) };
+        }
+        (self.rules, self.sight) = (rules, None);
+        self.identify()?;
+        self.needs.clone().iter().try_for_each(|need| self.judge(need))
+    }
+
+    fn require(&mut self, need: Need) -> Result<(), AccessError> {
+        self.judge(&need)?;
+        self.needs.push(need);
+        Ok(())
+    }
+
+    fn judge(&mut self, need: &Need) -> Result<(), AccessError> {
+        let Some(lack) = self.rules.lacks(&self.subject, need) else { return Ok(()) };
+        self.on_lack(&self.rules.clone(), &self.subject.clone(), need, &lack)
+    }
+
+    /// Notes what a call lacks, and refuses the call if the mode says so.
+    fn on_lack(&mut self, rules: &AccessState, subject: &Subject, need: &Need, lack: &Need) -> Result<(), AccessError> {
+        let (author, mode) = (self.gate.author(&self.credentials, subject), self.gate.mode(rules));
+        self.gate.report.note((author.clone(), &self.method.name, lack.to_string()), &self.credentials, need);
+        if !self.credentials.is_refused(mode, lack) {
+            self.decision = self.decision.max(Decision::Reported);
+            return Ok(());
+        }
+        if *lack == Need::Key {
+            return Err(self.refuse_key(KeyError::Unknown));
+        }
+        self.decision = Decision::Refused;
+        self.gate.audit.refusal(author, format!("{} without {lack}", self.method.name));
+        let is_privileged = matches!(lack, Need::Right(Right::Root | Right::Define(_)) | Need::AnyDefine);
+        let hint = match mode {
+            AccessMode::Guarded if !self.credentials.strict => {
+                "; run it as root on a member, or show an access key or a certificate"
+            }
+            _ if is_privileged && self.credentials.owner => {
+                "; a TCP connection does not prove root: use the agent's Unix socket, or an access key"
+            }
+            _ => "",
+        };
+        let caller = match &*subject.credential {
+            "" => format!("account {}", subject.account),
+            credential => format!("account {} ({credential})", subject.account),
+        };
+        Err(AccessError::Denied { account: subject.account.clone(), caller, lacks: lack.to_string(), hint })
+    }
+
+    fn refuse_key(&mut self, why: KeyError) -> AccessError {
+        self.decision = Decision::Refused;
+        let credential = self.credentials.shows.first().cloned().unwrap_or_default();
+        let author = Author { account: ANONYMOUS.into(), credential, ..self.author() };
+        self.gate.audit.refusal(author, format!("{}: {why}", self.method.name));
+        why.into()
+    }
+
+    /// Local root has no limits, so that it can always change them.
+    fn limits(&self) -> quorate_core::access::AccountLimits {
+        if self.subject.superuser { <_>::default() } else { self.rules.limits(&self.subject.account) }
+    }
+
+    fn author(&self) -> Author {
+        self.gate.author(&self.credentials, &self.subject)
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        self.gate.metrics.access().decision(self.method.right_name(), self.decision);
+    }
+}

@@ -1,0 +1,175 @@
+//! Access rules and authors as protobuf, both ways.
+
+use std::time::Duration;
+
+use prost::Message;
+use quorate_core::{
+    access::{AccessKey, AccessMode, AccessRules, AccessState, Account, AccountLimits, Author, Reach, Space, Trial},
+    database::RecordKind,
+    types::{Path, WallTime},
+};
+use quorate_proto::{store::v1 as pb, v1};
+
+/// Reads rules. Does not check whether their parts fit together.
+///
+/// # Errors
+/// A text that names the first entry that cannot be read.
+pub fn rules(from: v1::AccessRules) -> Result<AccessRules, String> {
+    let mut rules = AccessRules::default();
+    for v1::Account { name, shows, groups, may, limits } in from.accounts {
+        let may = may.iter().map(|right| right.parse()).collect::<Result<_, String>>();
+        let v1::AccountLimits { sessions, names, values, value_bytes, watches, requests_per_second } =
+            limits.unwrap_or_default();
+        let account = Account {
+            shows: shows.into_iter().collect(),
+            groups: groups.into_iter().collect(),
+            may: may.map_err(|why| format!("account {name:?}: {why}"))?,
+            limits: AccountLimits { sessions, names, values, value_bytes, watches, requests_per_second },
+        };
+        if !rules.add(&name, account) {
+            return Err(format!("account {name:?} appears twice"));
+        }
+    }
+    for one in from.spaces {
+        let (path, one) = space(one)?;
+        if rules.spaces.insert(path.clone(), one).is_some() {
+            return Err(format!("space {:?} appears twice", path.as_str()));
+        }
+    }
+    Ok(rules)
+}
+
+/// Reads a space.
+///
+/// # Errors
+/// A text that says what is wrong with its path.
+pub fn space(from: v1::Space) -> Result<(Path, Space), String> {
+    let others = match from.others() {
+        v1::SpaceAccess::Unspecified | v1::SpaceAccess::Nothing => Reach::Nothing,
+        v1::SpaceAccess::See => Reach::See,
+        v1::SpaceAccess::Use => Reach::Use,
+    };
+    let path = Path::new(&from.path).map_err(|why| format!("space {why}"))?;
+    Ok((path, Space { owner: from.owner, group: from.group, others }))
+}
+
+/// Rules as a message.
+#[must_use]
+pub fn rules_out(rules: &AccessRules) -> v1::AccessRules {
+    let accounts = rules.accounts().iter().map(|(name, Account { shows, groups, may, limits })| {
+        let AccountLimits { sessions, names, values, value_bytes, watches, requests_per_second } = *limits;
+        v1::Account {
+            name: name.to_string(),
+            shows: shows.iter().cloned().collect(),
+            groups: groups.iter().cloned().collect(),
+            may: may.iter().map(ToString::to_string).collect(),
+            limits: Some(v1::AccountLimits { sessions, names, values, value_bytes, watches, requests_per_second }),
+        }
+    });
+    let spaces = rules.spaces.iter().map(|(path, Space { owner, group, others })| {
+        let others = match others {
+            Reach::Nothing => v1::SpaceAccess::Nothing,
+            Reach::See => v1::SpaceAccess::See,
+            Reach::Use => v1::SpaceAccess::Use,
+        };
+        v1::Space { path: path.to_string(), owner: owner.clone(), group: group.clone(), others: others.into() }
+    });
+    v1::AccessRules { accounts: accounts.collect(), spaces: spaces.collect() }
+}
+
+/// Reads a mode.
+///
+/// # Errors
+/// A text for a number that is no mode.
+pub fn mode(number: i32) -> Result<AccessMode, String> {
+    let all = [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced];
+    all.into_iter().find(|mode| mode_out(*mode) == number).ok_or_else(|| format!("{number} is not an access mode"))
+}
+
+/// The number of a mode.
+#[must_use]
+pub fn mode_out(mode: AccessMode) -> i32 {
+    i32::from(match mode {
+        AccessMode::Open => v1::AccessMode::Open,
+        AccessMode::Guarded => v1::AccessMode::Guarded,
+        AccessMode::Enforced => v1::AccessMode::Enforced,
+    })
+}
+
+/// Reads the whole state.
+///
+/// # Errors
+/// A text that names the first part that cannot be read.
+pub fn state(from: pb::Access) -> Result<AccessState, String> {
+    let trial = from.trial.map(|pb::Trial { before, end_unix_millis, millis }| {
+        mode(before).map(|before| Trial {
+            before,
+            end: WallTime(end_unix_millis),
+            length: Duration::from_millis(millis),
+        })
+    });
+    let key = |pb::StoredKey { id, account, hash, expire_unix_millis }| {
+        let hash = hash.try_into().map_err(|_| format!("the hash of key {id} has the wrong length"))?;
+        Ok((id, AccessKey { account: account.into(), hash, expires: WallTime(expire_unix_millis) }))
+    };
+    Ok(AccessState {
+        revision: from.revision,
+        mode: mode(from.mode)?,
+        trial: trial.transpose()?,
+        rules: rules(v1::AccessRules::decode(from.rules.as_slice()).map_err(|why| why.to_string())?)?,
+        keys: from.keys.into_iter().map(key).collect::<Result<_, String>>()?,
+    })
+}
+
+/// The whole state as a message.
+#[must_use]
+pub fn state_out(AccessState { revision, mode, trial, rules, keys }: &AccessState) -> pb::Access {
+    let trial = trial.map(|Trial { before, end, length }| pb::Trial {
+        before: mode_out(before),
+        end_unix_millis: end.0,
+        millis: length.as_millis() as u64,
+    });
+    let keys = keys.iter().map(|(id, AccessKey { account, hash, expires })| pb::StoredKey {
+        id: id.clone(),
+        account: account.to_string(),
+        hash: hash.to_vec(),
+        expire_unix_millis: expires.0,
+    });
+    pb::Access {
+        revision: *revision,
+        mode: mode_out(*mode),
+        trial,
+        rules: rules_out(rules).encode_to_vec(),
+        keys: keys.collect(),
+    }
+}
+
+/// Reads an author.
+#[must_use]
+pub fn author(pb::Author { account, credential, address, node, .. }: pb::Author) -> Author {
+    Author { account: account.into(), credential: credential.into(), address: address.into(), node: node.into() }
+}
+
+/// An author for the log.
+#[must_use]
+pub fn author_out(author: &Author) -> pb::Author {
+    let v1::Caller { account, credential, address, node_name } = caller(author);
+    pb::Author { account, credential, address, node: node_name, rules_revision: 0 }
+}
+
+/// An author for the public API.
+#[must_use]
+pub fn caller(Author { account, credential, address, node }: &Author) -> v1::Caller {
+    v1::Caller {
+        account: account.to_string(),
+        credential: credential.to_string(),
+        address: address.to_string(),
+        node_name: node.to_string(),
+    }
+}
+
+/// Reads what a caller did or tried.
+#[must_use]
+pub fn audited(pb::AuditText { text, refused }: pb::AuditText) -> RecordKind {
+    if refused == 0 { RecordKind::Action(text) } else { RecordKind::Refused { text, count: refused } }
+}

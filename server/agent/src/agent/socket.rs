@@ -1,0 +1,69 @@
+//! The Unix socket of the API. Every agent has one, since root always has access through it (A5).
+
+use std::{
+    fs::{self, DirBuilder, Permissions},
+    io,
+    os::unix::{
+        fs::{DirBuilderExt, FileTypeExt, PermissionsExt},
+        net::UnixStream,
+    },
+    path::{Path, PathBuf},
+};
+
+use socket2::{Domain, SockAddr, Socket, Type};
+use tokio::net::UnixListener;
+
+use super::listeners::BACKLOG;
+use crate::{
+    config::Config,
+    problems::{Problems, Subject},
+};
+
+/// Its name in the data folder.
+const FILE: &str = "api.sock";
+
+/// Removes the socket when the agent stops.
+#[derive(Debug)]
+pub(super) struct SocketFile(PathBuf);
+
+impl Drop for SocketFile {
+    fn drop(&mut self) {
+        // The next start replaces one that is left.
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// Listens at `api.socket` for all users. Without that key, or if that fails, listens in the data folder for root and the
+/// agent's own user. The agent also runs without a socket.
+pub(super) fn listen(config: &Config, problems: &Problems) -> Option<(UnixListener, SocketFile)> {
+    if let Some(path) = &config.api_socket {
+        match bind(path, 0o666) {
+            Ok(bound) => return Some(bound),
+            Err(why) => problems.begin(
+                Subject::Listener,
+                "(socket)",
+                format!("cannot listen at {} (api.socket): {why}", path.display()),
+            ),
+        }
+    }
+    let path = config.data_dir.join(FILE);
+    bind(&path, 0o600)
+        .inspect_err(|why| tracing::warn!("cannot listen at {}: {why}; set api.socket", path.display()))
+        .ok()
+}
+
+fn bind(path: &Path, mode: u32) -> io::Result<(UnixListener, SocketFile)> {
+    if let Some(folder) = path.parent() {
+        DirBuilder::new().recursive(true).mode(0o755).create(folder)?;
+    }
+    if fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket()) && UnixStream::connect(path).is_err() {
+        fs::remove_file(path)?;
+    }
+    let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
+    socket.bind(&SockAddr::unix(path)?)?;
+    let file = SocketFile(path.into());
+    // Nobody can connect before it listens.
+    fs::set_permissions(path, Permissions::from_mode(mode))?;
+    socket.listen(BACKLOG)?;
+    Ok((UnixListener::from_std(socket.into())?, file))
+}

@@ -1,0 +1,124 @@
+//! The one way to change the mode, the rules or the keys.
+
+use std::sync::Arc;
+
+use prost::Message;
+use quorate_core::{
+    access::{AccessMode, AccessState, MAX_ENTRIES, Need, Right},
+    database::{Applied, ChangeKind},
+};
+use quorate_proto::store::v1::access_request::Kind as Question;
+
+use crate::{
+    access::{
+        Permit,
+        questions::{NoAnswer, ask_members},
+        records,
+    },
+    api::shared::{context::Context, deadline::in_time, error::ApiError, leader::PATIENCE},
+    clock::wall,
+};
+
+/// How often a change is tried when other clients make changes at the same time.
+const TRIES: usize = 5;
+/// Most bytes of all accounts and spaces.
+const MAX_BYTES: usize = 512 * 1024;
+
+impl Context {
+    /// Makes the change that `edit` derives from the newest state. Returns the state after it, and the differences.
+    pub(super) async fn edit_access(
+        &self,
+        dry_run: bool,
+        edit: impl Fn(&mut AccessState) -> Result<(), ApiError> + Send,
+    ) -> Result<(Arc<AccessState>, Vec<String>), ApiError> {
+        self.handle.cluster().ok_or_else(ApiError::unformed)?;
+        self.check_members_support_rules().await?;
+        let mut least = 0;
+        for _ in 0..TRIES {
+            let before = self.gate.rules.current(least).await?;
+            Permit::current().review(before.revision).await?;
+            let mut next = (*before).clone();
+            edit(&mut next)?;
+            check_size(&next)?;
+            self.check_root_stays(&before, &next)?;
+            let changes = before.changes_to(&next);
+            if dry_run {
+                return Ok((before, changes));
+            }
+            if changes.is_empty() {
+                // Without quorum, the rules of the cluster may differ from those of this node.
+                self.coordinate(None, None, quorate_core::wire::Act::Sync).await?;
+                if self.gate.rules.get().revision > before.revision {
+                    continue;
+                }
+                self.await_rules(before.revision).await?;
+                return Ok((before, changes));
+            }
+            let next = Arc::new(AccessState { revision: before.revision + 1, ..next });
+            match self.change(ChangeKind::Access(next.clone())).await? {
+                Applied::Done => {
+                    self.gate.rules.offer(&next);
+                    self.await_rules(next.revision).await?;
+                    return Ok((next, changes));
+                }
+                Applied::Stale { revision } => least = revision,
+                _ => return Err(ApiError::Internal("unexpected response to a change of access rules")),
+            }
+        }
+        Err(ApiError::Conflict("other clients are changing the access rules at the same time"))
+    }
+
+    /// Waits until no primary accepts requests that rules before this revision allowed (A6).
+    ///
+    /// # Errors
+    /// [`ApiError::OutcomeUnknown`].
+    pub async fn await_rules(&self, revision: u64) -> Result<(), ApiError> {
+        let mut logged = self.handle.watch_rules_revision();
+        let committed = async {
+            logged.wait_for(|logged| *logged >= revision).await.map(drop).ok()?;
+            // A look returns when everything that it saw is committed.
+            let seen = self.look(false, |access| access.state().map(|state| state.rules_revision()));
+            Permit::default().scope(seen).await.ok()?.0.filter(|seen| *seen >= revision)
+        };
+        in_time(PATIENCE, committed).await.flatten().map(drop).ok_or(ApiError::OutcomeUnknown)
+    }
+
+    /// An agent without access rules would let everybody in.
+    async fn check_members_support_rules(&self) -> Result<(), ApiError> {
+        let answers = ask_members(&self.handle, Question::Supported(true)).await;
+        match answers.into_iter().find(|(_, answer)| *answer == Err(NoAnswer::TooOld)) {
+            Some((name, _)) => Err(ApiError::TooOld { name: name.to_string(), feature: "access rules" }),
+            None => Ok(()),
+        }
+    }
+
+    /// A caller cannot lock itself out (A5).
+    fn check_root_stays(&self, before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
+        let credentials = Permit::current().credentials();
+        let has_root = |state: &AccessState| {
+            let mode = self.gate.mode(state);
+            match state.identify(&credentials, wall()) {
+                Ok(subject) => state.is_root(&subject) || !credentials.is_refused(mode, &Need::Right(Right::Root)),
+                Err(_) => mode == AccessMode::Open,
+            }
+        };
+        if has_root(before) && !has_root(next) {
+            let text = "you would lose the right root: call as root over the agent's Unix socket, or with a key or a \
+                        certificate of an account that keeps root";
+            return Err(ApiError::ClusterState { state: "lockout", text });
+        }
+        Ok(())
+    }
+}
+
+fn check_size(state: &AccessState) -> Result<(), ApiError> {
+    let sizes = [
+        ("access keys", state.keys.len(), MAX_ENTRIES),
+        ("spaces", state.rules.spaces.len(), MAX_ENTRIES),
+        ("bytes of the access rules", records::rules_out(&state.rules).encoded_len(), MAX_BYTES),
+    ];
+    match sizes.into_iter().find(|(_, size, limit)| size > limit) {
+        Some((what, _, limit)) => Err(ApiError::LimitReached { what, limit: Some(limit) }),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,234 @@
+//! `AccessService`: the mode, accounts, spaces and keys.
+
+mod edit;
+mod explain;
+mod report;
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_core::{
+    access::{ANONYMOUS, AccessKey, AccessMode, Need},
+    types::WallTime,
+};
+use quorate_proto::v1::{
+    self, ApplyAccessRulesRequest, ApplyAccessRulesResponse, ConfirmAccessModeRequest, ConfirmAccessModeResponse,
+    CreateAccessKeyRequest, CreateAccessKeyResponse, ExplainAccessRequest, ExplainAccessResponse,
+    GetAccessReportRequest, GetAccessReportResponse, GetAccessRequest, GetAccessResponse, GetCallerRequest,
+    GetCallerResponse, RevokeAccessKeyRequest, RevokeAccessKeyResponse, SetAccessModeRequest, SetAccessModeResponse,
+    SetSpaceRequest, SetSpaceResponse, access_service_server::AccessService,
+};
+use tonic::{Request, Response, Status};
+
+use super::shared::{
+    context::Context,
+    error::ApiError,
+    map,
+    request::{require, span},
+};
+use crate::{
+    access::{AccessError, Permit, keys, records},
+    clock::wall,
+};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+/// The length of a trial when the client says nothing.
+const TRIAL: Duration = Duration::from_secs(600);
+/// Most characters of an error about rules. Clients limit the size of the trailers that carry it.
+const MAX_FAULTS: usize = 600;
+
+/// The service.
+#[derive(Clone, Debug)]
+pub struct Accesses(pub Arc<Context>);
+
+fn faulty(field: &'static str, faults: &str) -> ApiError {
+    match faults.char_indices().nth(MAX_FAULTS) {
+        Some((end, _)) => ApiError::bad_request(field, format!("{}...", &faults[..end])),
+        None => ApiError::bad_request(field, faults),
+    }
+}
+
+/// Reads a time of 1 s to so many days.
+fn time(
+    field: &'static str,
+    given: Option<prost_types::Duration>,
+    default: Duration,
+    days: u32,
+) -> Result<Duration, ApiError> {
+    let time = given.map_or(Ok(default), |given| span(field, given))?;
+    if (Duration::from_secs(1)..=DAY * days).contains(&time) {
+        Ok(time)
+    } else {
+        Err(ApiError::bad_request(field, format!("must be 1s to {days}d")))
+    }
+}
+
+fn key_out((id, key): (&String, &AccessKey)) -> v1::AccessKey {
+    v1::AccessKey {
+        key_id: id.clone(),
+        account: key.account.to_string(),
+        expire_time: Some(map::timestamp(key.expires)),
+    }
+}
+
+#[tonic::async_trait]
+impl AccessService for Accesses {
+    async fn get_caller(&self, _: Request<GetCallerRequest>) -> Result<Response<GetCallerResponse>, Status> {
+        let (permit, state) = (Permit::current(), self.0.gate.rules.get());
+        let credentials = permit.credentials();
+        let subject = state.identify(&credentials, wall()).map_err(|why| ApiError::from(AccessError::Key(why)))?;
+        Ok(Response::new(GetCallerResponse {
+            header: self.0.header(),
+            caller: Some(records::caller(&permit.author())),
+            shows: credentials.shows.iter().map(ToString::to_string).collect(),
+            groups: state
+                .rules
+                .accounts()
+                .get(&subject.account)
+                .into_iter()
+                .flat_map(|account| account.groups.clone())
+                .collect(),
+            may: state.rights(&subject).iter().map(ToString::to_string).collect(),
+            mode: records::mode_out(self.0.gate.mode(&state)),
+        }))
+    }
+
+    async fn get_access(&self, _: Request<GetAccessRequest>) -> Result<Response<GetAccessResponse>, Status> {
+        let state = self.0.gate.rules.get();
+        Ok(Response::new(GetAccessResponse {
+            header: self.0.header(),
+            revision: state.revision,
+            mode: records::mode_out(self.0.gate.mode(&state)),
+            trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
+            rules: Some(records::rules_out(&state.rules)),
+            keys: state.keys.iter().map(key_out).collect(),
+        }))
+    }
+
+    async fn apply_access_rules(
+        &self,
+        request: Request<ApplyAccessRulesRequest>,
+    ) -> Result<Response<ApplyAccessRulesResponse>, Status> {
+        let ApplyAccessRulesRequest { rules, dry_run, expected_revision } = request.into_inner();
+        let rules = rules.ok_or_else(|| ApiError::bad_request("rules", "is missing"))?;
+        let rules = records::rules(rules).map_err(|why| faulty("rules", &why))?;
+        let faults = rules.faults();
+        if !faults.is_empty() {
+            return Err(faulty("rules", &faults.join("; ")).into());
+        }
+        let edited = self.0.edit_access(dry_run, |state| {
+            if expected_revision.is_some_and(|expected| expected != state.revision) {
+                return Err(ApiError::Conflict("the access rules have changed since that revision"));
+            }
+            state.set_rules(rules.clone());
+            Ok(())
+        });
+        let (state, changes) = edited.await?;
+        Ok(Response::new(ApplyAccessRulesResponse { header: self.0.header(), revision: state.revision, changes }))
+    }
+
+    async fn set_space(&self, request: Request<SetSpaceRequest>) -> Result<Response<SetSpaceResponse>, Status> {
+        let SetSpaceRequest { space, remove } = request.into_inner();
+        let (path, space) = records::space(space.unwrap_or_default()).map_err(|why| faulty("space", &why))?;
+        require(Need::Enclosing(path.clone()))?;
+        let edited = self.0.edit_access(false, |state| {
+            match state.rules.space_fault(&path, &space) {
+                _ if remove => state.rules.spaces.remove(&path),
+                Some(fault) => return Err(faulty("space", &fault)),
+                None => state.rules.spaces.insert(path.clone(), space.clone()),
+            };
+            Ok(())
+        });
+        Ok(Response::new(SetSpaceResponse { revision: edited.await?.0.revision, header: self.0.header() }))
+    }
+
+    async fn set_access_mode(
+        &self,
+        request: Request<SetAccessModeRequest>,
+    ) -> Result<Response<SetAccessModeResponse>, Status> {
+        let SetAccessModeRequest { mode, trial } = request.into_inner();
+        let (mode, trial) = (records::mode(mode).map_err(|why| faulty("mode", &why))?, time("trial", trial, TRIAL, 1)?);
+        let edited = self.0.edit_access(false, |state| {
+            state.set_mode(mode, wall(), trial);
+            Ok(())
+        });
+        let (state, _) = edited.await?;
+        Ok(Response::new(SetAccessModeResponse {
+            header: self.0.header(),
+            revision: state.revision,
+            mode: records::mode_out(self.0.gate.mode(&state)),
+            trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
+        }))
+    }
+
+    async fn confirm_access_mode(
+        &self,
+        _: Request<ConfirmAccessModeRequest>,
+    ) -> Result<Response<ConfirmAccessModeResponse>, Status> {
+        let edited = self.0.edit_access(false, |state| {
+            if state.mode != AccessMode::Enforced {
+                let text = "the rules are not enforced, or their trial is over: run quorate access enforce";
+                return Err(ApiError::ClusterState { state: "not_enforced", text });
+            }
+            state.trial = None;
+            Ok(())
+        });
+        Ok(Response::new(ConfirmAccessModeResponse { revision: edited.await?.0.revision, header: self.0.header() }))
+    }
+
+    async fn create_access_key(
+        &self,
+        request: Request<CreateAccessKeyRequest>,
+    ) -> Result<Response<CreateAccessKeyResponse>, Status> {
+        let CreateAccessKeyRequest { account, ttl } = request.into_inner();
+        if self.0.about.level > 0 {
+            return Err(faulty(
+                "account",
+                "keys belong to a site: create one there, and name its account here as site:SITE/ACCOUNT",
+            )
+            .into());
+        }
+        let ((id, secret), now) = (keys::for_account(), wall());
+        let expires = WallTime(now.0 + time("ttl", ttl, DAY * 90, 3660)?.as_millis() as u64);
+        let key = AccessKey { account: account.into(), hash: keys::hash(&secret), expires };
+        let edited = self.0.edit_access(false, |state| {
+            if &*key.account == ANONYMOUS || !state.rules.accounts().contains_key(&key.account) {
+                return Err(faulty(
+                    "account",
+                    &format!("the rules have no account {:?} that can have keys", key.account),
+                ));
+            }
+            state.keys.insert(id.clone(), key.clone());
+            Ok(())
+        });
+        edited.await?;
+        Ok(Response::new(CreateAccessKeyResponse { header: self.0.header(), key: Some(key_out((&id, &key))), secret }))
+    }
+
+    async fn revoke_access_key(
+        &self,
+        request: Request<RevokeAccessKeyRequest>,
+    ) -> Result<Response<RevokeAccessKeyResponse>, Status> {
+        let id = request.into_inner().key_id;
+        let edited = self.0.edit_access(false, |state| {
+            state.keys.remove(&id);
+            Ok(())
+        });
+        Ok(Response::new(RevokeAccessKeyResponse { revoked: !edited.await?.1.is_empty(), header: self.0.header() }))
+    }
+
+    async fn get_access_report(
+        &self,
+        _: Request<GetAccessReportRequest>,
+    ) -> Result<Response<GetAccessReportResponse>, Status> {
+        self.0.handle.view().view.ok_or(ApiError::NoView)?;
+        Ok(Response::new(report::gather(&self.0).await))
+    }
+
+    async fn explain_access(
+        &self,
+        request: Request<ExplainAccessRequest>,
+    ) -> Result<Response<ExplainAccessResponse>, Status> {
+        let (allowed, reasons) = explain::explain(&self.0.gate.rules.get(), request.get_ref())?;
+        Ok(Response::new(ExplainAccessResponse { header: self.0.header(), allowed, reasons }))
+    }
+}

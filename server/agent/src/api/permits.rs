@@ -1,0 +1,107 @@
+//! Gives each call its permit before a service sees it. A method that declares no right is not served (A1).
+
+use std::{
+    convert::Infallible,
+    sync::Arc,
+    task::{Context as TaskContext, Poll},
+};
+
+use futures_util::future::{BoxFuture, Either};
+use http_body_util::{BodyExt, StreamBody};
+use hyper::{Request, Response, body::Frame};
+use quorate_proto::v1::Right;
+use tonic::{Status, body::Body};
+use tower::{Layer, Service};
+
+use super::{
+    at::AT,
+    shared::{context::Context, error::ApiError},
+};
+use crate::access::{AccessError, Method, Permit};
+
+/// Checks the calls of one level.
+#[derive(Clone, Debug)]
+pub struct PermitLayer(pub Arc<Context>);
+
+/// The services behind it.
+#[derive(Clone, Debug)]
+pub struct Permits<S> {
+    inner: S,
+    context: Arc<Context>,
+}
+
+impl<S> Layer<S> for PermitLayer {
+    type Service = Permits<S>;
+
+    fn layer(&self, inner: S) -> Permits<S> {
+        Permits { inner, context: self.0.clone() }
+    }
+}
+
+impl<S> Service<Request<Body>> for Permits<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible, Future: Send> + Clone + Send + 'static,
+{
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = Either<S::Future, BoxFuture<'static, Result<Response<Body>, Infallible>>>;
+
+    fn poll_ready(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Infallible>> {
+        self.inner.poll_ready(cx)
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        let method = Method::at(request.uri().path());
+        // Programs stop when they cannot read quorum, so not even a bad key prevents that.
+        let reads_quorum =
+            method.is_some_and(|method| method.right == Right::Anyone && method.name.starts_with("QuorumService/"));
+        if reads_quorum || !Method::is_public(request.uri().path()) {
+            return Either::Left(self.inner.call(request));
+        }
+        let spare = self.inner.clone();
+        let (mut ready, context) = (std::mem::replace(&mut self.inner, spare), self.context.clone());
+        Either::Right(Box::pin(async move {
+            let Some(method) = method else {
+                return Ok(Status::unimplemented("this agent has no such method").into_http());
+            };
+            let (mut head, body) = request.into_parts();
+            let permit = match Permit::issue(context.gate.clone(), method, &head.headers, &head.extensions).await {
+                Ok(permit) => permit,
+                Err(why) => return Ok(Status::from(ApiError::from(why)).into_http()),
+            };
+            let goes_up = head.headers.get(AT).is_some_and(|level| *level != context.about.cluster);
+            if goes_up {
+                head.headers.remove(hyper::header::AUTHORIZATION);
+                head.extensions.insert(permit.passed(&context.about.site));
+            }
+            let response = permit.clone().scope(ready.call(Request::from_parts(head, body))).await?;
+            // The end of HoldLock would free a lock on which the client still relies (A7).
+            let may_end = goes_up && method.streams && method.name != "LockService/HoldLock";
+            Ok(if may_end { response.map(|body| while_allowed(body, permit)) } else { response })
+        }))
+    }
+}
+
+/// A stream of a higher level, which ends when the rules of this level stop allowing it. The seat does not know them.
+fn while_allowed(mut body: Body, permit: Permit) -> Body {
+    if hyper::body::Body::is_end_stream(&body) {
+        return body;
+    }
+    let account = permit.author().account;
+    Body::new(StreamBody::new(async_stream::stream! {
+        while let Some(frame) = body.frame().await {
+            let why = match permit.review(0).await {
+                Ok(()) if permit.author().account == account => {
+                    yield frame;
+                    continue;
+                }
+                // The client calls again, under its new account.
+                Ok(()) => AccessError::NoRules,
+                Err(why) => why,
+            };
+            let mut trailers = hyper::HeaderMap::new();
+            yield Status::from(ApiError::from(why)).add_header(&mut trailers).map(|()| Frame::trailers(trailers));
+            return;
+        }
+    }))
+}

@@ -1,0 +1,48 @@
+//! The rights that changes of services need.
+
+use quorate_core::{
+    access::{Need, Right},
+    database::catalog::{Catalog, Edit},
+    types::service::Service,
+};
+use quorate_proto::v1::control_service_request::Action;
+
+use crate::{
+    api::shared::{error::ApiError, request::require},
+    definition,
+};
+
+/// Checks the definitions that edits add, and those that they replace or remove (A12, A13).
+pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiError> {
+    for edit in edits {
+        let (name, new) = match edit {
+            Edit::Put(service) | Edit::Refine(service) => (&service.name, Some(service)),
+            Edit::Remove(name) => (name, None),
+            _ => continue,
+        };
+        new.into_iter()
+            .chain(catalog.services.get(name))
+            .try_for_each(|service| require(Need::Right(to_define(service))))?;
+        require(Need::Service(name.to_string()))?;
+    }
+    Ok(())
+}
+
+fn to_define(service: &Service) -> Right {
+    let message = definition::message(service);
+    definition::program::plain_user(&message)
+        .and_then(|user| format!("define:{user}").parse().ok())
+        .unwrap_or(Right::Root)
+}
+
+/// Checks an action of an operator.
+pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
+    let service = match action {
+        Action::Start(name) | Action::Stop(name) | Action::Restart(name) | Action::Enable(name) => name,
+        Action::Move(asked) => &asked.service,
+        Action::Disable(asked) => &asked.service,
+        Action::Maintain(asked) | Action::EndMaintenance(asked) => &asked.service,
+        Action::Drain(_) | Action::Undrain(_) | Action::ConfirmStopped(_) => "",
+    };
+    require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
+}

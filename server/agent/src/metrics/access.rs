@@ -1,0 +1,56 @@
+//! The figures of access control.
+
+use prometheus_client::{
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    registry::Registry,
+};
+use quorate_core::access::AccessMode;
+
+/// What became of a call. A later result outweighs an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Decision {
+    /// The rules allow it.
+    Allowed,
+    /// Enforced rules would refuse it.
+    Reported,
+    /// Its account has too many calls or watches.
+    Limited,
+    /// It was refused.
+    Refused,
+}
+
+/// The figures of access control.
+#[derive(Debug, Default)]
+pub struct AccessMetrics {
+    decisions: Family<[(&'static str, &'static str); 2], Counter>,
+    mode: Family<[(&'static str, String); 1], Gauge>,
+}
+
+impl AccessMetrics {
+    pub(super) fn register(&self, all: &mut Registry) {
+        all.register(
+            "access_decisions",
+            "Ended calls, by their right and the decision about them",
+            self.decisions.clone(),
+        );
+        all.register("access_mode", "1 for the access mode of this agent", self.mode.clone());
+    }
+
+    /// Counts a call.
+    pub fn decision(&self, right: &'static str, decision: Decision) {
+        let result = match decision {
+            Decision::Allowed => "allowed",
+            Decision::Reported => "reported",
+            Decision::Limited => "limited",
+            Decision::Refused => "refused",
+        };
+        self.decisions.get_or_create(&[("right", right), ("result", result)]).inc();
+    }
+
+    /// Shows the mode.
+    pub fn mode(&self, now: AccessMode) {
+        for mode in [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced] {
+            self.mode.get_or_create(&[("mode", mode.to_string())]).set(i64::from(mode == now));
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! The decision: which account a caller has, and what it lacks.
+
+use alloc::{collections::BTreeSet, format, sync::Arc, vec::Vec};
+use core::hash::Hasher;
+
+use siphasher::sip::SipHasher13;
+
+use super::{
+    need::{Need, Reach, Right},
+    rules::{ANONYMOUS, AccountLimits, ROOT, SERVICE, Space, implicit_rights, parent},
+    sight::Sight,
+    state::{AccessMode, AccessState},
+};
+use crate::types::{Secret, WallTime};
+
+/// Bytes of a session's secret that stay random.
+const RANDOM: usize = 12;
+
+/// What a caller has proved to an agent.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Credentials {
+    /// Its credentials. The first one that has an account counts.
+    pub shows: Vec<Arc<str>>,
+    /// Where it called from.
+    pub address: Arc<str>,
+    /// Whether it is root or the agent's own user, on the agent's machine.
+    pub owner: bool,
+    /// Whether it used a Unix socket.
+    pub socket: bool,
+    /// Whether it showed a certificate or an access key.
+    pub proven: bool,
+    /// Whether its site knew it only by the user of a TCP connection.
+    pub weak: bool,
+    /// Whether the rules decide in every mode.
+    pub strict: bool,
+}
+
+impl Credentials {
+    /// Whether the caller has `root` whatever the rules say, so that nobody is locked out (A5).
+    #[must_use]
+    pub fn is_superuser(&self) -> bool {
+        self.owner && self.socket
+    }
+
+    /// Whether a call is refused that lacks this.
+    #[must_use]
+    pub fn is_refused(&self, mode: AccessMode, lack: &Need) -> bool {
+        self.strict
+            || match mode {
+                AccessMode::Open => false,
+                AccessMode::Guarded => lack.is_guarded() && !self.owner && !self.proven,
+                AccessMode::Enforced => true,
+            }
+    }
+}
+
+/// A caller under one revision of the rules.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Subject {
+    /// Its account.
+    pub account: Arc<str>,
+    /// The credential that identified it; for an anonymous caller its first one, if any.
+    pub credential: Arc<str>,
+    /// See [`Credentials::is_superuser`].
+    pub superuser: bool,
+    /// Whether only the user of a TCP connection identified it. A local proxy lends that user to its clients, so it
+    /// is not enough for `root`.
+    pub weak: bool,
+}
+
+/// Why an access key does not count.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum KeyError {
+    /// The rules have no such key.
+    #[error("the access key is unknown or was revoked")]
+    Unknown,
+    /// Its time is over.
+    #[error("the access key has expired")]
+    Expired,
+    /// Others may have read it.
+    #[error("the access key came from another machine without TLS: revoke it, and use TLS")]
+    PlainText,
+}
+
+/// Ties the random secret of a new session to an account. The primary checks the whole secret, so its holder cannot
+/// change the tie, and each agent can check the account without looking up the session.
+#[must_use]
+pub fn bind_secret(Secret(mut bytes): Secret, account: &str) -> Secret {
+    let mut hasher = SipHasher13::new();
+    hasher.write(&bytes[..RANDOM]);
+    hasher.write(account.as_bytes());
+    bytes[RANDOM..].copy_from_slice(&(hasher.finish() as u32).to_be_bytes());
+    Secret(bytes)
+}
+
+impl AccessState {
+    /// Finds the account of a caller.
+    ///
+    /// # Errors
+    /// [`KeyError`] when it shows a key that was revoked or has expired.
+    pub fn identify(&self, credentials: &Credentials, now: WallTime) -> Result<Subject, KeyError> {
+        let superuser = credentials.is_superuser();
+        for credential in &credentials.shows {
+            let account = match credential.strip_prefix("key:").map(|id| self.keys.get(id)) {
+                Some(None) => return Err(KeyError::Unknown),
+                Some(Some(key)) if key.expires <= now => return Err(KeyError::Expired),
+                Some(Some(key)) => Some(&key.account),
+                None => self.rules.account_of(credential).or(credential.starts_with(SERVICE).then_some(credential)),
+            };
+            if let Some(account) = account {
+                let weak = credentials.weak || credential.starts_with("os:") && !credentials.socket;
+                return Ok(Subject { account: account.clone(), credential: credential.clone(), superuser, weak });
+            }
+        }
+        let credential = credentials.shows.first().cloned().unwrap_or_default();
+        Ok(Subject { account: if superuser { ROOT } else { ANONYMOUS }.into(), credential, superuser, weak: false })
+    }
+
+    /// What a caller lacks of a need; none if it has everything. A missing path is named by its space.
+    #[must_use]
+    pub fn lacks(&self, subject: &Subject, need: &Need) -> Option<Need> {
+        let has = match need {
+            Need::Key => false,
+            // Sessions from before their client had an account go on working.
+            Need::Session(secret) => {
+                [&*subject.account, ANONYMOUS].iter().any(|name| bind_secret(*secret, name) == *secret)
+            }
+            _ if self.is_root(subject) => true,
+            Need::Right(right) => self.has(subject, right),
+            Need::AnyOperate => self
+                .listed(subject)
+                .any(|right| matches!(right, Right::Operate | Right::OperateService(_) | Right::Root)),
+            Need::AnyDefine => self.listed(subject).any(|right| matches!(right, Right::Define(_))),
+            Need::Path(path, wanted) => {
+                let (path, space) = self.rules.space_of(path.as_str())?;
+                return (self.reach(subject, space) < *wanted).then(|| Need::Path(path.clone(), *wanted));
+            }
+            Need::Prefix(prefix) => {
+                let (path, _) = self.rules.space_of(parent(prefix)?)?;
+                return self.sight(subject).hides_all(prefix).then(|| Need::Path(path.clone(), Reach::See));
+            }
+            Need::Enclosing(path) => {
+                let around = parent(path.as_str()).and_then(|parent| self.rules.space_of(parent));
+                around.is_some_and(|(_, space)| *space.owner == *subject.account)
+            }
+            Need::Service(name) => self.covers(subject, name),
+        };
+        (!has).then(|| need.clone())
+    }
+
+    /// The paths that a caller may see.
+    #[must_use]
+    pub fn sight(&self, subject: &Subject) -> Sight {
+        if self.is_root(subject) {
+            return Sight::default();
+        }
+        Sight::of(self.rules.spaces.iter().map(|(path, space)| (path, self.reach(subject, space) >= Reach::See)))
+    }
+
+    /// The rights of a caller.
+    #[must_use]
+    pub fn rights(&self, subject: &Subject) -> BTreeSet<Right> {
+        let plain = [Right::See, Right::Use, Right::Operate, Right::Root];
+        let all = plain.iter().chain(self.listed(subject));
+        all.filter(|right| self.is_root(subject) || self.has(subject, right)).cloned().collect()
+    }
+
+    /// The limits of an account.
+    #[must_use]
+    pub fn limits(&self, account: &str) -> AccountLimits {
+        self.rules.accounts().get(account).map(|account| account.limits).unwrap_or_default()
+    }
+
+    /// Whether a caller has `root`.
+    #[must_use]
+    pub fn is_root(&self, subject: &Subject) -> bool {
+        subject.superuser || !subject.weak && self.listed(subject).any(|right| *right == Right::Root)
+    }
+
+    /// The rights that the rules list for the account and for everybody.
+    fn listed<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Right> + use<'a> {
+        let own = self.rules.accounts().get(&subject.account);
+        let implicit = if own.is_none() { implicit_rights(&subject.account) } else { &[] };
+        own.into_iter().chain(self.rules.accounts().get(ANONYMOUS)).flat_map(|account| &account.may).chain(implicit)
+    }
+
+    /// Whether a caller without `root` has a right.
+    fn has(&self, subject: &Subject, wanted: &Right) -> bool {
+        self.listed(subject).any(|right| match (right, wanted) {
+            (Right::Root, Right::Root | Right::Define(_)) => false,
+            (Right::Root, _) | (Right::Operate, Right::OperateService(_)) => true,
+            _ => right == wanted,
+        })
+    }
+
+    fn reach(&self, subject: &Subject, space: &Space) -> Reach {
+        let account = self.rules.accounts().get(&subject.account);
+        let is_member = account.is_some_and(|account| account.groups.contains(&space.group));
+        if is_member || *space.owner == *subject.account { Reach::Use } else { space.others }
+    }
+
+    /// Whether a caller without `root` has everything that a service has.
+    fn covers(&self, subject: &Subject, service: &str) -> bool {
+        let credential = format!("{SERVICE}{service}");
+        let account = self.rules.account_of(&credential).cloned().unwrap_or_else(|| credential.into());
+        let service = Subject { account, ..Subject::default() };
+        self.listed(&service).all(|right| self.has(subject, right))
+            && self.rules.spaces.values().all(|space| self.reach(subject, space) >= self.reach(&service, space))
+    }
+}

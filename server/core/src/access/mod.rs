@@ -1,0 +1,23 @@
+//! Who may do what: accounts, rights, spaces, and the decision about a call.
+//!
+//! ```text
+//!   Credentials --identify--> Subject --+
+//!                                       +--lacks--> nothing, or what is missing --Mode--> allowed or refused
+//!                  method, paths --> Need
+//! ```
+//!
+//! The state is part of the cluster database. This module checks no secrets: the agent does, and passes the results.
+
+mod decide;
+mod need;
+mod rules;
+mod sight;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub use decide::{Credentials, KeyError, Subject, bind_secret};
+pub use need::{Need, Reach, Right};
+pub use rules::{ANONYMOUS, AccessRules, Account, AccountLimits, MAX_ENTRIES, Space};
+pub use sight::Sight;
+pub use state::{AccessKey, AccessMode, AccessState, Author, Trial};

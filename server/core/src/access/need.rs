@@ -1,0 +1,154 @@
+//! What accounts have, and what calls need.
+
+use alloc::{format, string::String};
+use core::{fmt, str::FromStr};
+
+use super::rules::is_name;
+use crate::{
+    types::{Path, Secret, ServiceName},
+    wire::Act,
+};
+
+/// A right of an account.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum Right {
+    /// Get, list, watch and explain.
+    See,
+    /// Sessions, names, locks, elections, barriers, values and participation in recovery.
+    Use,
+    /// Control all services and nodes.
+    Operate,
+    /// Control this service.
+    OperateService(String),
+    /// Define services that run as this user.
+    Define(String),
+    /// Everything.
+    Root,
+}
+
+impl FromStr for Right {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match (text, text.split_once(':')) {
+            ("see", _) => Ok(Self::See),
+            ("use", _) => Ok(Self::Use),
+            ("operate", _) => Ok(Self::Operate),
+            ("root", _) => Ok(Self::Root),
+            ("define:root", _) => Err("\"define:root\" allows everything: write \"root\"".into()),
+            (_, Some(("operate", name))) if ServiceName::new(name).is_ok() => Ok(Self::OperateService(name.into())),
+            (_, Some(("define", user))) if is_name(user) => Ok(Self::Define(user.into())),
+            _ => Err(format!("{text:?} is not a right: write see, use, operate, operate:SERVICE, define:USER or root")),
+        }
+    }
+}
+
+impl fmt::Display for Right {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::See => f.write_str("see"),
+            Self::Use => f.write_str("use"),
+            Self::Operate => f.write_str("operate"),
+            Self::OperateService(name) => write!(f, "operate:{name}"),
+            Self::Define(user) => write!(f, "define:{user}"),
+            Self::Root => f.write_str("root"),
+        }
+    }
+}
+
+/// What an account may do in a space.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub enum Reach {
+    /// Neither read nor write.
+    #[default]
+    Nothing,
+    /// Read.
+    See,
+    /// Read and write.
+    Use,
+}
+
+impl fmt::Display for Reach {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Nothing => "nothing",
+            Self::See => "see",
+            Self::Use => "use",
+        })
+    }
+}
+
+/// Something that a call needs.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Need {
+    /// This right.
+    Right(Right),
+    /// The right to control at least one service.
+    AnyOperate,
+    /// The right to define services of at least one user.
+    AnyDefine,
+    /// So much access to the space of a path.
+    Path(Path, Reach),
+    /// Read access to at least some of the paths that begin with this text.
+    Prefix(String),
+    /// To own the space that encloses this path.
+    Enclosing(Path),
+    /// Everything that the account of this service has. The author of a service can act as that service (A13).
+    Service(String),
+    /// To own the session with this secret.
+    Session(Secret),
+    /// An access key instead of the token that the caller showed. Nobody has this.
+    Key,
+}
+
+/// How the text of [`Need::Right`] begins.
+const RIGHT: &str = "the right ";
+
+impl Need {
+    /// What an action needs of its path. To renew or release needs nothing (A7).
+    #[must_use]
+    pub fn of_act(act: &Act) -> Option<Self> {
+        let path = match act {
+            Act::Acquire(claim) => &claim.path,
+            Act::Bind { path, .. } | Act::Proclaim { path, .. } | Act::Enter { path, .. } | Act::Abort { path, .. } => {
+                path
+            }
+            Act::EndReservation { path } => path.as_ref()?,
+            Act::Open(_) | Act::Renew | Act::Close | Act::Sync | Act::EndSession { .. } => return None,
+            Act::Unbind { .. } | Act::Release { .. } | Act::Leave { .. } | Act::HolderEnded { .. } => return None,
+        };
+        Some(Self::Path(path.clone(), Reach::Use))
+    }
+
+    /// The right that the text of a need names, if it names one.
+    #[must_use]
+    pub fn right_in(text: &str) -> Option<Right> {
+        text.strip_prefix(RIGHT)?.parse().ok()
+    }
+
+    /// Whether the mode `guarded` checks it.
+    #[must_use]
+    pub fn is_guarded(&self) -> bool {
+        matches!(
+            self,
+            Self::Right(Right::Root | Right::Define(_)) | Self::AnyDefine | Self::Enclosing(_) | Self::Service(_)
+        )
+    }
+}
+
+impl fmt::Display for Need {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Right(right) => write!(f, "{RIGHT}{right}"),
+            Self::AnyOperate => f.write_str("a right to operate services"),
+            Self::AnyDefine => f.write_str("a right to define services"),
+            Self::Path(path, Reach::Use) => write!(f, "write access to {path}"),
+            Self::Path(path, _) => write!(f, "read access to {path}"),
+            Self::Prefix(prefix) => write!(f, "read access to {prefix}"),
+            Self::Enclosing(path) => write!(f, "ownership of a space around {path}"),
+            Self::Service(name) => write!(f, "rights or spaces that service:{name} has"),
+            Self::Session(_) => f.write_str("ownership of the session"),
+            Self::Key => f.write_str("a valid access key"),
+        }
+    }
+}

@@ -1,0 +1,259 @@
+//! The document that operators write: accounts and spaces.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::{String, ToString},
+    sync::Arc,
+    vec::Vec,
+};
+use core::fmt;
+
+use super::need::{Reach, Right};
+use crate::types::{Path, ServiceName};
+
+/// The account of callers that the rules do not know.
+pub const ANONYMOUS: &str = "anonymous";
+/// The account of root and of the agent's own user on a Unix socket, unless the rules name another one.
+pub(super) const ROOT: &str = "root";
+/// How credentials and accounts of services begin.
+pub(super) const SERVICE: &str = "service:";
+/// Most accounts, most spaces, and most keys.
+pub const MAX_ENTRIES: usize = 2000;
+/// Most bytes of a name.
+const MAX_NAME: usize = 64;
+/// Most bytes of a credential.
+const MAX_CREDENTIAL: usize = 512;
+/// What a name consists of.
+const NAME: &str = "use 1 to 64 letters, digits, '.', '_', '-' or '@'";
+
+/// A person or a program.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Account {
+    /// The credentials that identify it.
+    pub shows: BTreeSet<String>,
+    /// Its groups.
+    pub groups: BTreeSet<String>,
+    /// Its rights.
+    pub may: BTreeSet<Right>,
+    /// Its limits.
+    pub limits: AccountLimits,
+}
+
+/// How much an account may use. Zero means no limit.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct AccountLimits {
+    /// Sessions in the cluster.
+    pub sessions: u32,
+    /// Names, places in queues, and barriers in the cluster.
+    pub names: u32,
+    /// Durable values that it wrote last.
+    pub values: u32,
+    /// Bytes of these values and their paths.
+    pub value_bytes: u64,
+    /// Watch streams at each agent.
+    pub watches: u32,
+    /// Calls per second at each agent.
+    pub requests_per_second: u32,
+}
+
+/// Protects a path and all paths below it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Space {
+    /// The account that may use it, and create spaces inside it.
+    pub owner: String,
+    /// The group that may use it; empty for none.
+    pub group: String,
+    /// What other accounts may do.
+    pub others: Reach,
+}
+
+/// All accounts and spaces.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct AccessRules {
+    accounts: BTreeMap<Arc<str>, Account>,
+    /// The account of each credential.
+    shown: BTreeMap<String, Arc<str>>,
+    /// The spaces by their paths.
+    pub spaces: BTreeMap<Path, Space>,
+}
+
+impl AccessRules {
+    /// The accounts by their names.
+    #[must_use]
+    pub fn accounts(&self) -> &BTreeMap<Arc<str>, Account> {
+        &self.accounts
+    }
+
+    /// The account that a credential identifies.
+    #[must_use]
+    pub fn account_of(&self, credential: &str) -> Option<&Arc<str>> {
+        self.shown.get(credential)
+    }
+
+    /// Adds an account. Returns false, and changes nothing, if the name is taken.
+    pub fn add(&mut self, name: &str, account: Account) -> bool {
+        if self.accounts.contains_key(name) {
+            return false;
+        }
+        let name = Arc::<str>::from(name);
+        for credential in &account.shows {
+            self.shown.entry(credential.clone()).or_insert_with(|| name.clone());
+        }
+        self.accounts.insert(name, account);
+        true
+    }
+
+    /// Gives a caller a right, for a draft of rules. An anonymous caller with a credential gets an account of its own.
+    pub fn draft(&mut self, account: &str, credential: &str, right: Right) {
+        let name = match self.account_of(credential) {
+            Some(name) => name.to_string(),
+            None if account == ANONYMOUS && is_credential(credential) => {
+                let name = self.free_name(credential);
+                self.add(&name, Account { shows: [credential.into()].into(), ..Account::default() });
+                name
+            }
+            None if account == ANONYMOUS && is_too_strong_for_all(&right) => return,
+            None => account.into(),
+        };
+        self.add(&name, Account { may: implicit_rights(&name).iter().cloned().collect(), ..Account::default() });
+        if let Some(account) = self.accounts.get_mut(name.as_str()) {
+            account.may.insert(right);
+        }
+    }
+
+    fn free_name(&self, credential: &str) -> String {
+        let last = credential.rsplit([':', '/']).next().unwrap_or_default();
+        let base: String = last.chars().filter(|letter| is_letter(*letter)).take(32).collect();
+        let numbered = (2..).map(|number| format!("{base}-{number}"));
+        let mut names = core::iter::once(base.clone()).chain(numbered);
+        // The account "root" exists without being listed, and must not go to a certificate that happens to have this name.
+        let is_reserved = |name: &str| name == ANONYMOUS || name == ROOT && credential != "os:root";
+        let is_free = |name: &String| is_name(name) && !is_reserved(name) && !self.accounts.contains_key(name.as_str());
+        names.find(is_free).unwrap_or_default()
+    }
+
+    /// The space that protects a path.
+    #[must_use]
+    pub fn space_of(&self, path: &str) -> Option<(&Path, &Space)> {
+        longest_match(&self.spaces, path)
+    }
+
+    /// Everything that is wrong with the rules.
+    #[must_use]
+    pub fn faults(&self) -> Vec<String> {
+        if self.accounts.len().max(self.spaces.len()) > MAX_ENTRIES {
+            return [format!("at most {MAX_ENTRIES} accounts and {MAX_ENTRIES} spaces are allowed")].into();
+        }
+        let accounts = self.accounts.iter();
+        let accounts =
+            accounts.filter_map(|(name, one)| Some(format!("account {name:?}: {}", self.account_fault(name, one)?)));
+        accounts.chain(self.spaces.iter().filter_map(|(path, space)| self.space_fault(path, space))).collect()
+    }
+
+    fn account_fault(&self, name: &str, account: &Account) -> Option<String> {
+        if !is_name(name) && !is_service(name) {
+            return Some(format!("not a valid name: {NAME}"));
+        }
+        if name == ANONYMOUS && !(account.shows.is_empty() && account.groups.is_empty()) {
+            return Some("it can have neither credentials nor groups".into());
+        }
+        if name == ANONYMOUS && account.may.iter().any(is_too_strong_for_all) {
+            return Some("everybody has its rights, so it can have neither root nor define".into());
+        }
+        if let Some(group) = account.groups.iter().find(|group| !is_name(group)) {
+            return Some(format!("{group:?} is not a valid group: {NAME}"));
+        }
+        account.shows.iter().find_map(|credential| match self.account_of(credential) {
+            _ if !is_credential(credential) => Some(format!(
+                "{credential:?} is not a credential: write os:USER, uri:URI, dns:NAME (lower case), sha256:FINGERPRINT (64 \
+                 lower-case hex digits), service:NAME, site:SITE/ACCOUNT or account:ACCOUNT"
+            )),
+            Some(other) if **other != *name => Some(format!("{credential} already identifies account {other:?}")),
+            _ => None,
+        })
+    }
+
+    /// What is wrong with a space under these rules.
+    #[must_use]
+    pub fn space_fault(&self, path: &Path, Space { owner, group, .. }: &Space) -> Option<String> {
+        let is_account = self.accounts.contains_key(owner.as_str()) || is_service(owner) || owner == ROOT;
+        let fault = match self.account_of(owner).filter(|account| ***account != **owner) {
+            Some(account) => format!("{owner} identifies account {account:?}: name that account as the owner"),
+            None if !is_account || owner == ANONYMOUS => {
+                format!("the owner {owner:?} is neither an account nor service:NAME")
+            }
+            None if !group.is_empty() && !is_name(group) => format!("{group:?} is not a valid group: {NAME}"),
+            None => return None,
+        };
+        Some(format!("space {:?}: {fault}", path.as_str()))
+    }
+}
+
+/// The entry for a path, or for the nearest path above it. Only whole segments match: `db` does not match `dbx`.
+pub(super) fn longest_match<'a, T>(entries: &'a BTreeMap<Path, T>, path: &str) -> Option<(&'a Path, &'a T)> {
+    core::iter::successors(Some(path), |path| parent(path)).find_map(|path| entries.get_key_value(path))
+}
+
+pub(super) fn parent(path: &str) -> Option<&str> {
+    path.rsplit_once('/').map(|(parent, _)| parent)
+}
+
+/// The rights of an account that the rules do not list.
+pub(super) fn implicit_rights(account: &str) -> &'static [Right] {
+    if account.starts_with(SERVICE) { &[Right::See, Right::Use] } else { &[] }
+}
+
+fn is_too_strong_for_all(right: &Right) -> bool {
+    matches!(right, Right::Root | Right::Define(_))
+}
+
+fn is_letter(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || "._-@".contains(letter)
+}
+
+pub(super) fn is_name(text: &str) -> bool {
+    (1..=MAX_NAME).contains(&text.len()) && text.chars().all(is_letter)
+}
+
+fn is_service(text: &str) -> bool {
+    text.strip_prefix(SERVICE).is_some_and(|name| ServiceName::new(name).is_ok())
+}
+
+fn is_credential(text: &str) -> bool {
+    let is_plain =
+        text.len() <= MAX_CREDENTIAL && !text.chars().any(|letter| letter.is_control() || letter.is_whitespace());
+    match text.split_once(':').filter(|(_, rest)| is_plain && !rest.is_empty()) {
+        Some(("os" | "uri" | "account", _)) => true,
+        Some(("dns", name)) => !name.chars().any(char::is_uppercase),
+        Some(("sha256", hash)) => hash.len() == 64 && hash.chars().all(|digit| matches!(digit, '0'..='9' | 'a'..='f')),
+        Some(("site", rest)) => rest.contains('/'),
+        _ => is_service(text),
+    }
+}
+
+fn list<T: ToString>(items: &BTreeSet<T>) -> String {
+    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+}
+
+impl fmt::Display for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "may {}", if self.may.is_empty() { "nothing".into() } else { list(&self.may) })?;
+        for (what, items) in [("shows", &self.shows), ("groups", &self.groups)] {
+            if !items.is_empty() {
+                write!(f, ", {what} {}", list(items))?;
+            }
+        }
+        if self.limits == AccountLimits::default() { Ok(()) } else { f.write_str(", with limits") }
+    }
+}
+
+impl fmt::Display for Space {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "owner {}", self.owner)?;
+        if !self.group.is_empty() {
+            write!(f, ", group {}", self.group)?;
+        }
+        write!(f, ", others {}", self.others)
+    }
+}

@@ -1,0 +1,151 @@
+//! What the cluster database keeps about access.
+
+use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
+use core::fmt::{self, Display};
+
+use super::rules::AccessRules;
+use crate::types::{Duration, WallTime};
+
+/// How strictly agents apply the rules. A later mode is stricter.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub enum AccessMode {
+    /// Everybody may do everything.
+    #[default]
+    Open,
+    /// Calls that can run programs or change the rules need a trusted caller.
+    Guarded,
+    /// The rules decide.
+    Enforced,
+}
+
+/// Enforcement that ends unless an operator confirms it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct Trial {
+    /// The mode that returns.
+    pub before: AccessMode,
+    /// The end, by the clock of the agent that started the trial.
+    pub end: WallTime,
+    /// The length. It bounds the trial when clocks differ.
+    pub length: Duration,
+}
+
+/// An access key without its secret.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct AccessKey {
+    /// The account that it identifies.
+    pub account: Arc<str>,
+    /// SHA-256 of its text.
+    pub hash: [u8; 32],
+    /// When it expires.
+    pub expires: WallTime,
+}
+
+/// The caller that asked for a change.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub struct Author {
+    /// Its account.
+    pub account: Arc<str>,
+    /// The credential that identified it.
+    pub credential: Arc<str>,
+    /// Where it called from.
+    pub address: Arc<str>,
+    /// The agent that it called.
+    pub node: Arc<str>,
+}
+
+/// The mode, the rules and the keys.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct AccessState {
+    /// Rises with each change.
+    pub revision: u64,
+    /// The mode of the cluster.
+    pub mode: AccessMode,
+    /// Set while the mode is on trial.
+    pub trial: Option<Trial>,
+    /// Accounts and spaces.
+    pub rules: AccessRules,
+    /// The keys by their ids.
+    pub keys: BTreeMap<String, AccessKey>,
+}
+
+impl AccessState {
+    /// Replaces the rules. The keys of removed accounts go too, or a later account of the same name would inherit them.
+    pub fn set_rules(&mut self, rules: AccessRules) {
+        self.keys.retain(|_, key| rules.accounts().contains_key(&key.account));
+        self.rules = rules;
+    }
+
+    /// Changes the mode. Enforcement starts with a trial of this length.
+    pub fn set_mode(&mut self, mode: AccessMode, now: WallTime, length: Duration) {
+        if mode != self.mode {
+            let end = WallTime(now.0.saturating_add(length.as_millis() as u64));
+            self.trial = (mode == AccessMode::Enforced).then_some(Trial { before: self.mode, end, length });
+            self.mode = mode;
+        }
+    }
+
+    /// Adds what a backup has and this state lacks. Nobody loses an account by it (A5), and restored values are in
+    /// their spaces (A8). A backup of this cluster (`own`) adds only spaces, so that revoked access stays revoked.
+    pub fn restore(&mut self, backup: &Self, own: bool) {
+        let before = self.clone();
+        for (path, space) in &backup.rules.spaces {
+            self.rules.spaces.entry(path.clone()).or_insert_with(|| space.clone());
+        }
+        if !own {
+            for (name, account) in backup.rules.accounts() {
+                let mut account = account.clone();
+                account.shows.retain(|credential| self.rules.account_of(credential).is_none());
+                self.rules.add(name, account);
+            }
+            for (id, key) in &backup.keys {
+                self.keys.entry(id.clone()).or_insert_with(|| key.clone());
+            }
+            self.mode = self.mode.max(backup.trial.map_or(backup.mode, |trial| trial.before));
+        }
+        self.revision += u64::from(*self != before);
+    }
+
+    /// The differences to a later state, as text.
+    #[must_use]
+    pub fn changes_to(&self, next: &Self) -> Vec<String> {
+        let mut changes = Vec::new();
+        match (self.mode == next.mode, self.trial, next.trial) {
+            (false, _, Some(_)) => changes.push(format!("mode {}, on trial", next.mode)),
+            (false, _, None) => changes.push(format!("mode {}", next.mode)),
+            (true, Some(_), None) => changes.push(format!("mode {} confirmed", next.mode)),
+            (true, ..) => {}
+        }
+        differences("account", self.rules.accounts(), next.rules.accounts(), &mut changes);
+        differences("space", &self.rules.spaces, &next.rules.spaces, &mut changes);
+        differences("key", &self.keys, &next.keys, &mut changes);
+        changes
+    }
+}
+
+fn differences<K: Ord + Display, V: PartialEq + Display>(
+    what: &str,
+    old: &BTreeMap<K, V>,
+    new: &BTreeMap<K, V>,
+    out: &mut Vec<String>,
+) {
+    out.extend(old.keys().filter(|name| !new.contains_key(name)).map(|name| format!("{what} {name} removed")));
+    for (name, entry) in new.iter().filter(|(name, entry)| old.get(name) != Some(entry)) {
+        out.push(format!("{what} {name} {}: {entry}", if old.contains_key(name) { "changed" } else { "added" }));
+    }
+}
+
+impl Display for AccessMode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Open => "open",
+            Self::Guarded => "guarded",
+            Self::Enforced => "enforced",
+        })
+    }
+}
+
+impl Display for AccessKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "account {}", self.account)
+    }
+}

@@ -1,0 +1,58 @@
+//! How many sessions and names each account has.
+
+use alloc::{collections::BTreeMap, sync::Arc};
+
+use super::{Session, limits::fits};
+use crate::wire::{Denial, LimitKind, Permission};
+
+/// The counts of all accounts that have sessions.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Accounts(BTreeMap<Arc<str>, Counts>);
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+struct Counts {
+    sessions: usize,
+    places: usize,
+}
+
+impl Accounts {
+    pub(super) fn add_session(&mut self, session: &Session) {
+        let counts = self.0.entry(session.account.clone()).or_default();
+        counts.sessions += 1;
+        counts.places += session.places();
+    }
+
+    pub(super) fn remove_session(&mut self, session: &Session) {
+        let Some(counts) = self.0.get_mut(&session.account) else { return };
+        counts.sessions -= 1;
+        counts.places -= session.places();
+        if counts.sessions == 0 {
+            self.0.remove(&session.account);
+        }
+    }
+
+    /// A session has gained or lost a name or a barrier.
+    pub(super) fn add_places(&mut self, session: &Session, change: isize) {
+        if let Some(counts) = self.0.get_mut(&session.account) {
+            counts.places = counts.places.saturating_add_signed(change);
+        }
+    }
+
+    /// Whether the caller may open one more session.
+    pub(super) fn check_session(&self, permission: Option<&Permission>) -> Result<(), Denial> {
+        let Some(permission) = permission.filter(|permission| permission.sessions > 0) else { return Ok(()) };
+        fits(LimitKind::AccountSessions, self.of(&permission.account).sessions, permission.sessions as usize)
+    }
+
+    /// Whether the caller may add a name or a barrier to this session. The places of a session that was opened before
+    /// the caller had an account count too.
+    pub(super) fn check_place(&self, permission: Option<&Permission>, session: Option<&Session>) -> Result<(), Denial> {
+        let Some(permission) = permission.filter(|permission| permission.names > 0) else { return Ok(()) };
+        let earlier = session.filter(|session| session.account != permission.account).map_or(0, Session::places);
+        fits(LimitKind::AccountNames, self.of(&permission.account).places + earlier, permission.names as usize)
+    }
+
+    fn of(&self, account: &str) -> Counts {
+        self.0.get(account).copied().unwrap_or_default()
+    }
+}

@@ -1,0 +1,49 @@
+//! Access rules change between faults of all kinds.
+
+use quorate_core::{
+    access::Space,
+    types::{Duration, Path},
+};
+use quorate_sim::{fault::Fault, network::Network, run, world::World};
+
+use crate::common::S;
+
+/// The checker of S1 runs too, so a refusal that made two holders would fail this test (A7).
+#[test]
+fn a6_a7_a8_no_write_passes_by_old_rules_and_all_members_learn_of_new_ones() {
+    let seeds = std::env::var("QUORATE_ACCESS_SEEDS").map_or(12, |count| count.parse().unwrap());
+    let mut outdated = 0;
+    for seed in 0..seeds {
+        let network = Network::new(1, Duration::from_micros(50), Duration::from_millis(2));
+        let mut world = World::new(seed, 3 + seed as usize % 6, network, run::tune);
+        world.enfranchise();
+        world.employ(6);
+        world.start_all();
+        let mut revision = 0;
+        for round in 0..16 {
+            let [long, short] = [S * 4, S / 50].map(|most| world.dice.span(Duration::ZERO, most));
+            world.run_for(long);
+            let path = Path::new(&format!("space{round}")).unwrap();
+            let changed = world.change_access(|state| drop(state.rules.spaces.insert(path, Space::default())));
+            revision = changed.map_or(revision, |state| state.revision);
+            world.run_for(short);
+            // The coordination log does not survive this, but the rules do.
+            let fault = if round == 15 && seed % 2 == 0 { Fault::PowerCut } else { Fault::draw(&mut world) };
+            fault.apply(&mut world);
+        }
+        run::mend(&mut world);
+        let all_know = |world: &World| {
+            world.hosts.iter().all(|host| {
+                host.node
+                    .as_ref()
+                    .and_then(|node| node.coordinated())
+                    .is_some_and(|(state, _)| state.rules_revision() == revision)
+            })
+        };
+        assert!(world.run_while(S * 300, all_know), "seed {seed}: {:?}", world.check.violation());
+        world.run_for(S * 5);
+        assert_eq!(world.check.violation(), None, "seed {seed}");
+        outdated += world.access.outdated;
+    }
+    assert!(outdated > seeds, "only {outdated} requests met newer rules");
+}
