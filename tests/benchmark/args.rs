@@ -52,6 +52,8 @@ pub(crate) enum Part {
     Values,
     /// Locks, names, barriers and watches.
     Coordination,
+    /// What access rules add to a lock.
+    Access,
     /// A virtual address that moves.
     Failover,
     /// Services whose node is killed.
@@ -61,8 +63,8 @@ pub(crate) enum Part {
 }
 
 impl Part {
-    const ALL: [Self; 6] =
-        [Self::Membership, Self::Quorum, Self::Coordination, Self::Failover, Self::Recovery, Self::Sites];
+    const ALL: [Self; 7] =
+        [Self::Membership, Self::Quorum, Self::Coordination, Self::Access, Self::Failover, Self::Recovery, Self::Sites];
 }
 
 /// What to run, and how much of it.

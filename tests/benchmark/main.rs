@@ -18,6 +18,7 @@
 //! Every system runs with its defaults in the same kind of network namespaces, one member in each. It is a program and
 //! not a `cargo bench` of many short rounds, because one round takes seconds and needs root. Run it with `make bench`.
 
+mod access;
 mod aims;
 mod args;
 mod coordination;
@@ -71,7 +72,7 @@ fn main() -> anyhow::Result<()> {
             | Part::Recovery
             | Part::Sites => Builder::new_multi_thread(),
             // Members are measured, not how the threads of a client wake each other.
-            Part::Coordination => Builder::new_current_thread(),
+            Part::Coordination | Part::Access => Builder::new_current_thread(),
         };
         let text = runtime.enable_all().build()?.block_on(async {
             match part {
@@ -79,6 +80,7 @@ fn main() -> anyhow::Result<()> {
                 Part::Quorum | Part::Writes => quorum::measure(&plan, &machine, part == &Part::Quorum).await,
                 Part::Values => values::measure(&plan, &machine).await,
                 Part::Coordination => coordination::measure(&plan, &machine).await,
+                Part::Access => access::measure(&plan, &machine).await,
                 Part::Failover => failover::measure(&plan, &machine).await,
                 Part::Recovery => recovery::measure(&plan, &machine).await,
                 Part::Sites => sites::measure(&plan, &machine).await,

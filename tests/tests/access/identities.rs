@@ -1,0 +1,99 @@
+//! One client of each kind is allowed and refused.
+
+use std::{process::Command, time::Duration};
+
+use quorate::{Client, Error, NameWatchOptions, Reason, TlsOptions};
+use quorate_tests::{Plan, tls::Certificates, wait_until};
+
+use crate::support::*;
+
+/// Checks the account of a client, and that it may read but not write.
+async fn is_reader(client: Client) {
+    assert_eq!(client.caller().await.unwrap().caller.unwrap().account, "reader");
+    client.view().await.unwrap();
+    denied(client.put_value("a", "1").await);
+}
+
+#[tokio::test]
+async fn local_users_are_known_over_the_socket_and_over_tcp() {
+    let mut plan = Plan::new(2).quorate();
+    let spec = &mut plan.specs()[0];
+    spec.flags.push(format!("--api-socket={}/api.sock", spec.data.display()));
+    let cluster = form(plan).await;
+    let (n1, n2) = (cluster.agent("n1"), cluster.agent("n2"));
+    apply(n1, "accounts.reader = { shows = ['os:nobody'], may = ['see'] }\naccounts.admin = { shows = ['os:root'], may = ['root'] }").await;
+    enforce(&root(n1)).await;
+    as_nobody(&n1.socket(), is_reader).await;
+    as_nobody(n1.api(), is_reader).await;
+    as_nobody(&n2.socket(), async |client| assert!(matches!(client.view().await, Err(Error::Unavailable { .. }))))
+        .await;
+    n1.client().put_value("a", "1").await.unwrap();
+    assert!(denied(n1.client().backup().await).contains("Unix socket"));
+    root(n1).backup().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_certificate_counts_by_its_alternative_names_or_its_key_and_never_by_its_common_name() {
+    let (certificates, folder) = (Certificates::new("ours"), tempfile::tempdir().unwrap());
+    let script = r#"
+        new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+        $new -subj /CN=clients -keyout ca.key -out ca.pem
+        issue() { n=$1; shift; $new -CA ca.pem -CAkey ca.key -subj /CN=reader -addext basicConstraints=CA:FALSE -keyout $n.key -out $n.pem "$@"; }
+        issue uri -addext subjectAltName=URI:spiffe://prod/reader; issue pinned; issue cn
+        cat ca.pem >>"$0"
+        openssl pkey -in pinned.key -pubout -outform DER | sha256sum | head -c 64"#;
+    let made = Command::new("sh").args(["-ec", script]).arg(certificates.ca()).current_dir(&folder).output().unwrap();
+    assert!(made.status.success(), "{made:?}");
+    let mut plan = Plan::new(1).quorate();
+    certificates.secure(plan.specs());
+    let cluster = form(plan).await;
+    let (n1, hash) = (cluster.agent("n1"), String::from_utf8(made.stdout).unwrap());
+    apply(
+        n1,
+        &format!(
+            "accounts.reader = {{ shows = ['dns:reader', 'uri:spiffe://prod/reader', 'sha256:{hash}'], may = ['see'] }}"
+        ),
+    )
+    .await;
+    enforce(&root(n1)).await;
+    let made = |name: &str| {
+        TlsOptions::new(certificates.ca())
+            .certificate(folder.path().join(format!("{name}.pem")), folder.path().join(format!("{name}.key")))
+    };
+    let showing = |tls| Client::new(options(n1.api()).tls(tls)).unwrap();
+    for tls in [certificates.client("reader"), made("uri"), made("pinned")] {
+        is_reader(showing(tls)).await;
+    }
+    denied(showing(made("cn")).view().await);
+}
+
+#[tokio::test]
+async fn a_key_works_at_every_agent_until_it_expires_or_is_revoked() {
+    let cluster = enforced(4, "accounts.reader.may = ['see']").await;
+    let (n1, n4) = (cluster.agent("n1"), cluster.agent("n4"));
+    let secret = key(n1, "reader").await;
+    is_reader(with_key(n4, &secret)).await;
+    let (public, hidden) = secret.rsplit_once('.').unwrap();
+    assert!(!String::from_utf8_lossy(&root(n1).backup().await.unwrap()).contains(hidden));
+    for wrong in [format!("{public}.0"), "other".to_owned()] {
+        fails(with_key(n4, &wrong).view().await, Reason::BadKey);
+        with_key(n4, &wrong).quorum().await.unwrap();
+    }
+    let mut watch = with_key(n4, &secret).watch_names(NameWatchOptions::new("")).unwrap();
+    until(&mut watch, "Snapshot").await.unwrap();
+    root(n1).revoke_access_key(&public[3..]).await.unwrap();
+    fails(until(&mut watch, "never").await, Reason::BadKey);
+    let short = with_key(n1, &root(n1).create_access_key("reader", Duration::from_secs(1)).await.unwrap().secret);
+    wait_until("the key expires", async || short.view().await.is_err()).await;
+    assert!(fails(short.view().await, Reason::BadKey).contains("expired"));
+}
+
+#[tokio::test]
+async fn a_session_works_only_for_its_account() {
+    let cluster = enforced(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    let opened = session(&client(n1, "alice").await).await;
+    denied(client(n1, "bob").await.resume_session(opened.token()).await);
+    let resumed = client(n1, "alice").await.resume_session(opened.token()).await.unwrap();
+    assert_eq!(root(n1).session(resumed.id()).await.unwrap().session.unwrap().account, "alice");
+}

@@ -1,0 +1,52 @@
+//! One account cannot exhaust the cluster.
+
+use quorate::{Attempt, Client, Error, Reason::LimitReached, Safety, SessionOptions, v1};
+use quorate_tests::wait_until;
+
+use crate::support::*;
+
+async fn watch(client: &Client) -> Result<tonic::Streaming<v1::WatchNamesResponse>, Error> {
+    client
+        .call(Safety::AtMostOnce, |a: Attempt| async move {
+            a.names().watch_names(a.request(v1::WatchNamesRequest::default())).await
+        })
+        .await
+}
+
+#[tokio::test]
+async fn limits_count_for_one_account_at_all_agents() {
+    let limits = "accounts.bob.limits = { sessions = 2, names = 2, values = 1, value_bytes = 10, watches = 1 }";
+    let cluster = enforced(3, &format!("{RULES}{limits}")).await;
+    let (n1, n2) = (cluster.agent("n1"), cluster.agent("n2"));
+    let (here, there, alice) = (client(n1, "bob").await, client(n2, "bob").await, client(n1, "alice").await);
+    let (first, second) = (session(&here).await, session(&there).await);
+    fails(here.open_session(SessionOptions::new()).await, LimitReached);
+    first.bind("a", "").await.unwrap();
+    second.acquire(claim("b")).await.unwrap();
+    assert!(fails(second.bind("c", "").await, LimitReached).contains("one account (at most 2)"));
+    first.close().await.unwrap();
+    second.bind("c", "").await.unwrap();
+    second.release("b").await.unwrap();
+    session(&here).await.bind("d", "").await.unwrap();
+
+    here.put_value("a", "1").await.unwrap();
+    fails(there.put_value("b", "1").await, LimitReached);
+    fails(there.put_value("a", "0123456789").await, LimitReached);
+    there.delete_value("a").await.unwrap();
+    there.put_value("b", "1").await.unwrap();
+
+    let open = watch(&here).await.unwrap();
+    fails(watch(&here).await, LimitReached);
+    watch(&alice).await.unwrap();
+    drop(open);
+    wait_until("the place is free", async || watch(&here).await.is_ok()).await;
+
+    apply(n2, &format!("{RULES}accounts.bob.limits.requests_per_second = 1")).await;
+    wait_until("the rate is exceeded", async || {
+        there.view().await.is_err_and(|why| why.reason() == Some(&LimitReached))
+    })
+    .await;
+    second.unbind("c").await.unwrap();
+    there.quorum().await.unwrap();
+    alice.put_value("c", "1").await.unwrap();
+}

@@ -1,0 +1,12 @@
+//! Access control with real agents.
+
+#![allow(clippy::unwrap_used)]
+
+mod audit;
+mod identities;
+mod limits;
+mod modes;
+mod services;
+mod sites;
+mod spaces;
+mod support;

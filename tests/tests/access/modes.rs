@@ -1,0 +1,131 @@
+//! From `open` to `enforced`, and back.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use prost::Message;
+use quorate::{
+    Client, Reason, SessionOptions,
+    v1::{self, AccessMode},
+};
+use quorate_tests::{Cli, Plan, wait_until, web::grpc_web};
+
+use crate::support::*;
+
+#[tokio::test]
+async fn a1_a_caller_without_rights_is_refused_by_every_method() {
+    let cluster = enforced(1, "").await;
+    let schema = prost_types::FileDescriptorSet::decode(quorate_proto::FILE_DESCRIPTOR_SET).unwrap();
+    let mut served = BTreeSet::new();
+    for service in schema.file.iter().filter(|file| file.package() == "quorate.v1").flat_map(|file| &file.service) {
+        // WatchQuorum is allowed, and never ends.
+        for method in service.method.iter().map(|method| method.name()).filter(|name| *name != "WatchQuorum") {
+            let answer = grpc_web(
+                cluster.agent("n1").api(),
+                &format!("quorate.v1.{}/{method}", service.name()),
+                &[("Host", "localhost")],
+                &[],
+            )
+            .await;
+            if answer.status() != Some(tonic::Code::PermissionDenied as u32) {
+                served.insert(method);
+            }
+        }
+    }
+    let need_a_session = ["CloseSession", "KeepAlive", "LeaveBarrier", "ReleaseLock", "Resign", "UnbindName"];
+    assert_eq!(served, need_a_session.into_iter().chain(["GetCaller", "GetQuorum"]).collect());
+}
+
+/// Makes calls of several kinds. Returns the account and the method of each refused one.
+async fn refused(clients: &[(&str, Client)]) -> BTreeSet<(String, String)> {
+    let mut all = BTreeSet::new();
+    for (account, client) in clients {
+        let calls = [
+            ("MembershipService/GetView", client.view().await.map(drop)),
+            ("QuorumService/GetQuorum", client.quorum().await.map(drop)),
+            ("SessionService/OpenSession", client.open_session(SessionOptions::new()).await.map(drop)),
+            ("ValueService/PutValue", client.put_value("secret/a", "1").await.map(drop)),
+            ("ValueService/GetValue", client.value("secrets").await.map(drop)),
+            ("NameService/ListNames", client.names("secret/").await.map(drop)),
+            ("AdminService/SetSetting", client.set_setting("voter_grace", "2m").await.map(drop)),
+        ];
+        for (method, result) in calls.into_iter().filter(|(_, result)| result.is_err()) {
+            denied(result);
+            all.insert(((*account).to_owned(), method.to_owned()));
+        }
+    }
+    all
+}
+
+#[tokio::test]
+async fn a3_a4_open_refuses_nobody_and_reports_exactly_whom_enforcement_refuses() {
+    let cluster = form(Plan::new(3).quorate()).await;
+    let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| cluster.agent(name));
+    apply(n1, RULES).await;
+    let clients =
+        [("alice", client(n1, "alice").await), ("bob", client(n2, "bob").await), ("anonymous", n3.client().clone())];
+    assert_eq!(refused(&clients).await, BTreeSet::new());
+    let report = root(n1).access_report().await.unwrap().refused.into_iter();
+    let reported: BTreeSet<_> = report.map(|calls| (calls.caller.unwrap().account, calls.method)).collect();
+    enforce(&root(n1)).await;
+    for (_, client) in &clients {
+        wait_until("the agent enforces", async || client.caller().await.unwrap().mode() == AccessMode::Enforced).await;
+    }
+    assert_eq!((refused(&clients).await, reported.len()), (reported.clone(), 10));
+
+    apply(n1, &Cli::new([n1.socket()]).stdout(&["access", "report", "--as-rules"]).await).await;
+    let left: BTreeSet<_> =
+        root(n1).access_report().await.unwrap().refused.into_iter().map(|calls| calls.lacks).collect();
+    assert_eq!(left, ["read access to secret".to_owned(), "write access to secret".to_owned()].into());
+    assert_eq!(refused(&clients).await.len(), 4, "a draft opens no space");
+}
+
+#[tokio::test]
+async fn guarded_checks_only_calls_that_need_root_or_define() {
+    let cluster = form(Plan::new(1).quorate().flags(&["--access-mode=guarded"])).await;
+    let n1 = cluster.agent("n1");
+    n1.client().set_access_mode(AccessMode::Open, None).await.unwrap();
+    with_key(n1, "the-token-of-a-proxy").backup().await.unwrap();
+    as_nobody(n1.api(), async |client| {
+        assert_eq!(refused(&[("", client.clone())]).await, BTreeSet::new());
+        denied(client.backup().await);
+        denied(client.apply_services(<_>::default()).await);
+        denied(client.values("_quorate/").await);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a5_nobody_locks_themselves_out() {
+    let cluster = form(Plan::new(1).quorate()).await;
+    let n1 = cluster.agent("n1");
+    let before = root(n1).backup().await.unwrap();
+    apply(n1, RULES).await;
+    fails(n1.client().set_access_mode(AccessMode::Enforced, None).await, Reason::ClusterState);
+    let admin = client(n1, "admin").await;
+    enforce(&admin).await;
+    let nobody = v1::ApplyAccessRulesRequest { rules: Some(<_>::default()), ..<_>::default() };
+    fails(admin.apply_access_rules(nobody.clone()).await, Reason::ClusterState);
+    admin.restore(&before, None, false).await.unwrap();
+    let own = admin.access().await.unwrap().keys.remove(0);
+    fails(admin.revoke_access_key(&own.key_id).await, Reason::ClusterState);
+    fails(
+        root(n1).apply_access_rules(v1::ApplyAccessRulesRequest { expected_revision: Some(0), ..nobody.clone() }).await,
+        Reason::Conflict,
+    );
+    root(n1).apply_access_rules(nobody).await.unwrap();
+    root(n1).set_access_mode(AccessMode::Open, None).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_trial_ends_although_the_leader_that_started_it_is_gone() {
+    let mut cluster = form(Plan::new(3).quorate()).await;
+    let leader = cluster.holder().await;
+    root(cluster.agent(&leader)).set_access_mode(AccessMode::Enforced, Some(Duration::from_secs(2))).await.unwrap();
+    cluster.agent_mut(&leader).kill_dash_nine();
+    let other = root(cluster.agent(cluster.others(&leader)[0]));
+    wait_until("the trial ends", async || {
+        other.access().await.is_ok_and(|now| (now.revision, now.mode()) == (2, AccessMode::Open))
+    })
+    .await;
+    fails(other.confirm_access_mode().await, Reason::ClusterState);
+}

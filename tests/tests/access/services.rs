@@ -1,0 +1,108 @@
+//! Who may define and control services, and what services may do.
+
+use std::{fs, os::unix::fs::MetadataExt};
+
+use prost::Message;
+use quorate::{
+    Client, Error,
+    v1::{self, service::Kind},
+};
+use quorate_tests::{LIMIT, Plan, services::Stage, wait_for, wait_until, web::grpc_web};
+
+use crate::support::*;
+
+fn service(stage: &Stage, name: &str, user: &str, group: &str) -> v1::Service {
+    let mut service = stage.script(name, "echo $(id -un) $(cat $QUORATE_KEY_FILE) $QUORATE_KEY_FILE; exec sleep 1000");
+    if let Some(Kind::Program(program)) = &mut service.kind {
+        (program.user, program.group) = (user.into(), group.into());
+    }
+    service
+}
+
+async fn define(client: &Client, service: v1::Service, prune: bool) -> Result<v1::ApplyServicesResponse, Error> {
+    client.apply_services(v1::ApplyServicesRequest { services: vec![service], prune, ..<_>::default() }).await
+}
+
+#[tokio::test]
+async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_account() {
+    let stage = Stage::default();
+    let rules = "accounts.dev = { may = ['see', 'use', 'define:nobody', 'operate:web'], groups = ['web'] }
+        spaces.web = { owner = 'service:web', group = 'web' }
+        spaces.db.owner = 'service:db'";
+    let cluster = enforced(1, rules).await;
+    let n1 = cluster.agent("n1");
+    let (dev, web) = (client(n1, "dev").await, service(&stage, "web", "nobody", ""));
+    define(&root(n1), service(&stage, "system", "", ""), false).await.unwrap();
+    for (name, user, group) in [
+        ("web", "", ""),
+        ("web", "root", ""),
+        ("web", "daemon", ""),
+        ("web", "nobody", "root"),
+        ("system", "nobody", ""),
+        ("db", "nobody", ""),
+    ] {
+        denied(define(&dev, service(&stage, name, user, group), false).await);
+    }
+    let ocf = Kind::Ocf(v1::OcfAgent { agent: "heartbeat:Dummy".into(), ..<_>::default() });
+    for kind in [ocf, Kind::Systemd(v1::SystemdUnit { unit: "web.service".into() })] {
+        denied(define(&dev, v1::Service { kind: Some(kind), ..web.clone() }, false).await);
+    }
+    denied(define(&dev, web.clone(), true).await);
+    define(&dev, web, false).await.unwrap();
+
+    let line = wait_for("the service prints its key", LIMIT, async || {
+        let output = dev.service_output(v1::ReadServiceOutputRequest { service: "web".into(), ..<_>::default() }).await;
+        output
+            .unwrap_or_default()
+            .lines
+            .into_iter()
+            .find(|line| line.stream() == v1::OutputStream::Stdout)
+            .ok_or("nothing")
+    });
+    let line = line.await.text;
+    let ["nobody", key, file] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+    assert_eq!(fs::metadata(file).unwrap().mode() & 0o777, 0o400);
+    let itself = with_key(n1, key);
+    itself.put_value("web/a", "1").await.unwrap();
+    assert!(denied(itself.put_value("db/a", "1").await).contains("service:web"));
+
+    denied(dev.stop_service("system").await);
+    denied(dev.drain_node("n1", "").await);
+    denied(dev.maintain(<_>::default()).await);
+    dev.stop_service("web").await.unwrap();
+    wait_until("the key ends with the service", async || itself.view().await.is_err()).await;
+}
+
+#[tokio::test]
+async fn a12_a_node_has_the_last_word_on_users() {
+    let stage = Stage::default();
+    let cluster = form(Plan::new(1).quorate().flags(&["--service-user=nobody"])).await;
+    let root = root(cluster.agent("n1"));
+    define(&root, stage.single("system"), false).await.unwrap();
+    define(&root, service(&stage, "web", "nobody", ""), false).await.unwrap();
+    wait_for("only web runs", LIMIT, async || {
+        let text = format!("{:?}", root.recovery().await);
+        if text.contains("access.service_users") && text.contains("state: Ready") { Ok(()) } else { Err(text) }
+    })
+    .await;
+    assert_eq!(stage.lines(), [""; 0]);
+}
+
+#[tokio::test]
+async fn the_page_changes_nothing_without_the_right_even_in_the_mode_open() {
+    let cluster = form(Plan::new(1).quorate()).await;
+    let n1 = cluster.agent("n1");
+    apply(n1, RULES).await;
+    let action =
+        Some(v1::control_service_request::Action::Drain(v1::DrainNode { node_name: "n1".into(), ..<_>::default() }));
+    let drain = v1::ControlServiceRequest { action }.encode_to_vec();
+    for (key, status) in
+        [("x".to_owned(), 16), ("qs.x".to_owned(), 7), (key(n1, "bob").await, 7), (key(n1, "admin").await, 0)]
+    {
+        let headers = [("Host", "localhost"), ("Authorization", &format!("Bearer {key}"))];
+        assert_eq!(
+            grpc_web(n1.http(), "quorate.v1.RecoveryService/ControlService", &headers, &drain).await.status(),
+            Some(status)
+        );
+    }
+}

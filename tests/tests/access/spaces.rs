@@ -1,0 +1,225 @@
+//! Spaces hide and protect their paths, whatever happens to rules, owners and agents.
+
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
+
+use futures_util::StreamExt;
+use prost::Message as _;
+use quorate::{
+    Attempt, Client, EventWatchOptions, NameWatchOptions, Reason, Safety, SessionOptions, ValueWatchOptions,
+    v1::{self, hold_lock_response::Message},
+};
+use quorate_tests::{Plan, services::millis, wait_until, web::grpc_web};
+
+use crate::support::*;
+
+/// A session with a name, a lock, a barrier and values at paths that begin so.
+async fn fill(client: &Client, prefix: &str) -> quorate::Session {
+    let session = client.open_session(SessionOptions::new().label(prefix).ttl(Duration::from_secs(60))).await.unwrap();
+    let plan = v1::BarrierPlan { parties: Some(v1::barrier_plan::Parties::Count(1)), ..<_>::default() };
+    session.enter_barrier(&format!("{prefix}/barrier"), plan).await.unwrap();
+    session.acquire(claim(&format!("{prefix}/lock"))).await.unwrap();
+    session.bind(&format!("{prefix}/last"), "").await.unwrap();
+    for name in ["first", "last"] {
+        client.put_value(&format!("{prefix}/{name}"), "").await.unwrap();
+    }
+    session
+}
+
+#[tokio::test]
+async fn a2_nothing_reveals_what_a_get_refuses() {
+    let cluster = enforced(4, &format!("{RULES}accounts.anonymous.may = ['see']")).await;
+    let alice = client(cluster.agent("n1"), "alice").await;
+    let held = fill(&alice, "secret/old").await;
+    for name in ["n2", "n4"] {
+        let bob = client(cluster.agent(name), "bob").await;
+        let mut names = bob.watch_names(NameWatchOptions::new("")).unwrap();
+        let mut values = bob.watch_values(ValueWatchOptions::new("")).unwrap();
+        let mut events = bob.watch_events(EventWatchOptions::new()).unwrap();
+        let mut seen = vec![
+            until(&mut names, "Snapshot").await,
+            until(&mut values, "Snapshot").await,
+            until(&mut events, "Coordination").await,
+        ];
+        fill(&alice, &format!("secret/{name}")).await.close().await.unwrap();
+        let (own, last) = (fill(&bob, &format!("visible/{name}")).await, format!("visible/{name}/last"));
+        seen.extend([until(&mut names, &last).await, until(&mut values, &last).await, until(&mut events, &last).await]);
+        let one = v1::ListValuesRequest { page_size: 1, ..<_>::default() };
+        let one = &one;
+        let page = bob
+            .call(Safety::Idempotent, |a: Attempt| async move { a.values().list_values(a.request(one.clone())).await });
+        let page = page.await.unwrap();
+        assert_eq!(page.values[0].path, "visible/n2/first", "a page does not end at a hidden path");
+        let web =
+            grpc_web(cluster.agent(name).http(), "quorate.v1.NameService/ListNames", &[("Host", "localhost")], &[])
+                .await;
+        let lists = [
+            format!("{:?}", bob.names("").await),
+            format!("{:?}", bob.values("sec").await),
+            format!("{:?}", bob.barriers("").await),
+            format!("{:?}", bob.sessions().await),
+            format!("{:?} {:?}", bob.session(held.id()).await, bob.list_history(<_>::default()).await.unwrap()),
+            format!("{:?}", v1::ListNamesResponse::decode(&*web.frames[0].1)),
+        ];
+        for text in seen.into_iter().map(Result::unwrap).chain(lists) {
+            assert!(text.contains("filtered: true") && !text.contains("secret"), "{text}");
+        }
+        assert!(!bob.names("visible/").await.unwrap().header.unwrap().filtered);
+
+        // The answer is the same whether the path is in use or not.
+        for path in ["secret/old/lock", "secret/old/barrier", "secret/old/last", "secret/none"] {
+            let absent = v1::ValueCondition {
+                path: path.into(),
+                condition: Some(v1::value_condition::Condition::ModifiedRevision(0)),
+            };
+            let edits = vec![v1::ValueEdit { path: "a".into(), edit: Some(v1::value_edit::Edit::Delete(true)) }];
+            denied(
+                bob.change_values(v1::ChangeValuesRequest { conditions: vec![absent], edits, ..<_>::default() }).await,
+            );
+            denied(bob.value(path).await);
+            denied(bob.delete_value(path).await);
+            denied(bob.name(path).await);
+            denied(bob.names(path).await);
+            denied(bob.lock(path).await);
+            denied(bob.leader(path).await);
+            denied(bob.barrier(path).await);
+            denied(until(&mut bob.observe_leader(path), "header").await);
+            denied(until(&mut bob.watch_barrier(path), "header").await);
+            denied(own.acquire(claim(path)).await);
+            denied(own.release(path).await);
+            denied(own.bind(path, "").await);
+            denied(own.unbind(path).await);
+            denied(own.campaign(path, "").await);
+            denied(own.resign(path).await);
+            denied(own.leave_barrier(path).await);
+            denied(own.abort_barrier(path, "").await);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a2_open_and_resumed_watches_follow_changes_of_the_rules() {
+    let cluster = enforced(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    let (bob, _held) = (client(n1, "bob").await, fill(&root(n1), "secret").await);
+    let (all_names, all_values) = (NameWatchOptions::new(""), ValueWatchOptions::new(""));
+    let (mut names, mut values) =
+        (bob.watch_names(all_names.clone()).unwrap(), bob.watch_values(all_values.clone()).unwrap());
+    let cursors = (names.next().await.unwrap().unwrap().cursor, values.next().await.unwrap().unwrap().cursor);
+    apply(n1, &format!("{RULES}spaces.secret.others = 'see'")).await;
+    let texts = [
+        until(&mut names, "AccessChanged").await,
+        until(&mut values, "AccessChanged").await,
+        until(&mut bob.watch_names(all_names.cursor(cursors.0)).unwrap(), "AccessChanged").await,
+        until(&mut bob.watch_values(all_values.cursor(cursors.1)).unwrap(), "AccessChanged").await,
+    ];
+    assert!(texts.iter().all(|text| text.as_ref().unwrap().contains("secret/last")), "{texts:?}");
+    let mut leader = bob.observe_leader("secret/leader");
+    until(&mut leader, "NoLeader").await.unwrap();
+    apply(n1, RULES).await;
+    let later = fill(&root(n1), "secret/later").await;
+    later.campaign("secret/leader", "").await.unwrap();
+    denied(until(&mut leader, "secret").await);
+    for text in [until(&mut names, "AccessChanged").await, until(&mut values, "AccessChanged").await] {
+        assert!(!text.unwrap().contains("secret"));
+    }
+}
+
+#[tokio::test]
+async fn a6_an_agent_that_slept_through_a_change_lets_no_write_pass() {
+    let cluster = enforced(4, RULES).await;
+    let (n1, n4) = (cluster.agent("n1"), cluster.agent("n4"));
+    let bob = client(n4, "bob").await;
+    let session = session(&bob).await;
+    n4.sigstop();
+    apply(n1, &format!("{RULES}spaces.new.owner = 'alice'")).await;
+    let (lock, value, ()) = tokio::join!(session.acquire(claim("new/a")), bob.put_value("new/a", ""), async {
+        // Both requests reach the frozen agent meanwhile.
+        root(n1).view().await.unwrap();
+        n4.sigcont();
+    });
+    denied(lock);
+    denied(value);
+}
+
+#[tokio::test]
+async fn a7_a_holder_keeps_its_lock_until_it_releases_it_or_its_time_is_over() {
+    let cluster = enforced(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    let (bob, next) = (client(n1, "bob").await, session(&root(n1)).await);
+    let own = session(&bob).await;
+    own.acquire(claim("db/a")).await.unwrap();
+    let hold = |a: Attempt| async move {
+        let mut request =
+            a.request(v1::HoldLockRequest { claim: Some(claim("db/b")), ttl: millis(4000), ..<_>::default() });
+        request.metadata_mut().remove("grpc-timeout");
+        a.locks().hold_lock(request).await
+    };
+    let mut stream = bob.call(Safety::AtMostOnce, hold).await.unwrap();
+    stream.message().await.unwrap();
+
+    apply(n1, "accounts.bob.may = []\nspaces.db.owner = 'root'").await;
+    denied(own.acquire(claim("db/c")).await);
+    let _renewed = bob.resume_session(own.token()).await.unwrap();
+    fails(next.acquire(claim("db/a")).await, Reason::NameHeld);
+    own.release("db/a").await.unwrap();
+    next.acquire(claim("db/a")).await.unwrap();
+
+    let Some(Message::Extended(extended)) = stream.message().await.unwrap().unwrap().message else {
+        panic!("the lock is lost")
+    };
+    let (promised, begun) = (Duration::try_from(extended.valid_for.unwrap()).unwrap(), Instant::now());
+    apply(n1, "").await;
+    wait_until("the session of the removed account runs out", async || next.acquire(claim("db/b")).await.is_ok()).await;
+    // The message may have waited for a part of the time between two renewals.
+    assert!(begun.elapsed() > promised / 2, "free after {:?} of {promised:?}", begun.elapsed());
+}
+
+#[tokio::test]
+async fn a8_spaces_survive_restarts_without_quorum_a_damaged_copy_and_a_restore() {
+    let mut cluster = enforced(4, RULES).await;
+    let bob = key(cluster.agent("n1"), "bob").await;
+    root(cluster.agent("n1")).put_value("secret/a", "1").await.unwrap();
+    let (backup, uid) = (root(cluster.agent("n1")).backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
+    let file = cluster.agent("n4").spec().data.join("access.quorate");
+    wait_until("n4 has stored the key", async || {
+        String::from_utf8_lossy(&fs::read(&file).unwrap_or_default()).contains(&bob[3..15])
+    })
+    .await;
+    ["n1", "n2", "n3", "n4"].into_iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    cluster.agent_mut("n4").restart();
+    denied(with_key(cluster.agent("n4"), &bob).value("secret/a").await);
+
+    cluster.agent_mut("n4").kill_dash_nine();
+    fs::write(&file, "damaged").unwrap();
+    cluster.agent_mut("n4").restart();
+    root(cluster.agent("n4")).agent().await.unwrap();
+    let stranger = Client::new(options(cluster.agent("n4").api()).rounds(1)).unwrap();
+    assert!(stranger.agent().await.unwrap_err().to_string().contains("access rules"));
+    ["n1", "n2"].into_iter().for_each(|name| cluster.agent_mut(name).restart());
+    denied(with_key(cluster.agent("n4"), &bob).value("secret/a").await);
+
+    let mut plan = Plan::new(1).quorate();
+    plan.specs()[0].cluster.clone_from(&cluster.agent("n1").spec().cluster);
+    let new = form(plan).await;
+    root(new.agent("n1")).restore(&backup, Some(&uid), false).await.unwrap();
+    denied(with_key(new.agent("n1"), &bob).value("secret/a").await);
+}
+
+#[tokio::test]
+async fn a13_an_owner_shares_only_what_is_inside_its_space() {
+    let cluster = enforced(1, RULES).await;
+    let (alice, bob) = (client(cluster.agent("n1"), "alice").await, client(cluster.agent("n1"), "bob").await);
+    let for_bob = |path: &str| v1::SetSpaceRequest {
+        space: Some(v1::Space { path: path.into(), owner: "bob".into(), ..<_>::default() }),
+        remove: false,
+    };
+    denied(bob.set_space(for_bob("secret/bob")).await);
+    denied(alice.set_space(for_bob("secrets")).await);
+    denied(alice.create_access_key("admin", Duration::from_secs(60)).await);
+    alice.set_space(for_bob("secret/bob")).await.unwrap();
+    bob.put_value("secret/bob/a", "1").await.unwrap();
+    denied(bob.set_space(v1::SetSpaceRequest { remove: true, ..for_bob("secret") }).await);
+}
