@@ -192,6 +192,9 @@ async fn a8_spaces_survive_restarts_without_quorum_a_damaged_copy_and_a_restore(
     cluster.agent_mut("n4").restart();
     denied(with_key(cluster.agent("n4"), &bob).value("secret/a").await);
 
+    let newer = Client::new(options(cluster.agent("n4").api()).key("qk.made.meanwhile").rounds(1)).unwrap();
+    assert!(matches!(newer.agent().await, Err(quorate::Error::Unavailable { .. })));
+
     cluster.agent_mut("n4").kill_dash_nine();
     fs::write(&file, "damaged").unwrap();
     cluster.agent_mut("n4").restart();

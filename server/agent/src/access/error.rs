@@ -25,7 +25,7 @@ pub enum AccessError {
     /// The account has reached a limit.
     #[error("limit reached: {0} (at most {1})")]
     Limit(&'static str, u32),
-    /// The cluster has rules that this agent could not fetch.
-    #[error("this agent does not have the current access rules yet: retry, or ask another agent")]
+    /// The cluster has, or may have, rules that this agent could not fetch.
+    #[error("this agent may not have the current access rules: retry, or ask another agent")]
     NoRules,
 }

@@ -145,3 +145,23 @@ fn of_connection(socket: &SocketInfo) -> Credentials {
         ..Credentials::default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{access::GateOptions, driver::fake::Fake, metrics::Metrics};
+
+    #[tokio::test]
+    async fn no_key_counts_that_comes_from_another_machine_in_plain_text() {
+        let gate = Gate::new(Fake::new(1).handle.clone(), GateOptions::default(), Metrics::new("", "", ""));
+        let _valid = gate.options.service_keys.add("qs.1", "web");
+        let from = async |address: [u8; 4], key: &str| {
+            let (headers, mut from) = ([(AUTHORIZATION, format!("Bearer {key}").parse().unwrap())], Extensions::new());
+            from.insert(PageVisitor { address: address.into(), changes: false });
+            let shown = shown(&gate, &headers.into_iter().collect(), &from).await;
+            (shown.bad_key, shown.credentials.shows.len())
+        };
+        assert_eq!(from([192, 0, 2, 1], "qk.1.2").await, (Some(KeyError::PlainText), 0));
+        assert_eq!([from([192, 0, 2, 1], "qs.1").await, from([127, 0, 0, 1], "qs.1").await], [(None, 0), (None, 1)]);
+    }
+}

@@ -64,11 +64,15 @@ impl Permit {
         if method.is_for_operators() {
             gate.rules.refresh().await;
         }
+        // The key may be among rules that are still on their way.
+        let has_rules = gate.rules.current(0).await.is_ok();
         let Shown { credentials, bad_key, other_token } = identity::shown(&gate, headers, from).await;
-        let rules = match gate.rules.current(0).await {
-            Err(_) if credentials.is_superuser() => gate.rules.get(),
-            rules => rules?,
-        };
+        // An agent without quorum may have missed a new key. The client must try another one, not give up.
+        let is_unsure = bad_key == Some(KeyError::Unknown) && gate.handle.epoch() == 0;
+        if is_unsure || !has_rules && !credentials.is_superuser() {
+            return Err(AccessError::NoRules);
+        }
+        let rules = gate.rules.get();
         let (subject, decision) = (Subject::default(), Decision::Allowed);
         let mut call = Call { gate, method, credentials, rules, subject, needs: Vec::new(), sight: None, decision };
         call.identify()?;
@@ -114,7 +118,10 @@ impl Permit {
             let rules = call.gate.rules.get();
             let subject = rules.identify(&call.credentials, wall()).map_err(|why| call.refuse_key(why))?;
             let need = Need::Session(secret);
-            rules.lacks(&subject, &need).map_or(Ok(()), |lack| call.on_lack(&rules, &subject, &need, &lack))
+            let checked =
+                rules.lacks(&subject, &need).map_or(Ok(()), |lack| call.on_lack(&rules, &subject, &need, &lack));
+            // An agent without quorum may have missed a new account. The client must not give up its session for that.
+            checked.map_err(|why| if call.gate.handle.epoch() == 0 { AccessError::NoRules } else { why })
         };
         self.with(check).unwrap_or(Ok(()))
     }

@@ -15,7 +15,7 @@ use super::{gate::Gate, records};
 use crate::driver::{AccessQuestion, Handle};
 
 /// How long an agent may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+pub const PATIENCE: Duration = Duration::from_secs(2);
 /// Most members that are asked at once.
 const AT_ONCE: usize = 32;
 
@@ -49,15 +49,22 @@ pub(super) async fn ask_leader(handle: &Handle, question: Question) -> Result<Ac
 }
 
 /// Asks all members of the view. In a large cluster only the leader has a link to each, so it passes questions on.
-pub async fn ask_members(handle: &Handle, question: Question) -> Vec<(NodeName, Result<AccessAnswer, NoAnswer>)> {
+pub async fn ask_members(
+    handle: &Handle,
+    question: Question,
+    patience: Duration,
+) -> Vec<(NodeName, Result<AccessAnswer, NoAnswer>)> {
     let view = handle.view().view;
     let names: Vec<_> = view.iter().flat_map(|view| &view.members).map(|member| member.identity.name.clone()).collect();
     let one = |name: NodeName| async move {
         let request = |for_node| AccessRequest { kind: Some(question), for_node };
-        let answer = match ask(handle, Some(name.clone()), request(String::new())).await {
-            Err(NoAnswer::NoLink) => ask(handle, None, request(name.to_string())).await,
-            answer => answer,
+        let answer = async {
+            match ask(handle, Some(name.clone()), request(String::new())).await {
+                Err(NoAnswer::NoLink) => ask(handle, None, request(name.to_string())).await,
+                answer => answer,
+            }
         };
+        let answer = timeout(patience, answer).await.unwrap_or(Err(NoAnswer::Silent));
         (name, answer)
     };
     stream::iter(names).map(one).buffered(AT_ONCE).collect().await
@@ -82,9 +89,15 @@ async fn answer(gate: &Gate, AccessRequest { kind, for_node }: AccessRequest) ->
     if let Ok(node) = NodeName::new(&for_node) {
         return ask(&gate.handle, Some(node), AccessRequest { kind, for_node: String::new() }).await;
     }
-    let (rules, mut answer) = (gate.rules.get(), AccessAnswer::default());
+    let mut answer = AccessAnswer::default();
     match kind.ok_or(NoAnswer::TooOld)? {
-        Question::AfterRevision(known) => answer.access = (rules.revision > known).then(|| records::state_out(&rules)),
+        Question::AfterRevision(known) => {
+            if gate.rules.get().revision < known {
+                gate.rules.current(known).await.map_err(|_| NoAnswer::Silent)?;
+            }
+            let rules = gate.rules.get();
+            answer.access = (rules.revision > known).then(|| records::state_out(&rules));
+        }
         Question::Report(least) => {
             let rules = gate.rules.current(least).await.map_err(|_| NoAnswer::Silent)?;
             answer.report = gate.report.under(&rules).encode_to_vec();

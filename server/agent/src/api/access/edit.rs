@@ -1,6 +1,6 @@
 //! The one way to change the mode, the rules or the keys.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_core::{
@@ -21,6 +21,8 @@ use crate::{
 
 /// How often a change is tried when other clients make changes at the same time.
 const TRIES: usize = 5;
+/// How long a change waits for each member. A frozen one must not prevent a revocation.
+const MEMBERS: Duration = Duration::from_millis(500);
 /// Most bytes of all accounts and spaces.
 const MAX_BYTES: usize = 512 * 1024;
 
@@ -59,6 +61,8 @@ impl Context {
                 Applied::Done => {
                     self.gate.rules.offer(&next);
                     self.await_rules(next.revision).await?;
+                    // New rights should work at every agent as soon as the call returns.
+                    ask_members(&self.handle, Question::AfterRevision(next.revision), MEMBERS).await;
                     return Ok((next, changes));
                 }
                 Applied::Stale { revision } => least = revision,
@@ -85,7 +89,7 @@ impl Context {
 
     /// An agent without access rules would let everybody in.
     async fn check_members_support_rules(&self) -> Result<(), ApiError> {
-        let answers = ask_members(&self.handle, Question::Supported(true)).await;
+        let answers = ask_members(&self.handle, Question::Supported(true), MEMBERS).await;
         match answers.into_iter().find(|(_, answer)| *answer == Err(NoAnswer::TooOld)) {
             Some((name, _)) => Err(ApiError::TooOld { name: name.to_string(), feature: "access rules" }),
             None => Ok(()),

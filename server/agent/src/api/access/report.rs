@@ -7,7 +7,11 @@ use quorate_core::access::Need;
 use quorate_proto::{store::v1::access_request::Kind as Question, v1::GetAccessReportResponse};
 
 use crate::{
-    access::{MAX_KINDS, questions::ask_members, records},
+    access::{
+        MAX_KINDS,
+        questions::{PATIENCE, ask_members},
+        records,
+    },
     api::shared::context::Context,
 };
 
@@ -17,7 +21,7 @@ pub(super) async fn gather(context: &Context) -> GetAccessReportResponse {
     let later = |a, b| {
         std::cmp::max_by_key(a, b, |time: &Option<prost_types::Timestamp>| time.map(|time| (time.seconds, time.nanos)))
     };
-    for (name, answer) in ask_members(&context.handle, Question::Report(rules.revision)).await {
+    for (name, answer) in ask_members(&context.handle, Question::Report(rules.revision), PATIENCE).await {
         let Some(report) =
             answer.ok().and_then(|answer| GetAccessReportResponse::decode(answer.report.as_slice()).ok())
         else {
