@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_proto::v1::access_service_client::AccessServiceClient;
 use quorate_proto::v1::admin_service_client::AdminServiceClient;
+use quorate_proto::v1::admission_service_client::AdmissionServiceClient;
 use quorate_proto::v1::barrier_service_client::BarrierServiceClient;
 use quorate_proto::v1::election_service_client::ElectionServiceClient;
 use quorate_proto::v1::event_service_client::EventServiceClient;
@@ -75,6 +76,11 @@ impl Attempt {
     /// The stub of the event service.
     pub fn events(&self) -> EventServiceClient<Channel> {
         EventServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
+    }
+
+    /// The stub of the service that admits nodes.
+    pub fn admission(&self) -> AdmissionServiceClient<Channel> {
+        AdmissionServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }
 
     /// The stub of the service about the agent itself.

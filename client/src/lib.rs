@@ -28,6 +28,7 @@ struct Readme;
 
 mod access;
 mod address;
+mod admission;
 mod attempt;
 mod backup;
 mod barrier;

@@ -37,6 +37,12 @@ pub enum Fault {
         /// The names in the certificate.
         names: Vec<String>,
     },
+    /// Its node was evicted, or has another key now.
+    #[error("its certificate is revoked")]
+    Revoked,
+    /// This end needs a certificate, and the cluster has given it none.
+    #[error("this side has no certificate yet")]
+    NotAdmitted,
     /// It showed no certificate.
     #[error("it has no certificate")]
     NoCertificate,
@@ -79,6 +85,8 @@ impl Fault {
             Self::WrongUsage => "WrongUsage",
             Self::WrongHost { .. } => "WrongHost",
             Self::WrongNode { .. } => "WrongNode",
+            Self::Revoked => "Revoked",
+            Self::NotAdmitted => "NotAdmitted",
             Self::NoCertificate => "NoCertificate",
             Self::BadCertificate(_) => "BadCertificate",
             Self::PlainText => "PlainText",
@@ -104,6 +112,7 @@ impl Fault {
         match error {
             // An authority of the same name with another key shows as a bad signature.
             CertificateError::UnknownIssuer | CertificateError::BadSignature => Self::UnknownIssuer,
+            CertificateError::Revoked => Self::Revoked,
             CertificateError::Expired | CertificateError::ExpiredContext { .. } => Self::Expired,
             CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => Self::NotYetValid,
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => Self::WrongUsage,

@@ -1,6 +1,7 @@
 //! What can be asked on the command line.
 
 mod access;
+mod admission;
 mod coordination;
 mod examples;
 mod services;
@@ -19,6 +20,8 @@ use quorate::v1::{EventKind, HistoryKind};
 
 use self::access::ACCESS_EXAMPLES;
 pub use self::access::{AccessAction, AccessArgs, KeyAction, SpaceAction};
+use self::admission::NODE_EXAMPLES;
+pub use self::admission::{NodeAction, NodeArgs};
 use self::coordination::{
     BARRIER_EXAMPLES, BIND_EXAMPLES, ELECT_EXAMPLES, FREE_EXAMPLES, LOCK_EXAMPLES, NAMES_EXAMPLES, SESSIONS_EXAMPLES,
     WATCH_EXAMPLES,
@@ -178,6 +181,9 @@ pub enum Command {
     /// List all nodes that the answering agent knows, including evicted ones and those outside the view
     #[command(after_help = "Examples:\n  quorate nodes\n  quorate nodes --endpoint 10.0.0.2:7401")]
     Nodes,
+    /// Invite a new node, cancel an invitation, or list the keys of the nodes
+    #[command(after_help = NODE_EXAMPLES)]
+    Node(NodeArgs),
     /// Show the links of the answering agent and their channels
     #[command(after_help = "Examples:\n  quorate links\n  quorate links --watch --interval 500ms")]
     Links(LinksArgs),

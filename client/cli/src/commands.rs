@@ -1,6 +1,7 @@
 //! One file for each command, and what they share.
 
 mod access;
+mod admission;
 mod agent;
 mod backup;
 mod barrier;
@@ -57,6 +58,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Voters(args) => voters::run(app, args).await,
         Command::Explain(args) => explain::run(app, args).await,
         Command::Nodes => nodes::run(app).await,
+        Command::Node(args) => admission::run(app, args.action).await,
         Command::Links(args) => links::run(app, args).await,
         Command::Events(args) => events::run(app, args).await,
         Command::History(args) => history::run(app, args).await,

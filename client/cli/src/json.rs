@@ -4,6 +4,7 @@
 //! are lower-case words, and what is unknown is null.
 
 pub mod access;
+mod admission;
 mod common;
 mod coordination;
 mod database;
@@ -15,6 +16,7 @@ mod sites;
 mod status;
 mod values;
 
+pub use admission::{Invited, NodeKeys, Uninvited};
 pub use common::Header;
 pub use coordination::{Barriers, Binding, Closed, Freed, Held, Leader, Lock, NameChange, Names, Sessions};
 pub use database::{BackupFile, Forced, HistoryRecord, Restored, Settings};

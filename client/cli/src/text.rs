@@ -1,6 +1,7 @@
 //! Texts and tables, made from the answers of agents.
 
 pub mod access;
+pub mod admission;
 pub mod agent;
 pub mod coordination;
 pub mod event;

@@ -26,6 +26,7 @@ const FILES: &[&str] = &[
     "quorate/v1/election.proto",
     "quorate/v1/barrier.proto",
     "quorate/v1/recovery.proto",
+    "quorate/v1/admission.proto",
     "quorate/v1/hierarchy.proto",
     "quorate/v1/admin.proto",
     "quorate/peer/v1/words.proto",
@@ -35,6 +36,7 @@ const FILES: &[&str] = &[
     "quorate/store/v1/access.proto",
     "quorate/store/v1/database.proto",
     "quorate/store/v1/seat.proto",
+    "quorate/store/v1/admission.proto",
 ];
 
 /// The packages that are not public: their messages come from anybody who knows the port, and are read with care, or lie

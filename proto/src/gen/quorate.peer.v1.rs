@@ -2492,7 +2492,7 @@ impl Stage {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PeerMessage {
     /// Content of the message.
-    #[prost(oneof = "peer_message::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "peer_message::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 20, 21")]
     pub kind: ::core::option::Option<peer_message::Kind>,
 }
 /// Nested message and enum types in `PeerMessage`.
@@ -2529,6 +2529,13 @@ pub mod peer_message {
         /// Answer to `open_tunnel`. Everything after it belongs to the connection to the seat.
         #[prost(message, tag = "8")]
         TunnelOpened(super::TunnelOpened),
+        /// Only message of the caller, and only in TLS: an encoded `quorate.store.v1.AdmissionRequest`. A caller without a
+        /// certificate may send nothing else.
+        #[prost(bytes, tag = "20")]
+        AdmissionRequest(::prost::alloc::vec::Vec<u8>),
+        /// Answer to `admission_request`: an encoded `quorate.store.v1.AdmissionAnswer`.
+        #[prost(bytes, tag = "21")]
+        AdmissionAnswer(::prost::alloc::vec::Vec<u8>),
     }
 }
 impl ::prost::Name for PeerMessage {

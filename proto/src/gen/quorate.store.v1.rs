@@ -257,6 +257,445 @@ impl ::prost::Name for Credentials {
         "/quorate.store.v1.Credentials".into()
     }
 }
+/// The keys of the nodes, and the cluster's own certificate authority (CA). Contains no secret.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Registry {
+    /// Rises with each change. Each certificate names the revision at which it was issued.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// Revision of the last revocation or rotation. Nodes renew older certificates.
+    #[prost(uint64, tag = "2")]
+    pub least_revision: u64,
+    /// Certificates of the last CAs (DER), the current one first. Each is signed by the next one, unless that key was lost.
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub authorities: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// Number of CAs so far.
+    #[prost(uint64, tag = "4")]
+    pub generation: u64,
+    /// Nodes that have, or may have had, the key of the current CA.
+    #[prost(string, repeated, tag = "5")]
+    pub holders: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True if the key of a holder was revoked: the CA must be rotated.
+    #[prost(bool, tag = "6")]
+    pub exposed: bool,
+    /// Recorded keys, by node name.
+    #[prost(message, repeated, tag = "7")]
+    pub keys: ::prost::alloc::vec::Vec<RecordedKey>,
+    /// Invitations that were not used yet.
+    #[prost(message, repeated, tag = "8")]
+    pub invitations: ::prost::alloc::vec::Vec<OpenInvitation>,
+}
+impl ::prost::Name for Registry {
+    const NAME: &'static str = "Registry";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.Registry".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.Registry".into()
+    }
+}
+/// The key of a node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RecordedKey {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    /// SHA-256 of the public key (SubjectPublicKeyInfo).
+    #[prost(bytes = "vec", tag = "2")]
+    pub fingerprint: ::prost::alloc::vec::Vec<u8>,
+    /// SHA-256 of the secret of the invitation that admitted the key. Empty if the node was a member before.
+    #[prost(bytes = "vec", tag = "3")]
+    pub secret_hash: ::prost::alloc::vec::Vec<u8>,
+    /// When the key was recorded.
+    #[prost(uint64, tag = "4")]
+    pub unix_millis: u64,
+}
+impl ::prost::Name for RecordedKey {
+    const NAME: &'static str = "RecordedKey";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.RecordedKey".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.RecordedKey".into()
+    }
+}
+/// An invitation that was not used yet.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OpenInvitation {
+    /// Name of the invited node.
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    /// SHA-256 of the secret.
+    #[prost(bytes = "vec", tag = "2")]
+    pub secret_hash: ::prost::alloc::vec::Vec<u8>,
+    /// When the invitation was made.
+    #[prost(uint64, tag = "3")]
+    pub unix_millis: u64,
+    /// How long it is valid.
+    #[prost(uint64, tag = "4")]
+    pub ttl_millis: u64,
+}
+impl ::prost::Name for OpenInvitation {
+    const NAME: &'static str = "OpenInvitation";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.OpenInvitation".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.OpenInvitation".into()
+    }
+}
+/// A change of the registry.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RegistryChange {
+    /// Content of the change.
+    #[prost(oneof = "registry_change::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    pub kind: ::core::option::Option<registry_change::Kind>,
+}
+/// Nested message and enum types in `RegistryChange`.
+pub mod registry_change {
+    /// Content of the change.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        /// Opens an invitation, in place of an earlier one for the same name.
+        #[prost(message, tag = "1")]
+        Invite(super::OpenInvitation),
+        /// Cancels the invitation of this node.
+        #[prost(string, tag = "2")]
+        Cancel(::prost::alloc::string::String),
+        /// Spends an invitation and records the key.
+        #[prost(message, tag = "3")]
+        Join(super::RecordedKey),
+        /// Records the key of a member.
+        #[prost(message, tag = "4")]
+        Enrol(super::RecordedKey),
+        /// Installs a new CA.
+        #[prost(message, tag = "5")]
+        Rotate(super::NewAuthority),
+        /// Lets this node fetch the key of the current CA.
+        #[prost(string, tag = "6")]
+        Share(::prost::alloc::string::String),
+    }
+}
+impl ::prost::Name for RegistryChange {
+    const NAME: &'static str = "RegistryChange";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.RegistryChange".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.RegistryChange".into()
+    }
+}
+/// A new CA.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NewAuthority {
+    /// Its number. The change has no effect unless this is the next one.
+    #[prost(uint64, tag = "1")]
+    pub generation: u64,
+    /// Its certificate (DER).
+    #[prost(bytes = "vec", tag = "2")]
+    pub certificate: ::prost::alloc::vec::Vec<u8>,
+    /// The node that made its key.
+    #[prost(string, tag = "3")]
+    pub holder: ::prost::alloc::string::String,
+}
+impl ::prost::Name for NewAuthority {
+    const NAME: &'static str = "NewAuthority";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.NewAuthority".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.NewAuthority".into()
+    }
+}
+/// A request about admission.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AdmissionRequest {
+    /// The caller, for the history. Only members can set it.
+    #[prost(message, optional, tag = "8")]
+    pub author: ::core::option::Option<Author>,
+    /// Content of the request.
+    #[prost(oneof = "admission_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    pub kind: ::core::option::Option<admission_request::Kind>,
+}
+/// Nested message and enum types in `AdmissionRequest`.
+pub mod admission_request {
+    /// Content of the request.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        /// To the leader: opens an invitation. The leader sets the time.
+        #[prost(message, tag = "1")]
+        Invite(super::OpenInvitation),
+        /// To the leader: cancels the invitation of this node.
+        #[prost(string, tag = "2")]
+        Cancel(::prost::alloc::string::String),
+        /// To the leader: reads the registry.
+        #[prost(bool, tag = "3")]
+        Read(bool),
+        /// From a new node to any member, which passes it to the leader.
+        #[prost(message, tag = "4")]
+        Join(super::JoinRequest),
+        /// To the leader: asks for a newer registry, and for a new certificate if one is due.
+        #[prost(message, tag = "5")]
+        Renew(super::RenewRequest),
+        /// To any member: asks whether it is configured for the cluster's own CA.
+        #[prost(bool, tag = "6")]
+        Probe(bool),
+        /// From a voter to a holder, only directly and in TLS: asks for the key of the CA with this number.
+        #[prost(uint64, tag = "7")]
+        AuthorityKey(u64),
+    }
+}
+impl ::prost::Name for AdmissionRequest {
+    const NAME: &'static str = "AdmissionRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.AdmissionRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.AdmissionRequest".into()
+    }
+}
+/// Spends an invitation.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct JoinRequest {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    /// Secret of the invitation.
+    #[prost(bytes = "vec", tag = "2")]
+    pub secret: ::prost::alloc::vec::Vec<u8>,
+    /// PKCS #10 (DER). Only its key is used.
+    #[prost(bytes = "vec", tag = "3")]
+    pub signing_request: ::prost::alloc::vec::Vec<u8>,
+}
+impl ::prost::Name for JoinRequest {
+    const NAME: &'static str = "JoinRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.JoinRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.JoinRequest".into()
+    }
+}
+/// Asks for a newer registry and certificate.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenewRequest {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    /// PKCS #10 (DER). Only its key is used.
+    #[prost(bytes = "vec", tag = "2")]
+    pub signing_request: ::prost::alloc::vec::Vec<u8>,
+    /// The node's certificate (DER). Empty if it never had one.
+    #[prost(bytes = "vec", tag = "3")]
+    pub certificate: ::prost::alloc::vec::Vec<u8>,
+    /// Revision of the node's copy of the registry.
+    #[prost(uint64, tag = "4")]
+    pub revision: u64,
+}
+impl ::prost::Name for RenewRequest {
+    const NAME: &'static str = "RenewRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.RenewRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.RenewRequest".into()
+    }
+}
+/// The answer to a request about admission, or the result of a change.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AdmissionAnswer {
+    /// Set if the request was refused.
+    #[prost(enumeration = "AdmissionRefusal", tag = "1")]
+    pub refusal: i32,
+    /// The registry, unless the caller has it.
+    #[prost(message, optional, tag = "2")]
+    pub registry: ::core::option::Option<Registry>,
+    /// A new certificate, followed by those of the CAs (DER).
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub chain: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// Time until the certificate is due for renewal.
+    #[prost(uint64, tag = "4")]
+    pub renew_after_millis: u64,
+    /// The key of the CA (PKCS #8).
+    #[prost(bytes = "vec", tag = "5")]
+    pub authority_key: ::prost::alloc::vec::Vec<u8>,
+}
+impl ::prost::Name for AdmissionAnswer {
+    const NAME: &'static str = "AdmissionAnswer";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.AdmissionAnswer".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.AdmissionAnswer".into()
+    }
+}
+/// What an operator passes to a new node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Invitation {
+    /// Name of the cluster.
+    #[prost(string, tag = "1")]
+    pub cluster: ::prost::alloc::string::String,
+    /// Name of the node.
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+    /// Random bytes.
+    #[prost(bytes = "vec", tag = "3")]
+    pub secret: ::prost::alloc::vec::Vec<u8>,
+    /// SHA-256 of the certificate of the CA.
+    #[prost(bytes = "vec", tag = "4")]
+    pub authority_hash: ::prost::alloc::vec::Vec<u8>,
+    /// The node trusts no certificate that was issued before this revision: its key may be revoked.
+    #[prost(uint64, tag = "5")]
+    pub least_revision: u64,
+    /// Network of the addresses.
+    #[prost(string, tag = "6")]
+    pub network: ::prost::alloc::string::String,
+    /// Peer addresses of some members.
+    #[prost(string, repeated, tag = "7")]
+    pub addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+impl ::prost::Name for Invitation {
+    const NAME: &'static str = "Invitation";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.Invitation".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.Invitation".into()
+    }
+}
+/// The file with which a node proves who it is, and recognises the others.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeCredentials {
+    /// The node's private key (PKCS #8).
+    #[prost(bytes = "vec", tag = "1")]
+    pub key: ::prost::alloc::vec::Vec<u8>,
+    /// Its certificate, followed by those of the CAs (DER).
+    #[prost(bytes = "vec", repeated, tag = "2")]
+    pub chain: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// Its copy of the registry.
+    #[prost(message, optional, tag = "3")]
+    pub registry: ::core::option::Option<Registry>,
+    /// The private key for the invitation that was tried last (PKCS #8).
+    #[prost(bytes = "vec", tag = "4")]
+    pub joining_key: ::prost::alloc::vec::Vec<u8>,
+    /// SHA-256 of the secret of that invitation.
+    #[prost(bytes = "vec", tag = "5")]
+    pub joining_secret_hash: ::prost::alloc::vec::Vec<u8>,
+}
+impl ::prost::Name for NodeCredentials {
+    const NAME: &'static str = "NodeCredentials";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.NodeCredentials".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.NodeCredentials".into()
+    }
+}
+/// The file in which a voter keeps the key of the CA.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AuthorityKeys {
+    /// Private keys (PKCS #8); two during a rotation.
+    #[prost(bytes = "vec", repeated, tag = "1")]
+    pub keys: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+impl ::prost::Name for AuthorityKeys {
+    const NAME: &'static str = "AuthorityKeys";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.AuthorityKeys".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.AuthorityKeys".into()
+    }
+}
+/// Why a request about admission was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum AdmissionRefusal {
+    /// It was not refused.
+    Unspecified = 0,
+    /// No leader answered. Nothing was changed.
+    Unavailable = 1,
+    /// The change may have been made.
+    Uncertain = 2,
+    /// The agent is not configured for the cluster's own CA.
+    NotConfigured = 3,
+    /// The CA does not exist yet, or the leader lacks its key.
+    NotReady = 4,
+    /// The request cannot be read, or is not allowed on this connection.
+    BadRequest = 5,
+    /// There is no such invitation for this name.
+    UnknownInvitation = 6,
+    /// The invitation has expired.
+    Expired = 7,
+    /// The invitation has admitted another key.
+    Spent = 8,
+    /// The node is evicted.
+    Evicted = 9,
+    /// The key is not recorded for this node.
+    UnknownKey = 10,
+    /// The key is recorded for another node.
+    KeyInUse = 11,
+    /// There are too many keys and invitations.
+    Full = 12,
+    /// The caller was allowed by access rules that are no longer the newest.
+    Outdated = 13,
+}
+impl AdmissionRefusal {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ADMISSION_REFUSAL_UNSPECIFIED",
+            Self::Unavailable => "ADMISSION_REFUSAL_UNAVAILABLE",
+            Self::Uncertain => "ADMISSION_REFUSAL_UNCERTAIN",
+            Self::NotConfigured => "ADMISSION_REFUSAL_NOT_CONFIGURED",
+            Self::NotReady => "ADMISSION_REFUSAL_NOT_READY",
+            Self::BadRequest => "ADMISSION_REFUSAL_BAD_REQUEST",
+            Self::UnknownInvitation => "ADMISSION_REFUSAL_UNKNOWN_INVITATION",
+            Self::Expired => "ADMISSION_REFUSAL_EXPIRED",
+            Self::Spent => "ADMISSION_REFUSAL_SPENT",
+            Self::Evicted => "ADMISSION_REFUSAL_EVICTED",
+            Self::UnknownKey => "ADMISSION_REFUSAL_UNKNOWN_KEY",
+            Self::KeyInUse => "ADMISSION_REFUSAL_KEY_IN_USE",
+            Self::Full => "ADMISSION_REFUSAL_FULL",
+            Self::Outdated => "ADMISSION_REFUSAL_OUTDATED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ADMISSION_REFUSAL_UNSPECIFIED" => Some(Self::Unspecified),
+            "ADMISSION_REFUSAL_UNAVAILABLE" => Some(Self::Unavailable),
+            "ADMISSION_REFUSAL_UNCERTAIN" => Some(Self::Uncertain),
+            "ADMISSION_REFUSAL_NOT_CONFIGURED" => Some(Self::NotConfigured),
+            "ADMISSION_REFUSAL_NOT_READY" => Some(Self::NotReady),
+            "ADMISSION_REFUSAL_BAD_REQUEST" => Some(Self::BadRequest),
+            "ADMISSION_REFUSAL_UNKNOWN_INVITATION" => Some(Self::UnknownInvitation),
+            "ADMISSION_REFUSAL_EXPIRED" => Some(Self::Expired),
+            "ADMISSION_REFUSAL_SPENT" => Some(Self::Spent),
+            "ADMISSION_REFUSAL_EVICTED" => Some(Self::Evicted),
+            "ADMISSION_REFUSAL_UNKNOWN_KEY" => Some(Self::UnknownKey),
+            "ADMISSION_REFUSAL_KEY_IN_USE" => Some(Self::KeyInUse),
+            "ADMISSION_REFUSAL_FULL" => Some(Self::Full),
+            "ADMISSION_REFUSAL_OUTDATED" => Some(Self::Outdated),
+            _ => None,
+        }
+    }
+}
 /// An entry of the log.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Change {
@@ -267,7 +706,10 @@ pub struct Change {
     #[prost(message, optional, tag = "15")]
     pub author: ::core::option::Option<Author>,
     /// The change.
-    #[prost(oneof = "change::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
+    #[prost(
+        oneof = "change::Kind",
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20"
+    )]
     pub kind: ::core::option::Option<change::Kind>,
 }
 /// Nested message and enum types in `Change`.
@@ -314,6 +756,9 @@ pub mod change {
         /// Adds calls to the history.
         #[prost(message, tag = "14")]
         Audit(super::AuditNotes),
+        /// A change of node keys, invitations or the CA.
+        #[prost(message, tag = "20")]
+        Registry(super::RegistryChange),
     }
 }
 impl ::prost::Name for Change {
@@ -443,7 +888,7 @@ impl ::prost::Name for Backup {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaderRequest {
     /// The request.
-    #[prost(oneof = "leader_request::Kind", tags = "1, 2, 3, 4, 5")]
+    #[prost(oneof = "leader_request::Kind", tags = "1, 2, 3, 4, 5, 20")]
     pub kind: ::core::option::Option<leader_request::Kind>,
 }
 /// Nested message and enum types in `LeaderRequest`.
@@ -466,6 +911,9 @@ pub mod leader_request {
         /// A question about access.
         #[prost(message, tag = "5")]
         Access(super::AccessRequest),
+        /// A request about admission.
+        #[prost(message, tag = "20")]
+        Admission(super::AdmissionRequest),
     }
 }
 impl ::prost::Name for LeaderRequest {
@@ -717,7 +1165,7 @@ impl ::prost::Name for DatabasePiece {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaderAnswer {
     /// The response.
-    #[prost(oneof = "leader_answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "leader_answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20")]
     pub kind: ::core::option::Option<leader_answer::Kind>,
 }
 /// Nested message and enum types in `LeaderAnswer`.
@@ -755,6 +1203,9 @@ pub mod leader_answer {
         /// The request was allowed by older access rules than this revision. Nothing was done.
         #[prost(uint64, tag = "10")]
         Outdated(u64),
+        /// The answer about admission.
+        #[prost(message, tag = "20")]
+        Admission(super::AdmissionAnswer),
     }
 }
 impl ::prost::Name for LeaderAnswer {
@@ -1201,6 +1652,9 @@ pub struct Database {
     /// Refused calls, oldest first.
     #[prost(message, repeated, tag = "15")]
     pub refusals: ::prost::alloc::vec::Vec<Record>,
+    /// Node keys, invitations and the CA. Only in snapshots, never in backups.
+    #[prost(message, optional, tag = "20")]
+    pub registry: ::core::option::Option<Registry>,
 }
 impl ::prost::Name for Database {
     const NAME: &'static str = "Database";

@@ -13766,6 +13766,585 @@ pub mod election_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// Request of InviteNode.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct InviteNodeRequest {
+    /// Name of the new node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// How long the invitation is valid: 1 s to 1 h. Default: 1 h.
+    #[prost(message, optional, tag = "2")]
+    pub ttl: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response of InviteNode.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct InviteNodeResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The argument for `quorated join`. It is a secret, and cannot be read again.
+    #[prost(string, tag = "2")]
+    pub invitation: ::prost::alloc::string::String,
+    /// When the invitation expires, by the leader's clock.
+    #[prost(message, optional, tag = "3")]
+    pub expire_time: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Request of CancelInvitation.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CancelInvitationRequest {
+    /// Name of the invited node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+}
+/// Response of CancelInvitation.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CancelInvitationResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// False if the node had no open invitation.
+    #[prost(bool, tag = "2")]
+    pub cancelled: bool,
+}
+/// Request of GetAdmission.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetAdmissionRequest {}
+/// Response of GetAdmission.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetAdmissionResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// SHA-256 of the certificate of the current CA, in hexadecimal.
+    #[prost(string, tag = "2")]
+    pub authority_fingerprint: ::prost::alloc::string::String,
+    /// Number of the current CA, from 1. Each rotation adds one.
+    #[prost(uint64, tag = "3")]
+    pub authority_generation: u64,
+    /// The recorded keys, by node name.
+    #[prost(message, repeated, tag = "4")]
+    pub keys: ::prost::alloc::vec::Vec<NodeKey>,
+    /// The invitations that can still be used, by node name.
+    #[prost(message, repeated, tag = "5")]
+    pub invitations: ::prost::alloc::vec::Vec<NodeInvitation>,
+    /// Members whose key is not recorded. They can only speak plain text.
+    #[prost(string, repeated, tag = "6")]
+    pub members_without_key: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The recorded key of a node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NodeKey {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// SHA-256 of the public key (SubjectPublicKeyInfo), in hexadecimal.
+    #[prost(string, tag = "2")]
+    pub fingerprint: ::prost::alloc::string::String,
+    /// When the key was recorded.
+    #[prost(message, optional, tag = "3")]
+    pub admit_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// True if an invitation admitted the key; false if the node was a member before.
+    #[prost(bool, tag = "4")]
+    pub invited: bool,
+    /// True if the node has, or may have had, the key of the current CA. Its eviction rotates the CA.
+    #[prost(bool, tag = "5")]
+    pub had_authority_key: bool,
+}
+/// An invitation that can still be used.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NodeInvitation {
+    /// Name of the invited node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// When the invitation expires, by the leader's clock.
+    #[prost(message, optional, tag = "2")]
+    pub expire_time: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Generated client implementations.
+pub mod admission_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Admits nodes to a cluster that has its own certificate authority (CA): `tls.peer.authority = "cluster"`.
+    ///
+    /// Any agent accepts these calls and forwards them to the leader. Errors of all of them: QUORUM_LOST; CLUSTER_STATE with
+    /// the state "unformed", "no_authority" (the leader is not configured so) or "authority_not_ready".
+    #[derive(Debug, Clone)]
+    pub struct AdmissionServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl AdmissionServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> AdmissionServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> AdmissionServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            AdmissionServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Makes an invitation, with which `quorated join` admits one key under one node name.
+        ///
+        /// Blocks until a majority of the voters has stored it. Safe to retry: a new invitation replaces the earlier one for
+        /// the same name. Errors: BAD_REQUEST, EVICTION_STATE if the node is evicted, CLUSTER_STATE with the state "member" if
+        /// the node is a member now, LIMIT_REACHED, OUTCOME_UNKNOWN.
+        pub async fn invite_node(
+            &mut self,
+            request: impl tonic::IntoRequest<super::InviteNodeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::InviteNodeResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AdmissionService/InviteNode",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AdmissionService", "InviteNode"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Cancels the invitation of a node, if it has one that was not used.
+        ///
+        /// Blocks until a majority of the voters has stored the change. Safe to retry. Errors: BAD_REQUEST, OUTCOME_UNKNOWN.
+        pub async fn cancel_invitation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CancelInvitationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CancelInvitationResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AdmissionService/CancelInvitation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("quorate.v1.AdmissionService", "CancelInvitation"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the CA, the recorded keys of the nodes, and the open invitations without their secrets.
+        ///
+        /// Blocks until the leader answers. Safe to retry.
+        pub async fn get_admission(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetAdmissionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetAdmissionResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AdmissionService/GetAdmission",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AdmissionService", "GetAdmission"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod admission_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with AdmissionServiceServer.
+    #[async_trait]
+    pub trait AdmissionService: std::marker::Send + std::marker::Sync + 'static {
+        /// Makes an invitation, with which `quorated join` admits one key under one node name.
+        ///
+        /// Blocks until a majority of the voters has stored it. Safe to retry: a new invitation replaces the earlier one for
+        /// the same name. Errors: BAD_REQUEST, EVICTION_STATE if the node is evicted, CLUSTER_STATE with the state "member" if
+        /// the node is a member now, LIMIT_REACHED, OUTCOME_UNKNOWN.
+        async fn invite_node(
+            &self,
+            request: tonic::Request<super::InviteNodeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::InviteNodeResponse>,
+            tonic::Status,
+        >;
+        /// Cancels the invitation of a node, if it has one that was not used.
+        ///
+        /// Blocks until a majority of the voters has stored the change. Safe to retry. Errors: BAD_REQUEST, OUTCOME_UNKNOWN.
+        async fn cancel_invitation(
+            &self,
+            request: tonic::Request<super::CancelInvitationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CancelInvitationResponse>,
+            tonic::Status,
+        >;
+        /// Returns the CA, the recorded keys of the nodes, and the open invitations without their secrets.
+        ///
+        /// Blocks until the leader answers. Safe to retry.
+        async fn get_admission(
+            &self,
+            request: tonic::Request<super::GetAdmissionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetAdmissionResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Admits nodes to a cluster that has its own certificate authority (CA): `tls.peer.authority = "cluster"`.
+    ///
+    /// Any agent accepts these calls and forwards them to the leader. Errors of all of them: QUORUM_LOST; CLUSTER_STATE with
+    /// the state "unformed", "no_authority" (the leader is not configured so) or "authority_not_ready".
+    #[derive(Debug)]
+    pub struct AdmissionServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> AdmissionServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for AdmissionServiceServer<T>
+    where
+        T: AdmissionService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/quorate.v1.AdmissionService/InviteNode" => {
+                    #[allow(non_camel_case_types)]
+                    struct InviteNodeSvc<T: AdmissionService>(pub Arc<T>);
+                    impl<
+                        T: AdmissionService,
+                    > tonic::server::UnaryService<super::InviteNodeRequest>
+                    for InviteNodeSvc<T> {
+                        type Response = super::InviteNodeResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::InviteNodeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdmissionService>::invite_node(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = InviteNodeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AdmissionService/CancelInvitation" => {
+                    #[allow(non_camel_case_types)]
+                    struct CancelInvitationSvc<T: AdmissionService>(pub Arc<T>);
+                    impl<
+                        T: AdmissionService,
+                    > tonic::server::UnaryService<super::CancelInvitationRequest>
+                    for CancelInvitationSvc<T> {
+                        type Response = super::CancelInvitationResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CancelInvitationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdmissionService>::cancel_invitation(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CancelInvitationSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AdmissionService/GetAdmission" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetAdmissionSvc<T: AdmissionService>(pub Arc<T>);
+                    impl<
+                        T: AdmissionService,
+                    > tonic::server::UnaryService<super::GetAdmissionRequest>
+                    for GetAdmissionSvc<T> {
+                        type Response = super::GetAdmissionResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetAdmissionRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdmissionService>::get_admission(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetAdmissionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for AdmissionServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "quorate.v1.AdmissionService";
+    impl<T> tonic::server::NamedService for AdmissionServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// Request message for ListLevels.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListLevelsRequest {}

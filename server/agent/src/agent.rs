@@ -40,9 +40,10 @@ use self::{
 use crate::{
     above::{Above, Below, http_address},
     access::keys::ServiceKeys,
+    admission,
     api::{self, AllowedHosts, AtLayer, IntakeLayer, Passage},
     certificates::Caretaker,
-    config::{Config, LimitsConfig, TlsConfig},
+    config::{Config, LimitsConfig},
     definition,
     driver::{Ended, Handle, Keep},
     ended::Reporter,
@@ -114,6 +115,7 @@ impl Agent {
         let folder::Opened { store, identity, durable, council } =
             folder::open(config, runtimes.consensus, &problems).await?;
         let starts = store.starts();
+        let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &council)?;
         let node =
             Node::new(config.settings(identity.clone()), durable, seed(&identity)).map_err(AgentError::runtime)?;
         tracing::info!(?identity, cluster = config.cluster, api = %config.api_listen, version = VERSION, "agent starts");
@@ -152,7 +154,10 @@ impl Agent {
             problems: problems.clone(),
         };
         let level = Level::start(beginning, &cancel, &stopping);
-        let Level { handle, driver, context, traffic, ended, tunnels, findings } = level;
+        let Level { handle, driver, context, traffic, ended, tunnels, admissions, findings } = level;
+        if let Some((admission, calls)) = admission.zip(admissions) {
+            admission.start(&context, calls, serving, &cancel);
+        }
         let above = config.above.as_deref().map(|above| {
             let (serving, consensus) = (serving.clone(), runtimes.consensus.clone());
             let below = Below {
@@ -340,13 +345,9 @@ struct Tls {
 
 /// Reads the files for TLS, before anything is changed.
 fn tls(config: &Config, known: &Known) -> Result<Tls, AgentError> {
-    let TlsConfig { peer, api } = &config.tls;
-    let peer = peer.as_ref().map(|files| PeerTls::load(files, &config.node_name, known)).transpose();
-    let api = api.as_ref().map(ApiTls::load).transpose();
-    Ok(Tls {
-        peer: peer.map_err(|source| AgentError::Tls { key: "tls.peer", source })?,
-        api: api.map_err(|source| AgentError::Tls { key: "tls.api", source })?,
-    })
+    let peer = PeerTls::configured(&config.tls, &config.node_name, &config.data_dir, known)?;
+    let api = config.tls.api.as_ref().map(ApiTls::load).transpose();
+    Ok(Tls { peer, api: api.map_err(|source| AgentError::Tls { key: "tls.api", source })? })
 }
 
 /// The supervisor of services, and the instances that earlier starts of the agent have left running.

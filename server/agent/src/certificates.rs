@@ -55,8 +55,7 @@ impl Caretaker {
 
     fn look(&self) {
         let now = i64::try_from(wall().0 / 1000).unwrap_or(i64::MAX);
-        if let Some(peer) = &self.peer {
-            let (own, fault) = peer.look();
+        if let Some((own, fault)) = self.peer.as_ref().and_then(PeerTls::look) {
             self.tell(now, &own, fault, "peer", "other nodes accept it only as long as they know it");
         }
         if let Some(api) = &self.api {

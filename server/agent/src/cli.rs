@@ -4,7 +4,10 @@ use std::path::PathBuf;
 
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
 
-use crate::config::SettingsArgs;
+use crate::{
+    admission::join::{self, JoinArgs},
+    config::SettingsArgs,
+};
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -46,6 +49,9 @@ pub enum Command {
     /// Write the configuration of this machine
     #[command(after_help = INIT_EXAMPLES)]
     Init(InitArgs),
+    /// Admit this machine to a running cluster, with an invitation
+    #[command(after_help = join::HELP)]
+    Join(JoinArgs),
     /// Start a test cluster of real agents on this machine
     Dev(DevArgs),
     /// Check or show a configuration
@@ -82,6 +88,9 @@ pub struct InitArgs {
     /// Let programs on other machines call the agent, too: anyone who can reach port 7401 can then change the cluster
     #[arg(long)]
     pub open_api: bool,
+    /// Give the cluster its own CA, for TLS between nodes. Name only this machine: the others join by invitation
+    #[arg(long)]
+    pub tls: bool,
     /// Print the configuration, and write nothing
     #[arg(long)]
     pub print: bool,

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
-    config::{Config, PeerTlsConfig},
+    config::{Config, PeerMode, PeerTlsConfig, TlsConfig},
     own_program::OWN_PROGRAM,
     store::peers,
     tls::{Known, PeerTls},
@@ -49,6 +49,12 @@ pub struct Reporter {
     pub data_dir: PathBuf,
     /// How agents speak with each other.
     pub tls: Option<PeerTlsConfig>,
+    /// Whether they still speak plain text.
+    #[serde(default)]
+    pub peer_mode: PeerMode,
+    /// Whether the data folder has a certificate of the cluster's own CA.
+    #[serde(default)]
+    pub own_authority: bool,
 }
 
 /// What `quorated ended` reads.
@@ -74,7 +80,8 @@ impl Reporter {
             })
         });
         let (agent, node) = (ProcessId::own()?, config.node_name.to_string());
-        Ok(Self { agent, node, data_dir: absolute(&config.data_dir)?, tls: tls.transpose()? })
+        let TlsConfig { peer_mode, own_authority, .. } = config.tls;
+        Ok(Self { agent, node, data_dir: absolute(&config.data_dir)?, tls: tls.transpose()?, peer_mode, own_authority })
     }
 
     /// The hook that has this request made once the agent and the instance have ended.
@@ -95,8 +102,10 @@ impl Reporter {
             sleep(PAUSE).await;
         }
         let node = NodeName::new(&self.node).map_err(|why| why.to_string())?;
-        let tls = self.tls.as_ref().map(|files| PeerTls::load(files, &node, &Known::load(&self.data_dir)));
-        let tls = tls.transpose().map_err(|why| why.to_string())?;
+        let Self { peer_mode, own_authority, .. } = *self;
+        let tls = TlsConfig { peer: self.tls.clone(), peer_mode, own_authority, api: None };
+        let tls = PeerTls::configured(&tls, &node, &self.data_dir, &Known::load(&self.data_dir));
+        let tls = tls.map_err(|why| why.to_string())?;
         let mut peers: Vec<_> = peers::load(&self.data_dir).into_iter().collect();
         fastrand::shuffle(&mut peers);
         let mut asked = JoinSet::new();

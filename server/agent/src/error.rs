@@ -5,7 +5,7 @@ use std::{io, net::SocketAddr, process::ExitCode};
 use quorate_consensus::OpenError;
 use quorate_tls::FileError;
 
-use crate::{config::ConfigError, store::error::StoreError};
+use crate::{admission::join::JoinError, config::ConfigError, store::error::StoreError};
 
 /// Why the agent ended.
 #[derive(Debug, thiserror::Error)]
@@ -52,6 +52,9 @@ pub enum AgentError {
     /// `quorated init` cannot write a configuration.
     #[error("{0}")]
     Setup(String),
+    /// `quorated join` failed.
+    #[error(transparent)]
+    Join(#[from] JoinError),
     /// Anything else that ended the agent.
     #[error("{0}")]
     Runtime(String),
@@ -71,6 +74,7 @@ impl AgentError {
             Self::Config(_) | Self::Setup(_) | Self::Tls { .. } => 2,
             Self::Store(_) | Self::Database(_) | Self::Disk | Self::Outdated { .. } | Self::Renewed => 3,
             Self::Listen { .. } => 4,
+            Self::Join(why) => why.exit_code(),
         })
     }
 }

@@ -9,8 +9,11 @@ use std::{
 
 use crate::{cli::InitArgs, config::Config, error::AgentError};
 
-const API_PORT: u16 = 7401;
-const PEER_PORT: u16 = 7501;
+pub(crate) const API_PORT: u16 = 7401;
+pub(crate) const PEER_PORT: u16 = 7501;
+/// The end of a configuration with the cluster's own CA.
+pub(crate) const OWN_AUTHORITY: &str =
+    "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n";
 /// Most nodes that `bootstrap_expect` can wait for.
 const MOST_EXPECTED: usize = 7;
 /// Nodes that may vote when so many are expected: fewer than half of them are missing then.
@@ -21,8 +24,12 @@ const MOST_VOTERS: usize = 2 * MOST_EXPECTED - 1;
 /// # Errors
 /// [`AgentError::Setup`] when the addresses do not say which machine this is, or the file is there already or cannot be written.
 pub fn run(args: &InitArgs) -> Result<(), AgentError> {
+    if args.tls && args.machines.len() > 1 {
+        let text = "with --tls, name only this machine: the others join by invitation (quorate node invite NODE)";
+        return Err(AgentError::Setup(text.into()));
+    }
     let machines = Machines::look(&args.machines).map_err(AgentError::Setup)?;
-    let text = machines.configuration(args);
+    let text = machines.configuration(args) + if args.tls { OWN_AUTHORITY } else { "" };
     let config = Config::parse(&text)?;
     if args.print {
         // A reader that has seen enough is no failure.
@@ -101,6 +108,7 @@ impl<'a> Machines<'a> {
     fn configuration(&self, args: &InitArgs) -> String {
         let Self { all, own, place } = self;
         let api = SocketAddr::new(if args.open_api { *own } else { [127, 0, 0, 1].into() }, API_PORT);
+        let clients = client_sections(api);
         let peer = SocketAddr::new(*own, PEER_PORT);
         let seeds: Vec<String> = all.iter().map(|machine| with_port(machine)).collect();
         let name = args.name.as_ref().map_or_else(String::new, |name| format!("node_name = {name:?}\n"));
@@ -109,11 +117,7 @@ impl<'a> Machines<'a> {
         format!(
             "# Configuration of quorated. All keys: quorated config show {}\n\
              cluster = {:?}\n{name}\n\
-             # Clients call the agent here. The command `quorate` uses the socket.\n\
-             [api]\nlisten = \"{api}\"\nsocket = \"/run/quorate/api.sock\"\n\n\
-             # Only root, and clients with a key or a certificate, may define services. All other calls are open to\n\
-             # everybody who reaches the API, until you run `quorate access enforce`.\n\
-             [access]\nmode = \"guarded\"\n\n\
+             {clients}\
              # The other agents reach this one here.\n\
              [[network]]\nname = \"default\"\nlisten = \"{peer}\"\n\n\
              # Where this agent looks for the others; the same on all machines.\n\
@@ -124,6 +128,17 @@ impl<'a> Machines<'a> {
             args.cluster,
         )
     }
+}
+
+/// The sections `[api]` and `[access]` of a new configuration.
+pub(crate) fn client_sections(api: SocketAddr) -> String {
+    format!(
+        "# Clients call the agent here. The command `quorate` uses the socket.\n\
+         [api]\nlisten = \"{api}\"\nsocket = \"/run/quorate/api.sock\"\n\n\
+         # Only root, and clients with a key or a certificate, may define services. All other calls are open to\n\
+         # everybody who reaches the API, until you run `quorate access enforce`.\n\
+         [access]\nmode = \"guarded\"\n\n"
+    )
 }
 
 fn addresses(machine: &str) -> io::Result<Vec<IpAddr>> {
@@ -146,7 +161,7 @@ fn with_port(machine: &str) -> String {
 }
 
 /// Writes a file that is not there yet, or in the place of one that may go.
-fn write(file: &Path, force: bool, text: &str) -> Result<(), String> {
+pub(crate) fn write(file: &Path, force: bool, text: &str) -> Result<(), String> {
     let named = |why: io::Error| format!("{}: {why}", file.display());
     if let Some(folder) = file.parent().filter(|folder| !folder.as_os_str().is_empty()) {
         fs::create_dir_all(folder).map_err(|why| format!("{}: {why}", folder.display()))?;
@@ -179,6 +194,7 @@ mod tests {
             name: Some("n1".into()),
             file,
             open_api: false,
+            tls: false,
             print: false,
             force: false,
         }

@@ -30,7 +30,7 @@ use crate::{
     problems::Problems,
     services::Ways,
     tls::PeerTls,
-    transport::{EndedHolder, Entrance, Traffic, Transport, Tunnel},
+    transport::{AdmissionCall, EndedHolder, Entrance, Traffic, Transport, Tunnel},
 };
 
 /// Version of the program.
@@ -88,6 +88,8 @@ pub struct Level {
     pub ended: Option<mpsc::Receiver<EndedHolder>>,
     /// Those who ask for a way to the seat of this cluster.
     pub tunnels: Option<mpsc::Receiver<Tunnel>>,
+    /// Requests about admission at the peer listeners.
+    pub admissions: Option<mpsc::Receiver<AdmissionCall>>,
     /// Takes more addresses of peers.
     pub findings: Sink,
 }
@@ -100,6 +102,7 @@ impl Level {
         let open_timeout = config.settings(identity.clone()).open_timeout();
         let mut transport = Transport::start(from.listeners, open_timeout, &from.entrance, from.tls);
         let (ended, tunnels, traffic) = (transport.ended(), transport.tunnels(), transport.traffic());
+        let admissions = transport.admissions();
         let (findings, discovered) = mpsc::channel(FINDINGS);
         let (mut driver, handle) = Driver::new(Parts {
             node,
@@ -138,7 +141,7 @@ impl Level {
         let about = about(config, identity, from.starts);
         let context = Context::new(handle.clone(), gate, about, metrics, config.limits.max_watchers, stopping.clone());
         let context = Arc::new(context.with(problems));
-        Self { handle, driver, context, traffic, ended, tunnels, findings }
+        Self { handle, driver, context, traffic, ended, tunnels, admissions, findings }
     }
 }
 

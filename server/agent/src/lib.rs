@@ -5,6 +5,7 @@
 
 pub mod above;
 pub mod access;
+pub mod admission;
 pub mod agent;
 pub mod api;
 pub mod certificates;

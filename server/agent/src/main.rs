@@ -4,6 +4,7 @@ use std::{io::Write, os::unix::process::CommandExt, path::Path, process::ExitCod
 
 use clap::{ArgMatches, parser::ValueSource};
 use quorate_agent::{
+    admission::join,
     agent::{self, Runtimes},
     cli::{self, Command, ConfigCommand, RunArgs},
     config::Config,
@@ -43,6 +44,7 @@ fn main() -> ExitCode {
         None => run(&cli.run, &given),
         Some(Command::Run(args)) => run(&args, &given),
         Some(Command::Init(args)) => init::run(&args),
+        Some(Command::Join(args)) => join::run(&args),
         Some(Command::Dev(args)) => dev::run(&args),
         Some(Command::Config(ConfigCommand::Check { file, config })) => check(&file.or(config).unwrap_or_default()),
         Some(Command::Config(ConfigCommand::Show { file, .. })) => show(file.as_deref(), &given),

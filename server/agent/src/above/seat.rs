@@ -95,8 +95,8 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let metrics = below.metrics.above(VERSION, &config.cluster, config.node_name.as_str());
     let (ended, stopping) = (cancel.child_token(), CancellationToken::new());
     let known = Known::load(&config.data_dir);
-    let tls = config.tls.peer.as_ref().map(|files| PeerTls::load(files, &config.node_name, &known)).transpose();
-    let tls = tls.map_err(|why| format!("above.tls.peer: {why}"))?;
+    let tls = PeerTls::configured(&config.tls, &config.node_name, &config.data_dir, &known);
+    let tls = tls.map_err(|why| format!("above.{why}"))?;
     let caretaker = Caretaker {
         peer: tls.clone(),
         api: None,

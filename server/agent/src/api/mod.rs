@@ -6,6 +6,7 @@
 
 mod access;
 mod admin;
+mod admission;
 mod allowed_hosts;
 mod at;
 mod barrier;

@@ -6,6 +6,7 @@ use quorate_core::database::values::MAX_CHANGE_BYTES;
 use quorate_proto::v1::{
     access_service_server::{AccessServiceServer, SERVICE_NAME as ACCESS},
     admin_service_server::{AdminServiceServer, SERVICE_NAME as ADMIN},
+    admission_service_server::{AdmissionServiceServer, SERVICE_NAME as ADMISSION},
     barrier_service_server::{BarrierServiceServer, SERVICE_NAME as BARRIERS},
     election_service_server::{ElectionServiceServer, SERVICE_NAME as ELECTIONS},
     event_service_server::{EventServiceServer, SERVICE_NAME as EVENTS},
@@ -21,16 +22,17 @@ use quorate_proto::v1::{
 use tonic::service::Routes;
 
 use super::{
-    access::Accesses, admin::Admin, barrier::Barriers, election::Elections, event::Events, hierarchy::Hierarchy,
-    lock::Locks, membership::Membership, name::Names, quorum::Quorum, recovery::Recoveries, session::Sessions,
-    shared::context::Context, value::Values,
+    access::Accesses, admin::Admin, admission::Admissions, barrier::Barriers, election::Elections, event::Events,
+    hierarchy::Hierarchy, lock::Locks, membership::Membership, name::Names, quorum::Quorum, recovery::Recoveries,
+    session::Sessions, shared::context::Context, value::Values,
 };
 
 /// Most bytes of a request: more than any cursor, and nothing a client sends is longer.
 pub const MAX_REQUEST: usize = 1024 * 1024;
 /// The names of the services.
-pub const SERVICES: [&str; 13] = [
-    MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, HIERARCHY, ACCESS, ADMIN,
+pub const SERVICES: [&str; 14] = [
+    MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, HIERARCHY, ACCESS,
+    ADMIN, ADMISSION,
 ];
 
 /// The services.
@@ -48,6 +50,7 @@ pub fn services(context: &Arc<Context>) -> Routes {
         .add_service(BarrierServiceServer::new(Barriers(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(EventServiceServer::new(Events(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(RecoveryServiceServer::new(Recoveries(context())).max_decoding_message_size(MAX_REQUEST))
+        .add_service(AdmissionServiceServer::new(Admissions(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(HierarchyServiceServer::new(Hierarchy(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(AccessServiceServer::new(Accesses(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(AdminServiceServer::new(Admin(context())).max_decoding_message_size(MAX_REQUEST))

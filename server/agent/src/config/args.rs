@@ -129,6 +129,12 @@ pub struct TlsArgs {
     /// CA certificates that sign the certificates of nodes (PEM)
     #[arg(long, env = "QUORATE_PEER_TLS_CA", value_name = "FILE")]
     pub peer_tls_ca: Option<String>,
+    /// Where certificates of nodes come from: files, or cluster (its own CA; enables TLS between nodes) [default: files]
+    #[arg(long, env = "QUORATE_PEER_TLS_AUTHORITY", value_name = "SOURCE")]
+    pub peer_tls_authority: Option<String>,
+    /// TLS between nodes: allow, prefer or require; the first two also accept plain text [default: require]
+    #[arg(long, env = "QUORATE_PEER_TLS_MODE", value_name = "MODE")]
+    pub peer_tls_mode: Option<String>,
     /// This node's certificate for clients of the API (PEM); enables TLS for the API
     #[arg(long, env = "QUORATE_API_TLS_CERTIFICATE", value_name = "FILE")]
     pub api_tls_certificate: Option<String>,
@@ -330,6 +336,8 @@ impl Put<'_> {
         self.one("peer_tls_certificate", "tls.peer.certificate", &mut peer.certificate)?;
         self.one("peer_tls_key", "tls.peer.key", &mut peer.key)?;
         self.one("peer_tls_ca", "tls.peer.ca", &mut peer.ca)?;
+        self.one("peer_tls_authority", "tls.peer.authority", &mut peer.authority)?;
+        self.one("peer_tls_mode", "tls.peer.mode", &mut peer.mode)?;
         self.one("api_tls_certificate", "tls.api.certificate", &mut api.certificate)?;
         self.one("api_tls_key", "tls.api.key", &mut api.key)?;
         self.one("api_tls_client_ca", "tls.api.client_ca", &mut api.client_ca)

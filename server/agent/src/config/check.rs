@@ -51,7 +51,7 @@ pub(super) fn resolve(draft: Draft, origins: &Origins) -> Result<Config, ConfigE
 
 fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, ConfigError> {
     let api_listen = listener(&draft.api.listen, API_LISTEN, "api.listen", origins)?;
-    let tls = tls::resolve(draft.tls, origins)?;
+    let tls = tls::resolve(draft.tls, level, origins)?;
     let mut config = Config {
         cluster: cluster(draft.cluster, origins)?,
         node_name: node_name(draft.node_name, origins)?,

@@ -18,9 +18,10 @@ use serde::{Deserialize, Serialize};
 use super::{
     above::AboveDraft,
     access::AccessDraft,
-    model::{Config, DiscoveryConfig, LimitsConfig, LogFormat, NetworkConfig, TimingConfig, TlsConfig},
+    model::{Config, DiscoveryConfig, LimitsConfig, LogFormat, NetworkConfig, PeerMode, TimingConfig, TlsConfig},
     origin::{ConfigError, Origins},
     quorum::QuorumDraft,
+    tls::Authority,
     value::{Slot, Text},
 };
 
@@ -123,6 +124,8 @@ pub(super) struct PeerTlsDraft {
     pub(super) certificate: Slot<PathBuf>,
     pub(super) key: Slot<PathBuf>,
     pub(super) ca: Slot<PathBuf>,
+    pub(super) authority: Slot<Authority>,
+    pub(super) mode: Slot<PeerMode>,
 }
 
 /// `[tls.api]`: on when anything in it is set.
@@ -281,13 +284,19 @@ impl From<&TlsConfig> for TlsDraft {
             certificate: some(&peer.certificate),
             key: some(&peer.key),
             ca: some(&peer.ca),
+            ..PeerTlsDraft::default()
         });
+        let peer = PeerTlsDraft {
+            authority: tls.own_authority.then_some(Text(Authority::Cluster)),
+            mode: (tls.own_authority || tls.peer_mode != PeerMode::Require).then_some(Text(tls.peer_mode)),
+            ..peer.unwrap_or_default()
+        };
         let api = tls.api.as_ref().map(|api| ApiTlsDraft {
             certificate: some(&api.certificate),
             key: some(&api.key),
             client_ca: api.client_ca.clone().map(Text),
         });
-        Self { peer: peer.unwrap_or_default(), api: api.unwrap_or_default() }
+        Self { peer, api: api.unwrap_or_default() }
     }
 }
 

@@ -34,7 +34,7 @@ pub use self::{
     log_filter::filter,
     model::{
         ApiTlsConfig, Config, DiscoveryConfig, LimitsConfig, LogConfig, LogFormat, MulticastConfig, NetworkConfig,
-        PeerTlsConfig, QuorumConfig, TimingConfig, TlsConfig,
+        PeerMode, PeerTlsConfig, QuorumConfig, TimingConfig, TlsConfig,
     },
     origin::ConfigError,
 };

@@ -110,10 +110,26 @@ pub struct MulticastConfig {
 /// TLS; where a part is missing, plain text is spoken there.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TlsConfig {
-    /// Between nodes.
+    /// Between nodes, with certificates from files.
     pub peer: Option<PeerTlsConfig>,
+    /// Between nodes, with certificates from the cluster's own CA; never together with `peer`.
+    pub own_authority: bool,
+    /// Whether a node with either of them still speaks plain text.
+    pub peer_mode: PeerMode,
     /// For clients of the API.
     pub api: Option<ApiTlsConfig>,
+}
+
+/// How far a node has moved from plain text to TLS.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub enum PeerMode {
+    /// Accepts both. Dials in plain text, unless the peer requires TLS.
+    Allow,
+    /// Accepts both. Dials in TLS, unless the peer speaks only plain text.
+    Prefer,
+    /// Speaks only TLS.
+    #[default]
+    Require,
 }
 
 /// TLS between nodes, with certificates at both ends. The files are read when the agent starts, and when they change.

@@ -530,3 +530,20 @@ fn an_empty_file_is_all_defaults() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(flags(&["--config", &file(dir.path(), "")]).unwrap().limits, text("").unwrap().limits);
 }
+
+#[test]
+fn nodes_have_one_source_of_certificates_and_a_mode_needs_one() {
+    let config = flags(&["--peer-tls-authority", "cluster", "--peer-tls-mode", "prefer"]).unwrap();
+    assert_eq!((config.tls.own_authority, config.tls.peer_mode), (true, super::PeerMode::Prefer));
+    assert_eq!(Config::parse(&config.to_toml()).unwrap(), config);
+    for (text, said) in [
+        ("[tls.peer]\nmode = \"require\"", "or name certificate files"),
+        ("[tls.peer]\nmode = \"maybe\"", "unknown mode"),
+        ("[tls.peer]\nauthority = \"files\"", "must be set too"),
+        ("[tls.peer]\nauthority = \"cluster\"\nca = \"/ca\"", "must not be set"),
+        ("[above]\ncluster = \"eu\"\n[above.tls.peer]\nauthority = \"cluster\"", "needs certificates from files"),
+    ] {
+        let error = Config::parse(text).unwrap_err().to_string();
+        assert!(error.contains(said), "{error}");
+    }
+}

@@ -4,17 +4,74 @@ use std::path::PathBuf;
 
 use super::{
     draft::{ApiTlsDraft, PeerTlsDraft, TlsDraft},
-    model::{ApiTlsConfig, PeerTlsConfig, TlsConfig},
+    model::{ApiTlsConfig, PeerMode, PeerTlsConfig, TlsConfig},
     origin::{ConfigError, Origins},
-    value::{Slot, Text},
+    value::{Slot, Text, Value},
 };
 
 /// The file of a key, when it was given.
 type Given = Option<PathBuf>;
 
+/// Where the certificates of nodes come from.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Authority {
+    Files,
+    Cluster,
+}
+
+impl Value for Authority {
+    const WHAT: &'static str = "\"files\" or \"cluster\"";
+
+    fn read(text: &str) -> Result<Self, String> {
+        [Self::Files, Self::Cluster].into_iter().find(|one| one.show() == text).ok_or_else(|| "unknown value".into())
+    }
+
+    fn show(&self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
+
+impl Value for PeerMode {
+    const WHAT: &'static str = "\"allow\", \"prefer\" or \"require\"";
+
+    fn read(text: &str) -> Result<Self, String> {
+        let all = [Self::Allow, Self::Prefer, Self::Require];
+        all.into_iter().find(|one| one.show() == text).ok_or_else(|| "unknown mode".into())
+    }
+
+    fn show(&self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
+
 /// Makes the configuration of what was written.
-pub(super) fn resolve(draft: TlsDraft, origins: &Origins) -> Result<TlsConfig, ConfigError> {
-    Ok(TlsConfig { peer: peer(draft.peer, origins)?, api: api(draft.api, origins)? })
+pub(super) fn resolve(draft: TlsDraft, level: u32, origins: &Origins) -> Result<TlsConfig, ConfigError> {
+    let PeerTlsDraft { certificate, key, ca, authority, mode } = draft.peer.clone();
+    let has_files = certificate.is_some() || key.is_some() || ca.is_some();
+    let wrong =
+        |Text(value): &Text<Authority>, rule: &str| Err(origins.error("tls.peer.authority", value.show(), rule));
+    match (&authority, &mode) {
+        (Some(own @ Text(Authority::Cluster)), _) if level > 0 => {
+            return wrong(own, "a cluster of clusters needs certificates from files");
+        }
+        (Some(own @ Text(Authority::Cluster)), _) if has_files => {
+            return wrong(own, "tls.peer.certificate, tls.peer.key and tls.peer.ca must not be set then");
+        }
+        (Some(files @ Text(Authority::Files)), _) if !has_files => {
+            return wrong(files, "tls.peer.certificate, tls.peer.key and tls.peer.ca must be set too");
+        }
+        (None, Some(Text(mode))) if !has_files => {
+            let rule = "set tls.peer.authority to \"cluster\" too, or name certificate files";
+            return Err(origins.error("tls.peer.mode", mode.show(), rule));
+        }
+        _ => {}
+    }
+    Ok(TlsConfig {
+        peer: peer(draft.peer, origins)?,
+        own_authority: authority == Some(Text(Authority::Cluster)),
+        peer_mode: mode.map(|Text(mode)| mode).unwrap_or_default(),
+        api: api(draft.api, origins)?,
+    })
 }
 
 fn peer(draft: PeerTlsDraft, origins: &Origins) -> Result<Option<PeerTlsConfig>, ConfigError> {

@@ -1,6 +1,6 @@
 //! What the node that leads answers.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use prost::Message;
 use quorate_consensus::{Consensus, ProposeError};
@@ -9,6 +9,7 @@ use quorate_proto::store::v1::{self as pb, leader_answer::Kind as Answered, lead
 use tokio::sync::Semaphore;
 
 use super::{machine::Keeper, records};
+use crate::admission::{self, Issuer};
 
 /// Most requests that are served at once; more are told so.
 const LIMIT: usize = 256;
@@ -20,11 +21,13 @@ const PIECE: usize = 128 * 1024;
 pub(super) struct Leader {
     consensus: Consensus<Keeper>,
     places: Arc<Semaphore>,
+    /// Set if certificates come from the cluster's own CA.
+    pub(super) issuer: Arc<OnceLock<Arc<Issuer>>>,
 }
 
 impl Leader {
     pub(super) fn new(consensus: Consensus<Keeper>) -> Self {
-        Self { consensus, places: Arc::new(Semaphore::new(LIMIT)) }
+        Self { consensus, places: Arc::new(Semaphore::new(LIMIT)), issuer: Arc::default() }
     }
 
     /// The database as this node has it.
@@ -53,6 +56,10 @@ impl Leader {
             Some(Asked::Read(pb::ReadPiece { revision, offset })) if self.consensus.state().leading => {
                 self.piece(revision, offset)
             }
+            Some(Asked::Admission(request)) => Answered::Admission(admission::answer_of(match self.issuer.get() {
+                Some(issuer) => issuer.serve(request).await,
+                None => Err(pb::AdmissionRefusal::NotConfigured),
+            })),
             // A request of a later version is not done here; another node may know it. The driver answers for recovery.
             Some(Asked::Read(_) | Asked::Recovery(_) | Asked::Values(_) | Asked::Access(_)) | None => {
                 Answered::NotLeader(true)

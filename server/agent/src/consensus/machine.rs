@@ -14,7 +14,7 @@ use quorate_values::{FILE, Store};
 use tokio::sync::watch;
 
 use super::{backup, records};
-use crate::{access::records as access, values};
+use crate::{access::records as access, admission::Replica, values};
 
 /// Keeps the database.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +26,8 @@ pub struct Keeper {
     rules: watch::Sender<Rules>,
     /// Durable values, in a file of their own.
     values: Option<Store>,
+    /// Node keys and invitations. Snapshots have them, backups do not.
+    registry: Replica,
 }
 
 impl Keeper {
@@ -53,7 +55,14 @@ impl Keeper {
         self.rules.subscribe()
     }
 
-    fn tell_rules(&self) {
+    /// The registry of node keys, as it changes.
+    #[must_use]
+    pub fn watch_registry(&self) -> watch::Receiver<Arc<pb::Registry>> {
+        self.registry.watch()
+    }
+
+    fn tell_rules(&mut self) {
+        self.registry.revoke(&self.database.rules.evictions);
         self.rules.send_replace(self.database.rules.clone());
     }
 
@@ -63,6 +72,7 @@ impl Keeper {
         self.database.skip_epochs(known);
         // Members may have newer access rules than this copy, and take only higher revisions.
         Arc::make_mut(&mut self.database.rules.access).revision += EPOCHS_SKIPPED;
+        self.registry.skip_revisions();
         self.database.note(wall, RecordKind::Forced { by: by.clone() });
         self.tell_rules();
     }
@@ -179,6 +189,10 @@ impl Machine for Keeper {
         if let (Some(Kind::StagedValues(piece)), Some(values)) = (&message.kind, self.values.clone()) {
             return self.stage(index, &values, piece).map(records::applied_out);
         }
+        if let Some(Kind::Registry(change)) = message.kind {
+            let (wall, author) = (WallTime(message.unix_millis), message.author.map(access::author));
+            return Ok(self.registry.apply(change, &mut self.database, wall, author));
+        }
         if let Some(Kind::Restore(piece)) = &message.kind {
             return self.take_piece(index, WallTime(message.unix_millis), piece).map(records::applied_out);
         }
@@ -199,7 +213,8 @@ impl Machine for Keeper {
     fn snapshot(&self) -> Vec<u8> {
         let restore = Some(self.restore.clone());
         let values_revision = self.values.as_ref().map_or(0, |values| values.usage().revision);
-        pb::Database { restore, values_revision, ..records::database_out(&self.database) }.encode_to_vec()
+        let registry = self.registry.snapshot();
+        pb::Database { restore, registry, values_revision, ..records::database_out(&self.database) }.encode_to_vec()
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
@@ -210,8 +225,10 @@ impl Machine for Keeper {
             self.values = values;
             return Err(format!("{FILE} ends at revision {found}, but revision {needed} is needed"));
         }
+        let registry = message.registry.take();
         let database = records::database(message).map_err(|why| why.to_string())?;
         (self.database, self.restore, self.values) = (database, restore, values);
+        self.registry.restore(registry);
         self.tell_rules();
         Ok(())
     }

@@ -13,7 +13,7 @@ mod machine;
 mod records;
 mod request;
 
-use std::{io, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use quorate_consensus::{Consensus, DiskUse, Error, Event, NodeId, OpenError, Options, State, Voter as Member};
 use quorate_core::{
@@ -38,6 +38,7 @@ pub use self::{
     request::{Answer, Reply, answer, fetch, proposal, proposal_of, signed},
 };
 use crate::{
+    admission::Issuer,
     clock::wall,
     problems::{Problems, Subject},
     values::Local,
@@ -166,6 +167,11 @@ impl Council {
     #[must_use]
     pub fn watch_rules(&self) -> watch::Receiver<Rules> {
         self.rules.clone()
+    }
+
+    /// Has this issuer answer requests about admission.
+    pub fn admit_with(&self, make: impl FnOnce(&Consensus<Keeper>) -> Issuer) -> Arc<Issuer> {
+        Arc::clone(self.leader.issuer.get_or_init(|| Arc::new(make(&self.consensus))))
     }
 
     /// How many durable values this node has.

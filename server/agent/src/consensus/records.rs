@@ -98,7 +98,9 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
             ChangeKind::LongestTtl { ttl: Duration::from_millis(from.millis), epoch: Epoch(from.epoch) }
         }
         Kind::Access(from) => ChangeKind::Access(Arc::new(access::state(from).map_err(RecordError::Access)?)),
-        Kind::Restore(_) | Kind::Audit(_) | Kind::Values(_) | Kind::StagedValues(_) => return Err(RecordError::Kind),
+        Kind::Restore(_) | Kind::Audit(_) | Kind::Values(_) | Kind::StagedValues(_) | Kind::Registry(_) => {
+            return Err(RecordError::Kind);
+        }
     };
     Ok(Change { wall: WallTime(message.unix_millis), kind })
 }
@@ -156,6 +158,7 @@ pub fn database_out(database: &Database) -> pb::Database {
         least_epoch: least_epoch.0,
         restore: None,
         values_revision: 0,
+        registry: None,
         longest_ttl_millis: millis(*longest_ttl),
         catalog: Some(catalog_out(catalog)),
     }

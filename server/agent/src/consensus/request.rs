@@ -66,7 +66,8 @@ pub fn answer(reply: Reply) -> Answer {
             | Answered::Recovery(_)
             | Answered::Values(_)
             | Answered::Access(_)
-            | Answered::Outdated(_),
+            | Answered::Outdated(_)
+            | Answered::Admission(_),
         )
         | None => Answer::Unknown,
     }

@@ -358,7 +358,10 @@ impl<T: Connections> Driver<T> {
             Effect::Send { conn, frame } => self.transport.send(conn, frame),
             Effect::Close { conn } => self.transport.close(conn),
             Effect::Arm { timer, at } => self.timers.arm(timer, at),
-            Effect::Persist { number, durable } => self.keep.write(number, durable),
+            Effect::Persist { number, durable } => {
+                self.transport.set_evictions(&durable.evictions);
+                self.keep.write(number, durable);
+            }
             Effect::Publish(publication) => {
                 notes::write_publication(&publication);
                 self.metrics.publication(&publication);

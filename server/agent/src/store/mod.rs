@@ -113,6 +113,19 @@ pub fn try_out(dir: &Path) -> Result<(), StoreError> {
     disk::try_out(dir, FILE)
 }
 
+/// Makes the folder if it is missing, and keeps agents out of it until the result is dropped. Counts no start.
+///
+/// # Errors
+/// [`StoreError`] when an agent runs on the folder, or the folder belongs to another node.
+pub fn reserve(dir: &Path, cluster: &str, name: &NodeName) -> Result<impl Sized + use<>, StoreError> {
+    disk::make_folder(dir)?;
+    let lock = Lock::take(dir)?;
+    match load(dir, cluster, name) {
+        Err(why @ (StoreError::OtherCluster { .. } | StoreError::OtherNode { .. })) => Err(why),
+        _ => Ok(lock),
+    }
+}
+
 /// Begins a new identity, whose starts are newer than `newest`, and which only ever takes part in the cluster that the old one
 /// belonged to, if that is known. Returns the folder in which the old one is kept, with all that belongs to it.
 ///

@@ -4,7 +4,9 @@
 //! (a DNS name among its subject alternative names) and is valid for both ends of a connection. `transport` compares this name
 //! with the name in the handshake. Sessions are never resumed, so each connection is checked in full.
 
+pub mod issued;
 mod known;
+mod peer;
 #[cfg(test)]
 mod tests;
 mod verify;
@@ -28,13 +30,9 @@ use rustls::{
     version::TLS13,
 };
 
-pub use self::known::Known;
 use self::verify::NodeVerifier;
-use crate::config::{ApiTlsConfig, PeerTlsConfig};
-
-/// TLS between nodes, for both ends.
-#[derive(Clone, Debug)]
-pub struct PeerTls(Renewed<Ends>);
+pub use self::{known::Known, peer::PeerTls};
+use crate::config::ApiTlsConfig;
 
 /// The two ends of a connection between nodes.
 #[derive(Clone, Debug)]
@@ -57,38 +55,6 @@ impl Own {
     fn of(file: &Path, certified: &CertifiedKey) -> Self {
         let valid = certified.cert.first().and_then(validity);
         Self { file: file.into(), valid: valid.map_or((0, i64::MAX), |valid| valid.into_inner()) }
-    }
-}
-
-impl PeerTls {
-    /// Reads the files and checks that other nodes will trust this one.
-    ///
-    /// # Errors
-    /// [`FileError`] for the first file that cannot be used.
-    pub fn load(config: &PeerTlsConfig, node: &NodeName, known: &Known) -> Result<Self, FileError> {
-        let PeerTlsConfig { certificate, key, ca } = config.clone();
-        let files = [certificate.clone(), key.clone(), ca.clone()];
-        let (pair, node, known) = (Pair { certificate, key }, node.clone(), known.clone());
-        Renewed::new(files, move || ends(&pair, &ca, &node, &known)).map(Self)
-    }
-
-    /// For the next connection that is accepted.
-    #[must_use]
-    pub fn accepting(&self) -> Arc<ServerConfig> {
-        self.0.current().accepting
-    }
-
-    /// For the next connection that is dialled.
-    #[must_use]
-    pub fn dialling(&self) -> Arc<ClientConfig> {
-        self.0.current().dialling
-    }
-
-    /// Reads the files again if they have changed: the certificate in use, and why the files cannot be used.
-    #[must_use]
-    pub fn look(&self) -> (Own, Option<FileError>) {
-        let (ends, fault) = self.0.look();
-        (ends.own, fault)
     }
 }
 

@@ -2,23 +2,18 @@
 
 use std::{io, sync::Arc};
 
-use futures_util::StreamExt;
 use quorate_core::{
     types::{Address, ConnId, Loss},
     wire::Frame,
 };
-use quorate_proto::peer::v1::{OpenChannel, PeerMessage, peer_message::Kind};
-use quorate_tls::{Fault, Faults, Stream};
-use rustls::pki_types::ServerName;
-use tokio::{net::TcpStream, sync::mpsc, time::timeout};
-use tokio_rustls::TlsConnector;
+use quorate_proto::peer::v1::{OpenChannel, peer_message::Kind};
+use tokio::{sync::mpsc, time::timeout};
 
 use super::{
-    line::{FarEnd, Open, Reader, Writer, halves, say},
+    call::{CallError, call},
+    line::{FarEnd, Open, Reader, Writer},
     shared::{Control, Shared, What},
-    socket::Socket,
 };
-use crate::tls::PeerTls;
 
 /// A connection to be opened.
 pub(super) struct Dial {
@@ -29,23 +24,6 @@ pub(super) struct Dial {
     pub(super) control: Control,
 }
 
-/// Why a connection could not be opened.
-pub(super) enum Failure {
-    /// There is none.
-    Lost(Loss),
-    /// There is one, and who is at its other end is not trusted, or does not trust this end.
-    Untrusted(Fault),
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Self::Lost(match error.kind() {
-            io::ErrorKind::ConnectionRefused => Loss::Refused,
-            _ => Loss::Unreachable,
-        })
-    }
-}
-
 /// Dials and serves the connection until it ends.
 pub(super) async fn run(shared: Arc<Shared>, dial: Dial, queue: mpsc::Receiver<Frame>) {
     let control = &dial.control;
@@ -53,7 +31,7 @@ pub(super) async fn run(shared: Arc<Shared>, dial: Dial, queue: mpsc::Receiver<F
     let opened = tokio::select! {
         biased;
         () = control.closing.cancelled() => return control.cut.cancel(),
-        opened = opening => opened.unwrap_or(Err(Failure::Lost(Loss::Unreachable))),
+        opened = opening => opened.unwrap_or(Err(CallError::NoAnswer)),
     };
     match opened {
         Ok((reader, writer, far)) => {
@@ -72,47 +50,25 @@ pub(super) async fn run(shared: Arc<Shared>, dial: Dial, queue: mpsc::Receiver<F
 }
 
 /// Keeps in mind who is not trusted; what the node is told is how the connection was lost.
-fn told(shared: &Shared, address: &Address, failure: Failure) -> Loss {
-    match failure {
-        Failure::Lost(loss) => {
-            tracing::trace!(%address, %loss, "dial failed");
-            shared.refusals.good(address.as_str());
-            loss
-        }
-        Failure::Untrusted(fault) => {
+fn told(shared: &Shared, address: &Address, failure: CallError) -> Loss {
+    let loss = match failure {
+        CallError::Untrusted(fault) => {
             shared.refusals.refused(address.as_str(), &fault);
-            Loss::Rejected
+            return Loss::Rejected;
         }
-    }
+        CallError::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused => Loss::Refused,
+        CallError::Io(_) | CallError::NoAnswer => Loss::Unreachable,
+    };
+    tracing::trace!(%address, %loss, "dial failed");
+    shared.refusals.good(address.as_str());
+    loss
 }
 
 /// Connects, and asks for a channel.
-async fn open(shared: &Shared, dial: &Dial) -> Result<(Reader, Writer, FarEnd), Failure> {
-    let tcp = TcpStream::connect(dial.address.as_str()).await?;
-    let faults = Faults::default();
-    let stream = secure(shared.tls.as_ref(), Socket::dialled(tcp, dial.control.cut.clone())?, &faults).await?;
-    let far = FarEnd { remote: dial.address.to_string(), names: stream.peer_names().map(Arc::from), admission: None };
-    let (mut reader, mut writer) = halves(stream);
-    let answer = match say(&mut writer, Kind::Open(OpenChannel {})).await {
-        Ok(()) => reader.next().await,
-        Err(why) => Some(Err(why.into())),
-    };
-    match answer {
-        Some(Ok(PeerMessage { kind: Some(Kind::Opened(_)) })) => Ok((reader, writer, far)),
-        answer => {
-            tracing::debug!(address = %dial.address, ?answer, "the other end is no peer");
-            Err(faults.last().map_or(Failure::Lost(Loss::Unreachable), Failure::Untrusted))
-        }
-    }
-}
-
-/// The stream over a socket: with TLS when this node speaks it.
-pub(super) async fn secure(tls: Option<&PeerTls>, socket: Socket, faults: &Faults) -> Result<Stream<Socket>, Failure> {
-    let Some(tls) = tls else { return Ok(Stream::plain(socket, faults.clone())) };
-    // Not looked at: who answers there is not known yet.
-    let nobody = ServerName::from(socket.remote().ip());
-    match TlsConnector::from(tls.dialling()).connect(nobody, socket).await {
-        Ok(secured) => Ok(Stream::tls(secured, faults.clone())),
-        Err(error) => Err(Fault::of_io(&error).map_or_else(|| error.into(), Failure::Untrusted)),
-    }
+async fn open(shared: &Shared, dial: &Dial) -> Result<(Reader, Writer, FarEnd), CallError> {
+    let first = Kind::Open(OpenChannel {});
+    let called = call(dial.address.as_str(), shared.tls.as_ref(), first, &dial.control.cut).await?;
+    let Kind::Opened(_) = called.answer else { return Err(CallError::NoAnswer) };
+    let far = FarEnd { remote: dial.address.to_string(), names: called.names.map(Arc::from), admission: None };
+    Ok((called.reader, called.writer, far))
 }

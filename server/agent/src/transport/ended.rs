@@ -2,29 +2,21 @@
 
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use prost::Message;
 use quorate_core::{
     types::Address,
     wire::{Act, Denial},
 };
 use quorate_proto::peer::v1::{
-    self as pb, EndHolderRequest, EndHolderResponse, Failure, FailureReason, PeerMessage, peer_message::Kind,
+    self as pb, EndHolderRequest, EndHolderResponse, Failure, FailureReason, peer_message::Kind,
 };
-use quorate_tls::Faults;
 use tokio::{
-    net::TcpStream,
     sync::{mpsc, oneshot},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    dialler::secure,
-    line::{halves, say},
-    shared::EndedHolder,
-    socket::Socket,
-};
+use super::{call::call, shared::EndedHolder};
 use crate::{tls::PeerTls, wire};
 
 /// Reports an end to the agent at this address. Once that has answered, the lock is free, or the service did not hold it.
@@ -37,30 +29,24 @@ pub async fn tell_ended(
     request: &[u8],
     limit: Duration,
 ) -> Result<(), String> {
-    match timeout(limit, call(address, tls, request)).await {
+    match timeout(limit, report(address, tls, request)).await {
         Ok(told) => told.map_err(|why| format!("{address}: {why}")),
         Err(_) => Err(format!("{address} does not answer")),
     }
 }
 
-async fn call(address: &Address, tls: Option<&PeerTls>, request: &[u8]) -> Result<(), String> {
+async fn report(address: &Address, tls: Option<&PeerTls>, request: &[u8]) -> Result<(), String> {
     let words = |why: &dyn std::fmt::Display| why.to_string();
     let request = pb::ClientRequest::decode(request).map_err(|why| words(&why))?;
-    let tcp = TcpStream::connect(address.as_str()).await.map_err(|why| words(&why))?;
-    let socket = Socket::dialled(tcp, CancellationToken::new()).map_err(|why| words(&why))?;
-    let stream = secure(tls, socket, &Faults::default()).await.map_err(|_| "it is not trusted")?;
-    let (mut reader, mut writer) = halves(stream);
     let asked = Kind::EndHolder(EndHolderRequest { request: Some(request) });
-    say(&mut writer, asked).await.map_err(|why| words(&why))?;
-    match reader.next().await {
-        Some(Ok(PeerMessage { kind: Some(Kind::HolderEnded(_)) })) => Ok(()),
-        Some(Ok(PeerMessage { kind: Some(Kind::Failure(failure)) })) => match failure.reason() {
+    match call(address.as_str(), tls, asked, &CancellationToken::new()).await.map_err(|why| words(&why))?.answer {
+        Kind::HolderEnded(_) => Ok(()),
+        Kind::Failure(failure) => match failure.reason() {
             // Somebody else may hold the lock by now.
             FailureReason::NotHeld => Ok(()),
             _ => Err(failure.text),
         },
-        Some(Err(why)) => Err(words(&why)),
-        Some(Ok(_)) | None => Err("it gave no answer".to_owned()),
+        _ => Err("it gave no answer".to_owned()),
     }
 }
 

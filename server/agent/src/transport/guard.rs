@@ -18,6 +18,7 @@ use super::{
     refusals::Refusals,
     socket::{Local, Socket},
 };
+use crate::{config::PeerMode, tls::PeerTls};
 
 /// First byte of a TLS connection: a record of a handshake.
 const HANDSHAKE: u8 = 0x16;
@@ -52,12 +53,13 @@ pub(super) fn answer_to_http(head: &[u8]) -> Option<&'static [u8]> {
     is_text.then(|| if head.starts_with(HTTP2) { HTTP2_FOR_AGENTS } else { HTTP1_FOR_AGENTS })
 }
 
-type Config = dyn Fn() -> Arc<ServerConfig> + Send + Sync;
+type Config = dyn Fn() -> Option<Arc<ServerConfig>> + Send + Sync;
 
 /// What a listener speaks, and where refusals are told.
 #[derive(Clone)]
 pub struct Guard {
     tls: Option<Arc<Config>>,
+    accepts_plain: bool,
     refusals: Refusals,
 }
 
@@ -65,13 +67,19 @@ impl Guard {
     /// Plain text only.
     #[must_use]
     pub fn plain(refusals: Refusals) -> Self {
-        Self { tls: None, refusals }
+        Self { tls: None, accepts_plain: true, refusals }
     }
 
     /// TLS only, with the configuration that `config` gives for each connection.
     #[must_use]
     pub fn tls(config: impl Fn() -> Arc<ServerConfig> + Send + Sync + 'static, refusals: Refusals) -> Self {
-        Self { tls: Some(Arc::new(config)), refusals }
+        Self { tls: Some(Arc::new(move || Some(config()))), accepts_plain: false, refusals }
+    }
+
+    /// For peers: TLS once the node has a certificate, and plain text unless TLS is required.
+    pub(super) fn peers(tls: PeerTls, refusals: Refusals) -> Self {
+        let accepts_plain = tls.mode() != PeerMode::Require;
+        Self { tls: Some(Arc::new(move || tls.accepting())), accepts_plain, refusals }
     }
 
     /// The connection over this socket, unless it is turned away.
@@ -83,12 +91,12 @@ impl Guard {
         }
         let head = socket.head().await.ok()?.to_vec();
         let is_tls = *head.first()? == HANDSHAKE;
-        let admitted = match &self.tls {
+        let admitted = match self.tls.as_ref().filter(|_| is_tls).and_then(|config| config()) {
             None if is_tls => {
                 turn_away(socket, SPEAKS_PLAIN).await;
-                Err(Some(Fault::SpeaksTls))
+                Err(Some(if self.tls.is_some() { Fault::NotAdmitted } else { Fault::SpeaksTls }))
             }
-            Some(_) if !is_tls => {
+            None if !self.accepts_plain => {
                 turn_away(
                     socket,
                     if head.starts_with(HTTP2) || head.starts_with(&[0]) { SPEAKS_TLS } else { HTTP1_SPEAKS_TLS },
@@ -97,7 +105,7 @@ impl Guard {
                 Err(Some(Fault::PlainText))
             }
             None => Ok(Stream::plain(socket, Faults::default())),
-            Some(config) => secure(config(), socket).await,
+            Some(config) => secure(config, socket).await,
         };
         match admitted {
             Ok(stream) => Some(Connection::new(stream)),

@@ -1,4 +1,4 @@
-//! Accepts connections on one network's listener: channels of other agents, and reports of ended services.
+//! Accepts connections on one network's listener: channels of other agents, reports of ended services, and admission.
 
 use std::{pin::pin, sync::Arc};
 
@@ -8,10 +8,12 @@ use quorate_proto::{
     codec::ReadError,
     peer::v1::{ChannelOpened, Failure, FailureReason, PeerMessage, peer_message::Kind},
 };
+use quorate_tls::Fault;
 use tokio::{io::AsyncWriteExt, net::TcpListener, sync::mpsc};
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    admission,
     connection::Connection,
     ended,
     entrance::Entrance,
@@ -26,7 +28,7 @@ use super::{
 /// Serves one listener until `shared.stop` is cancelled.
 pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpListener, entrance: Entrance) {
     let guard = match shared.tls.clone() {
-        Some(tls) => Guard::tls(move || tls.accepting(), shared.refusals.clone()),
+        Some(tls) => Guard::peers(tls, shared.refusals.clone()),
         None => Guard::plain(shared.refusals.clone()),
     };
     let mut connections = pin!(incoming(listener, entrance, guard, shared.cut.clone()));
@@ -49,6 +51,14 @@ async fn answer(shared: Arc<Shared>, network: Network, connection: Connection) {
         first = reader.next() => first,
     };
     let answer = match first {
+        Some(Ok(PeerMessage { kind: Some(Kind::AdmissionRequest(request)) })) if info.is_tls => {
+            admission::answer(&shared.admission, &request, &info).await
+        }
+        // The handshake lets a caller without a certificate pass, but only so that it can join.
+        Some(Ok(_)) if info.is_tls && info.names.is_none() => {
+            shared.refusals.turned_away(info.remote.ip(), &Fault::NoCertificate);
+            unreadable("a caller without a certificate can only join".to_owned())
+        }
         Some(Ok(PeerMessage { kind: Some(Kind::Open(_)) })) => {
             if say(&mut writer, Kind::Opened(ChannelOpened {})).await.is_ok() {
                 channel(&shared, network, info, reader, writer).await;

@@ -11,6 +11,8 @@
 //!
 //! What a closed connection still has to say is dropped, so no frame is delivered after its end.
 
+mod admission;
+mod call;
 mod connection;
 mod dialler;
 mod ended;
@@ -37,7 +39,7 @@ use std::{
 use quorate_core::{
     Event,
     types::{Address, ConnId, Loss, Network},
-    wire::Frame,
+    wire::{Eviction, Frame},
 };
 use tokio::{
     net::TcpListener,
@@ -46,6 +48,8 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+pub use admission::{AdmissionCall, ask_admission};
+pub use call::CallError;
 use dialler::Dial;
 pub use ended::tell_ended;
 pub use entrance::{Admission, Entrance, TurnedAway};
@@ -67,6 +71,9 @@ const INBOX: usize = 256;
 /// Most who wait for a way to the seat.
 const TUNNELS: usize = 64;
 
+/// Most requests about admission that wait; later ones are refused.
+const ADMISSIONS: usize = 32;
+
 /// Most reports of ended services that wait; later ones wait in their connections.
 const ENDED: usize = 64;
 
@@ -82,6 +89,8 @@ pub trait Connections: Send {
     fn next(&mut self) -> impl Future<Output = Event> + Send;
     /// Why nobody at this address could be trusted when it was last tried; none when somebody was, or none was tried.
     fn refusal(&self, address: &Address) -> Option<String>;
+    /// Takes all evictions that the node knows, so that their certificates are refused.
+    fn set_evictions(&mut self, _evictions: &[Eviction]) {}
     /// Lets queued frames out and closes everything, in bounded time.
     fn shutdown(self) -> impl Future<Output = ()> + Send;
 }
@@ -94,12 +103,13 @@ pub struct Transport {
     overflowed: VecDeque<ConnId>,
     ended: Option<mpsc::Receiver<EndedHolder>>,
     tunnels: Option<mpsc::Receiver<Tunnel>>,
+    admissions: Option<mpsc::Receiver<AdmissionCall>>,
     shared: Arc<Shared>,
 }
 
 impl Transport {
     /// Serves the listeners, each with such an entrance. A dialled connection must be open within `open_timeout`. With
-    /// `tls` nothing else is spoken, without it plain text.
+    /// `tls` its mode says what is spoken; without it, plain text.
     #[must_use]
     pub fn start(
         listeners: Vec<(Network, TcpListener)>,
@@ -110,6 +120,7 @@ impl Transport {
         let (arrivals, inbox) = mpsc::channel(INBOX);
         let (ended, reported) = mpsc::channel(ENDED);
         let (tunnel, tunnels) = mpsc::channel(TUNNELS);
+        let (admission, admissions) = mpsc::channel(ADMISSIONS);
         let shared = Arc::new(Shared {
             arrivals,
             accepted: AtomicU64::new(1),
@@ -123,12 +134,21 @@ impl Transport {
             unreadable: Throttle::default(),
             ended,
             tunnel,
+            admission,
         });
         for (network, listener) in listeners {
             tokio::spawn(listener::serve(Arc::clone(&shared), network, listener, entrance.clone()));
         }
         let (lines, overflowed) = (HashMap::new(), VecDeque::new());
-        Self { lines, inbox, overflowed, ended: Some(reported), tunnels: Some(tunnels), shared }
+        Self {
+            lines,
+            inbox,
+            overflowed,
+            ended: Some(reported),
+            tunnels: Some(tunnels),
+            admissions: Some(admissions),
+            shared,
+        }
     }
 
     /// The services that have ended whose agents were killed, for the only one who asks.
@@ -139,6 +159,11 @@ impl Transport {
     /// Those who ask for a way to the seat, for the only one who answers.
     pub fn tunnels(&mut self) -> Option<mpsc::Receiver<Tunnel>> {
         self.tunnels.take()
+    }
+
+    /// The requests about admission, for the only one who answers.
+    pub fn admissions(&mut self) -> Option<mpsc::Receiver<AdmissionCall>> {
+        self.admissions.take()
     }
 
     /// The counters of frames.
@@ -174,6 +199,12 @@ impl Transport {
 }
 
 impl Connections for Transport {
+    fn set_evictions(&mut self, evictions: &[Eviction]) {
+        if let Some(credentials) = self.shared.tls.as_ref().and_then(PeerTls::credentials) {
+            credentials.set_evictions(evictions);
+        }
+    }
+
     fn refusal(&self, address: &Address) -> Option<String> {
         self.shared.refusals.of(address.as_str())
     }

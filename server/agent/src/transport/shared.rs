@@ -15,7 +15,7 @@ use quorate_core::{
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::{refusals::Refusals, tunnel::Tunnel};
+use super::{admission::AdmissionCall, refusals::Refusals, tunnel::Tunnel};
 use crate::{logging::Throttle, tls::PeerTls};
 
 /// How many frames went out and came in.
@@ -59,6 +59,8 @@ pub(super) struct Shared {
     pub(super) ended: mpsc::Sender<EndedHolder>,
     /// Those who ask for a way to the seat.
     pub(super) tunnel: mpsc::Sender<Tunnel>,
+    /// Requests about admission.
+    pub(super) admission: mpsc::Sender<AdmissionCall>,
 }
 
 /// A reported end, on its way to the driver.

@@ -9,6 +9,7 @@ use quorate_core::{
     types::{Address, Boot, ConnId, Identity, Incarnation, Loss, Network, NodeId, NodeName},
     wire::{Frame, Hello, Refusal},
 };
+use quorate_proto::peer::v1::{OpenChannel, peer_message::Kind};
 use quorate_tls::{Authority, ClientTls, Fault, Faults, Stream, Subject};
 use tempfile::TempDir;
 use tokio::{
@@ -17,10 +18,11 @@ use tokio::{
     time::timeout,
 };
 use tokio_rustls::TlsConnector;
+use tokio_util::sync::CancellationToken;
 
-use super::{Connections, Entrance, Transport};
+use super::{Connections, Entrance, Transport, call::call};
 use crate::{
-    config::PeerTlsConfig,
+    config::{PeerMode, PeerTlsConfig, TlsConfig},
     tls::{Known, PeerTls},
 };
 
@@ -222,4 +224,30 @@ async fn a_renewed_certificate_is_shown_to_the_next_connection() {
     let second = accepted(&mut b).await;
     assert_ne!(conn, second);
     assert_eq!(next(&mut b).await, Event::Frame { conn, frame: Frame::Hello(hello("n1")) });
+}
+
+#[tokio::test]
+async fn each_mode_speaks_what_it_prefers_and_the_other_end_accepts() {
+    let folder = Folder::new("ours");
+    let (files, node) = (folder.issue("n1"), NodeName::new("n1").unwrap());
+    let ends = [None, Some(PeerMode::Allow), Some(PeerMode::Prefer), Some(PeerMode::Require)].map(|mode| {
+        let config = TlsConfig { peer: Some(files.clone()), peer_mode: mode?, ..TlsConfig::default() };
+        PeerTls::configured(&config, &node, folder.dir.path(), &Known::default()).unwrap()
+    });
+    let spoken = async |from: &Option<PeerTls>, to: &Option<PeerTls>| {
+        let (_listener, at) = listening(to.clone()).await;
+        let called = call(at.as_str(), from.as_ref(), Kind::Open(OpenChannel {}), &CancellationToken::new()).await;
+        called.map_or("refused", |called| if called.names.is_some() { "tls" } else { "plain" })
+    };
+    let expected = [
+        ["plain", "plain", "plain", "refused"],
+        ["plain", "plain", "plain", "tls"],
+        ["plain", "tls", "tls", "tls"],
+        ["refused", "tls", "tls", "tls"],
+    ];
+    for (from, row) in ends.iter().zip(expected) {
+        for (to, expected) in ends.iter().zip(row) {
+            assert_eq!(spoken(from, to).await, expected, "{from:?} to {to:?}");
+        }
+    }
 }

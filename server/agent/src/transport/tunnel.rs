@@ -4,21 +4,19 @@
 use std::{io, time::Duration};
 
 use bytes::Bytes;
-use futures_util::StreamExt;
 use quorate_core::types::Address;
-use quorate_proto::peer::v1::{Failure, FailureReason, OpenTunnel, PeerMessage, TunnelOpened, peer_message::Kind};
-use quorate_tls::{Faults, Stream};
+use quorate_proto::peer::v1::{Failure, FailureReason, OpenTunnel, TunnelOpened, peer_message::Kind};
+use quorate_tls::Stream;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, Chain, Join, ReadHalf, WriteHalf},
-    net::TcpStream,
     sync::{mpsc, oneshot},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    dialler::secure,
-    line::{Reader, Writer, halves, say},
+    call::{CallError, call},
+    line::{Reader, Writer, say},
     socket::Socket,
 };
 use crate::tls::PeerTls;
@@ -44,14 +42,14 @@ pub type Passage = Join<Chain<io::Cursor<Bytes>, ReadHalf<Stream<Socket>>>, Writ
 /// When it has none, or does not answer.
 pub async fn open_tunnel(address: &Address, tls: Option<&PeerTls>, asked: OpenTunnel) -> io::Result<Passage> {
     let opening = async {
-        let tcp = TcpStream::connect(address.as_str()).await?;
-        let socket = Socket::dialled(tcp, CancellationToken::new())?;
-        let stream = secure(tls, socket, &Faults::default()).await.map_err(|_| refused("it is not trusted"))?;
-        let (mut reader, mut writer) = halves(stream);
-        say(&mut writer, Kind::OpenTunnel(asked)).await?;
-        match reader.next().await {
-            Some(Ok(PeerMessage { kind: Some(Kind::TunnelOpened(_)) })) => Ok(join(reader, writer)),
-            Some(Ok(PeerMessage { kind: Some(Kind::Failure(failure)) })) => Err(refused(&failure.text)),
+        let called = call(address.as_str(), tls, Kind::OpenTunnel(asked), &CancellationToken::new()).await;
+        let called = called.map_err(|why| match why {
+            CallError::Io(why) => why,
+            why => refused(&why.to_string()),
+        })?;
+        match called.answer {
+            Kind::TunnelOpened(_) => Ok(join(called.reader, called.writer)),
+            Kind::Failure(failure) => Err(refused(&failure.text)),
             _ => Err(refused("it gave no answer")),
         }
     };

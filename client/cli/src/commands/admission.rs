@@ -1,0 +1,35 @@
+//! `quorate node`.
+
+use crate::app::App;
+use crate::args::NodeAction;
+use crate::failure::Failure;
+use crate::words::clean;
+use crate::{json, text};
+
+pub async fn run(mut app: App, action: NodeAction) -> Result<(), Failure> {
+    match action {
+        NodeAction::Invite { node, ttl } => {
+            let answer = app.client.invite_node(&node, ttl).await?;
+            // Standard output has only the invitation, so that it can be piped.
+            app.report(&json::Invited::new(&node, &answer), &clean(&answer.invitation))?;
+            if !app.out.is_json() {
+                let ttl = humantime::format_duration(ttl);
+                eprintln!("This secret admits one machine within {ttl}. On {node}, run: quorated join INVITATION");
+            }
+            Ok(())
+        }
+        NodeAction::Uninvite { node } => {
+            let answer = app.client.cancel_invitation(&node).await?;
+            let text = if answer.cancelled {
+                format!("the invitation of {node} is cancelled")
+            } else {
+                format!("{node} has no open invitation")
+            };
+            app.report(&json::Uninvited::new(&node, &answer), &text)
+        }
+        NodeAction::Keys => {
+            let answer = app.client.admission().await?;
+            Ok(app.out.show(&json::NodeKeys::from(&answer), |paint| text::admission::keys(&answer, paint))?)
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Invitations, and the keys of the nodes.
+
+use quorate::v1;
+use serde::Serialize;
+
+use super::common::Header;
+use crate::words::time;
+
+/// `node invite`
+#[derive(Debug, Serialize)]
+pub struct Invited {
+    header: Option<Header>,
+    node_name: String,
+    invitation: String,
+    expire_time: Option<String>,
+}
+
+impl Invited {
+    pub fn new(node: &str, answer: &v1::InviteNodeResponse) -> Self {
+        Self {
+            header: answer.header.as_ref().map(Header::from),
+            node_name: node.to_owned(),
+            invitation: answer.invitation.clone(),
+            expire_time: answer.expire_time.as_ref().and_then(time),
+        }
+    }
+}
+
+/// `node uninvite`
+#[derive(Debug, Serialize)]
+pub struct Uninvited {
+    header: Option<Header>,
+    node_name: String,
+    cancelled: bool,
+}
+
+impl Uninvited {
+    pub fn new(node: &str, answer: &v1::CancelInvitationResponse) -> Self {
+        let header = answer.header.as_ref().map(Header::from);
+        Self { header, node_name: node.to_owned(), cancelled: answer.cancelled }
+    }
+}
+
+/// `node keys`
+#[derive(Debug, Serialize)]
+pub struct NodeKeys {
+    header: Option<Header>,
+    authority_fingerprint: String,
+    authority_generation: u64,
+    keys: Vec<Key>,
+    invitations: Vec<Invitation>,
+    members_without_key: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Key {
+    node_name: String,
+    fingerprint: String,
+    admit_time: Option<String>,
+    invited: bool,
+    had_authority_key: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Invitation {
+    node_name: String,
+    expire_time: Option<String>,
+}
+
+impl From<&v1::GetAdmissionResponse> for NodeKeys {
+    fn from(answer: &v1::GetAdmissionResponse) -> Self {
+        let key = |key: &v1::NodeKey| Key {
+            node_name: key.node_name.clone(),
+            fingerprint: key.fingerprint.clone(),
+            admit_time: key.admit_time.as_ref().and_then(time),
+            invited: key.invited,
+            had_authority_key: key.had_authority_key,
+        };
+        let invitation = |open: &v1::NodeInvitation| Invitation {
+            node_name: open.node_name.clone(),
+            expire_time: open.expire_time.as_ref().and_then(time),
+        };
+        Self {
+            header: answer.header.as_ref().map(Header::from),
+            authority_fingerprint: answer.authority_fingerprint.clone(),
+            authority_generation: answer.authority_generation,
+            keys: answer.keys.iter().map(key).collect(),
+            invitations: answer.invitations.iter().map(invitation).collect(),
+            members_without_key: answer.members_without_key.clone(),
+        }
+    }
+}

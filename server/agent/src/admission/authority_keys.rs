@@ -1,0 +1,64 @@
+//! The key of the CA on a voter, in a file of its own: it is in no log, snapshot or backup.
+
+use std::{
+    fmt, fs, io,
+    path::{Path, PathBuf},
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use quorate_proto::store::v1::{self as pb, Registry};
+use tokio::task::spawn_blocking;
+
+use super::{file, x509};
+
+const FILE: &str = "authority-key.quorate";
+
+/// The keys of CAs that this node has: none, one, or two during a rotation.
+pub(super) struct AuthorityKeys {
+    folder: PathBuf,
+    keys: Mutex<Vec<Vec<u8>>>,
+}
+
+impl AuthorityKeys {
+    /// Reads the file. A voter fetches the key again if the file is damaged.
+    pub(super) fn load(folder: &Path) -> Self {
+        let read = file::read::<pb::AuthorityKeys>(folder, FILE).inspect_err(|why| tracing::warn!("{why}"));
+        Self { folder: folder.into(), keys: Mutex::new(read.unwrap_or_default().keys) }
+    }
+
+    /// The key of the registry's current CA.
+    pub(super) fn current(&self, registry: &Registry) -> Option<Vec<u8>> {
+        let certificate = registry.authorities.first()?;
+        self.lock().iter().find(|key| x509::fits(key, certificate)).cloned()
+    }
+
+    /// Keeps exactly these keys. Without keys there is no file.
+    pub(super) async fn keep(&self, keys: Vec<Vec<u8>>) -> Result<(), String> {
+        if *self.lock() == keys {
+            return Ok(());
+        }
+        let (folder, message) = (self.folder.clone(), pb::AuthorityKeys { keys: keys.clone() });
+        let write = move || {
+            if !message.keys.is_empty() {
+                return file::write(&folder, FILE, &message).map_err(|why| why.to_string());
+            }
+            match fs::remove_file(folder.join(FILE)) {
+                Err(why) if why.kind() != io::ErrorKind::NotFound => Err(format!("cannot remove {FILE}: {why}")),
+                _ => Ok(()),
+            }
+        };
+        spawn_blocking(write).await.map_err(|why| why.to_string())??;
+        *self.lock() = keys;
+        Ok(())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Vec<u8>>> {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for AuthorityKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AuthorityKeys").field("folder", &self.folder).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,164 @@
+//! The key and the certificate of this node, its copy of the registry, and the evictions that it knows.
+
+use std::{
+    collections::BTreeSet,
+    fmt,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use quorate_core::wire::Eviction;
+use quorate_proto::store::v1::{self as pb, Registry};
+use quorate_tls::provider;
+use rustls::{
+    pki_types::{CertificateDer, PrivatePkcs8KeyDer},
+    sign::CertifiedKey,
+};
+use tokio::sync::watch;
+
+use super::{file, trust, x509};
+use crate::{error::AgentError, store::error::StoreError};
+
+/// The file in the data folder.
+pub(super) const FILE: &str = "credentials.quorate";
+
+/// What a node needs for TLS under the cluster's own CA; clones share it.
+#[derive(Clone)]
+pub struct Credentials {
+    folder: Arc<Path>,
+    state: Arc<Mutex<State>>,
+    /// The core keeps these durable.
+    evicted: watch::Sender<Arc<BTreeSet<String>>>,
+}
+
+struct State {
+    key: Vec<u8>,
+    /// The key and the hash with which `quorated join` can repeat its request.
+    joining: (Vec<u8>, Vec<u8>),
+    certified: Option<Arc<CertifiedKey>>,
+    registry: Arc<Registry>,
+    unsaved: bool,
+}
+
+impl Credentials {
+    /// Reads the file, if there is one. Writes nothing.
+    ///
+    /// # Errors
+    /// [`StoreError`] when the file cannot be used.
+    pub fn load(folder: &Path) -> Result<Self, StoreError> {
+        let stored = file::read(folder, FILE).map_err(|why| match why {
+            StoreError::Damaged { path, what } => {
+                let what = format!("{what}; remove the file, and run `quorated join` with a new invitation");
+                StoreError::Damaged { path, what }
+            }
+            why => why,
+        })?;
+        let pb::NodeCredentials { key, chain, registry, joining_key, joining_secret_hash } = stored;
+        let joining = (joining_key, joining_secret_hash);
+        let (certified, registry) = (certified(&key, chain).ok(), Arc::new(registry.unwrap_or_default()));
+        let state = Arc::new(Mutex::new(State { key, joining, certified, registry, unsaved: false }));
+        Ok(Self { folder: folder.into(), state, evicted: watch::Sender::default() })
+    }
+
+    /// The certificate with its key; none before the node was admitted.
+    #[must_use]
+    pub fn certified(&self) -> Option<Arc<CertifiedKey>> {
+        self.lock().certified.clone()
+    }
+
+    /// Checks the certificate of another node.
+    ///
+    /// # Errors
+    /// Why it is not trusted.
+    pub fn check(&self, certificate: &CertificateDer<'_>, between: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        trust::as_node(&self.registry(), &self.evicted(), certificate, between)
+    }
+
+    /// Takes all evictions that the node knows. They apply at once, also without quorum (A11).
+    pub fn set_evictions(&self, evictions: &[Eviction]) {
+        let names = evictions.iter().filter(|entry| entry.evicted).map(|entry| entry.name.to_string());
+        let names = Arc::new(names.collect::<BTreeSet<_>>());
+        self.evicted.send_if_modified(|known| std::mem::replace(known, Arc::clone(&names)) != names);
+    }
+
+    pub(super) fn evicted(&self) -> Arc<BTreeSet<String>> {
+        self.evicted.borrow().clone()
+    }
+
+    pub(super) fn watch_evicted(&self) -> watch::Receiver<Arc<BTreeSet<String>>> {
+        self.evicted.subscribe()
+    }
+
+    pub(super) fn registry(&self) -> Arc<Registry> {
+        Arc::clone(&self.lock().registry)
+    }
+
+    pub(super) fn path(&self) -> PathBuf {
+        self.folder.join(FILE)
+    }
+
+    pub(super) fn certificate(&self) -> Option<Vec<u8>> {
+        self.certified()?.cert.first().map(|certificate| certificate.to_vec())
+    }
+
+    pub(super) fn signing_request(&self) -> Result<Vec<u8>, rcgen::Error> {
+        let key = self.lock().key.clone();
+        x509::signing_request(&key)
+    }
+
+    /// Makes a key unless there is one. The key is durable before any node learns of it. Blocks.
+    pub(super) fn ensure_key(&self) -> Result<(), AgentError> {
+        let mut state = self.lock();
+        if state.key.is_empty() {
+            (state.key, state.unsaved) = (x509::new_key().map_err(AgentError::runtime)?, true);
+        }
+        drop(state);
+        Ok(self.save()?)
+    }
+
+    /// Takes a registry if it is newer than the copy.
+    pub(super) fn learn(&self, registry: Arc<Registry>) {
+        let mut state = self.lock();
+        if registry.revision > state.registry.revision {
+            (state.registry, state.unsaved) = (registry, true);
+        }
+    }
+
+    /// Uses a new certificate for new connections.
+    pub(super) fn install(&self, chain: Vec<Vec<u8>>) -> Result<(), rustls::Error> {
+        let mut state = self.lock();
+        (state.certified, state.unsaved) = (Some(certified(&state.key, chain)?), true);
+        Ok(())
+    }
+
+    /// Writes the file if anything has changed. Blocks, but does not delay handshakes.
+    pub(super) fn save(&self) -> Result<(), StoreError> {
+        let mut state = self.lock();
+        if !std::mem::take(&mut state.unsaved) {
+            return Ok(());
+        }
+        let chain = state.certified.iter().flat_map(|own| &own.cert).map(|one| one.to_vec()).collect();
+        let (key, registry) = (state.key.clone(), Arc::clone(&state.registry));
+        let (joining_key, joining_secret_hash) = state.joining.clone();
+        drop(state);
+        let message =
+            pb::NodeCredentials { key, chain, registry: Some((*registry).clone()), joining_key, joining_secret_hash };
+        file::write(&self.folder, FILE, &message).inspect_err(|_| self.lock().unsaved = true)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A chain with its key, if they fit.
+pub(super) fn certified(key: &[u8], chain: Vec<Vec<u8>>) -> Result<Arc<CertifiedKey>, rustls::Error> {
+    let chain = chain.into_iter().map(CertificateDer::from).collect();
+    CertifiedKey::from_der(chain, PrivatePkcs8KeyDer::from(key.to_vec()).into(), &provider()).map(Arc::new)
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credentials").field("folder", &self.folder).finish_non_exhaustive()
+    }
+}

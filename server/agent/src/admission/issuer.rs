@@ -1,0 +1,161 @@
+//! The leader's part: changes the registry, and signs certificates for recorded keys.
+
+use std::sync::Arc;
+
+use prost::Message;
+use quorate_consensus::{Consensus, ProposeError, WeakConsensus};
+use quorate_core::types::NodeName;
+use quorate_proto::store::v1::{
+    self as pb, AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, Author, JoinRequest, OpenInvitation,
+    RecordedKey, Registry, RegistryChange, RenewRequest, admission_request::Kind as Asked, registry_change::Kind,
+};
+use tokio::sync::watch;
+
+use super::{
+    Credentials, Outcome,
+    ask::outcome_of,
+    authority_keys::AuthorityKeys,
+    registry, trust,
+    x509::{self, Claims, PublicKey, sha256},
+};
+use crate::{
+    clock::wall,
+    config::{Config, PeerMode},
+    consensus::Keeper,
+};
+
+/// Answers requests about admission while this node leads.
+#[derive(Debug)]
+pub struct Issuer {
+    pub(super) me: NodeName,
+    pub(super) mode: PeerMode,
+    pub(super) credentials: Credentials,
+    pub(super) keys: AuthorityKeys,
+    /// The registry as this node's log has it; old or empty unless the node votes.
+    pub(super) logged: watch::Receiver<Arc<Registry>>,
+    consensus: WeakConsensus<Keeper>,
+}
+
+impl Issuer {
+    pub(super) fn new(config: &Config, consensus: &Consensus<Keeper>, credentials: Credentials) -> Self {
+        Self {
+            me: config.node_name.clone(),
+            mode: config.tls.peer_mode,
+            credentials,
+            keys: AuthorityKeys::load(&config.data_dir),
+            logged: consensus.read(Keeper::watch_registry),
+            consensus: consensus.downgrade(),
+        }
+    }
+
+    /// Serves a request of a member.
+    ///
+    /// # Errors
+    /// Why it is refused.
+    pub async fn serve(&self, request: AdmissionRequest) -> Outcome {
+        let with = |registry: &Registry| AdmissionAnswer { registry: Some(registry.clone()), ..Default::default() };
+        let AdmissionRequest { kind, author } = request;
+        match kind {
+            Some(Asked::Probe(_)) => Ok(AdmissionAnswer::default()),
+            Some(Asked::Read(_)) => {
+                let (mut registry, now) = (Arc::unwrap_or_clone(self.latest().await?), wall().0);
+                registry.invitations.retain(|open| registry::is_valid(open, now));
+                Ok(with(&registry))
+            }
+            Some(Asked::Invite(invitation)) => {
+                self.signing_key(&*self.latest().await?)?;
+                self.change(Kind::Invite(OpenInvitation { unix_millis: wall().0, ..invitation }), author).await?;
+                Ok(with(&self.registry()))
+            }
+            // The registry from before the change shows whether there was an invitation.
+            Some(Asked::Cancel(node)) => {
+                let before = self.latest().await?;
+                self.change(Kind::Cancel(node), author).await.map(|()| with(&before))
+            }
+            Some(Asked::Join(request)) => self.join(request, author).await,
+            Some(Asked::Renew(request)) => self.renew(request).await,
+            // Links may be relayed or in plain text, so they never carry the key of the CA.
+            Some(Asked::AuthorityKey(_)) | None => Err(Refusal::BadRequest),
+        }
+    }
+
+    async fn join(&self, request: JoinRequest, author: Option<Author>) -> Outcome {
+        let key = PublicKey::of_request(&request.signing_request).ok_or(Refusal::BadRequest)?;
+        self.signing_key(&*self.latest().await?)?;
+        self.change(Kind::Join(record(&request.node, &key, sha256(&request.secret))), author).await?;
+        self.certify(&request.node, &key, None, 0)
+    }
+
+    /// A certificate is useless without its private key, so it does not matter which member asks for it.
+    async fn renew(&self, request: RenewRequest) -> Outcome {
+        let RenewRequest { node, signing_request, certificate, revision } = request;
+        let key = PublicKey::of_request(&signing_request).ok_or(Refusal::BadRequest)?;
+        let registry = self.latest().await?;
+        // While plain text is accepted, membership itself is the proof. The leader needs no proof.
+        let is_open = self.mode != PeerMode::Require && registry::key_of(&registry, &node).is_none();
+        if certificate.is_empty() && (is_open || node == self.me.as_str()) {
+            self.signing_key(&registry)?;
+            self.change(Kind::Enrol(record(&node, &key, Vec::new())), None).await?;
+        }
+        self.certify(&node, &key, Claims::of(&certificate), revision)
+    }
+
+    /// Answers a node that has this certificate and this revision. Only the leader's clock counts (A10).
+    fn certify(&self, node: &str, key: &PublicKey, has: Option<Claims>, revision: u64) -> Outcome {
+        let (registry, now) = (self.registry(), wall().0 / 1000);
+        registry::may_certify(&registry, node, &key.fingerprint(), self.credentials.evicted().contains(node))?;
+        let has = has.filter(|claims| claims.revision >= registry.least_revision);
+        let mut renew_after = has.map_or(0, |claims| claims.renew_after(now));
+        let mut chain = Vec::new();
+        if renew_after == 0 {
+            let issued = x509::issue(&self.signing_key(&registry)?, node, key, registry.revision, now);
+            let issued = issued.map_err(|_| Refusal::BadRequest)?;
+            renew_after = Claims::of(&issued).ok_or(Refusal::BadRequest)?.renew_after(now);
+            chain.push(issued);
+            chain.extend_from_slice(&registry.authorities);
+        }
+        let registry = (registry.revision > revision).then(|| (*registry).clone());
+        Ok(AdmissionAnswer { registry, chain, renew_after_millis: renew_after * 1000, ..Default::default() })
+    }
+
+    fn signing_key(&self, registry: &Registry) -> Result<Vec<u8>, Refusal> {
+        let authority = trust::authority(registry, &self.credentials.evicted());
+        authority.and_then(|_| self.keys.current(registry)).ok_or(Refusal::NotReady)
+    }
+
+    pub(super) fn registry(&self) -> Arc<Registry> {
+        self.logged.borrow().clone()
+    }
+
+    /// The registry with all acknowledged changes. Fails unless this node leads.
+    pub(super) async fn latest(&self) -> Result<Arc<Registry>, Refusal> {
+        let consensus = self.consensus.upgrade().ok_or(Refusal::Unavailable)?;
+        consensus.confirm().await.map_err(|_| Refusal::Unavailable)?;
+        Ok(self.registry())
+    }
+
+    /// Makes a change. A request that is refused, or changes nothing, costs no entry of the log.
+    pub(super) async fn change(&self, kind: Kind, author: Option<Author>) -> Result<(), Refusal> {
+        let evicted = self.credentials.evicted();
+        if !registry::check(&self.registry(), &kind, |node| evicted.contains(node))? {
+            return Ok(());
+        }
+        let kind = Some(pb::change::Kind::Registry(RegistryChange { kind: Some(kind) }));
+        let change = pb::Change { unix_millis: wall().0, kind, author };
+        match self.consensus.upgrade().ok_or(Refusal::Unavailable)?.propose(change.encode_to_vec()).await {
+            Ok(bytes) if is_outdated(&bytes) => Err(Refusal::Outdated),
+            Ok(bytes) => outcome_of(AdmissionAnswer::decode(&*bytes).map_err(|_| Refusal::Uncertain)?).map(drop),
+            Err(ProposeError::Unknown) => Err(Refusal::Uncertain),
+            Err(_) => Err(Refusal::Unavailable),
+        }
+    }
+}
+
+/// Whether the log skipped a change before it reached the registry, because newer access rules exist (A6).
+fn is_outdated(result: &[u8]) -> bool {
+    matches!(pb::Applied::decode(result), Ok(pb::Applied { kind: Some(pb::applied::Kind::Outdated(_)) }))
+}
+
+fn record(node: &str, key: &PublicKey, secret_hash: Vec<u8>) -> RecordedKey {
+    RecordedKey { node: node.to_owned(), fingerprint: key.fingerprint(), secret_hash, unix_millis: wall().0 }
+}

@@ -1,0 +1,79 @@
+//! The configuration file of a node that joins: checked if it exists, written otherwise.
+
+use std::{
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    path::absolute,
+};
+
+use quorate_proto::store::v1::Invitation;
+use toml::Value;
+
+use super::JoinArgs;
+use crate::{
+    config::Config,
+    error::AgentError,
+    init::{self, API_PORT, OWN_AUTHORITY, PEER_PORT},
+};
+
+/// A configuration that fits the invitation.
+pub(super) struct Configuration<'a> {
+    /// For a new file, the peer address in it is a placeholder.
+    pub(super) config: Config,
+    is_new: bool,
+    args: &'a JoinArgs,
+    invitation: &'a Invitation,
+}
+
+impl<'a> Configuration<'a> {
+    /// Finds mistakes before the invitation is spent.
+    pub(super) fn check(args: &'a JoinArgs, invitation: &'a Invitation) -> Result<Self, AgentError> {
+        if !args.file.exists() {
+            let config = Config::parse(&text(args, invitation, Ipv4Addr::LOCALHOST.into()))?;
+            return Ok(Self { config, is_new: true, args, invitation });
+        }
+        let config = Config::from_file(&args.file)?;
+        let listens = |address| config.networks.iter().any(|network| network.listen == address);
+        let needed = if config.cluster != invitation.cluster {
+            format!("cluster = {:?}", invitation.cluster)
+        } else if config.node_name.as_str() != invitation.node {
+            format!("node_name = {:?}", invitation.node)
+        } else if !config.tls.own_authority {
+            "authority = \"cluster\" in [tls.peer]".to_owned()
+        } else if args.data_dir.as_ref().is_some_and(|dir| absolute(dir).ok() != absolute(&config.data_dir).ok()) {
+            "the folder of --data-dir".to_owned()
+        } else if args.peer_listen.is_some_and(|address| !listens(address)) {
+            "the address of --peer-listen".to_owned()
+        } else {
+            return Ok(Self { config, is_new: false, args, invitation });
+        };
+        Err(AgentError::Setup(format!("{} does not have {needed}: correct or remove the file", args.file.display())))
+    }
+
+    /// Writes the file unless it exists, for a machine with this address. Returns whether it did.
+    pub(super) fn write(&self, own: IpAddr) -> Result<bool, AgentError> {
+        if self.is_new {
+            init::write(&self.args.file, false, &text(self.args, self.invitation, own)).map_err(AgentError::Setup)?;
+        }
+        Ok(self.is_new)
+    }
+}
+
+fn text(args: &JoinArgs, invitation: &Invitation, own: IpAddr) -> String {
+    let Invitation { cluster, node, network, addresses, .. } = invitation;
+    let [cluster, node, network] = [cluster, node, network].map(|text| Value::from(text.as_str()));
+    let clients = init::client_sections((Ipv4Addr::LOCALHOST, API_PORT).into());
+    let seeds = Value::from(addresses.clone());
+    let listen = args.peer_listen.unwrap_or(SocketAddr::new(own, PEER_PORT));
+    let folder = args.data_dir.as_ref().map(|dir| absolute(dir).unwrap_or_else(|_| dir.clone()));
+    let folder = folder.map(|dir| format!("data_dir = {}\n", Value::from(dir.display().to_string())));
+    format!(
+        "# Configuration of quorated. All keys: quorated config show {}\n\
+         cluster = {cluster}\nnode_name = {node}\n{}\n{clients}\
+         # The other agents reach this one here.\n\
+         [[network]]\nname = {network}\nlisten = \"{listen}\"\n\n\
+         # Where this agent looks for the others.\n\
+         [discovery]\nseeds = {seeds}\n{OWN_AUTHORITY}",
+        args.file.display(),
+        folder.unwrap_or_default(),
+    )
+}

@@ -1,0 +1,95 @@
+//! Admission of nodes by the cluster's own certificate authority (CA): invitations, renewal and revocation (A9, A10, A11).
+//!
+//! ```text
+//!   quorated join --peer port--> port --+
+//!   API --------------------------------+--links--> issuer (on the leader) --log--> registry
+//!   renewal (on each node) -------------+
+//!   custody (on each voter) --peer port, TLS at both ends--> port of a holder: the key of the CA
+//! ```
+//!
+//! `registry` and `trust` are pure. The registry has no secret: the key of the CA never enters the log.
+
+mod ask;
+mod authority_keys;
+mod credentials;
+mod custody;
+mod file;
+pub mod invitation;
+mod issuer;
+pub mod join;
+mod port;
+mod refusal;
+pub mod registry;
+mod renewal;
+mod replica;
+#[cfg(test)]
+mod tests;
+mod trust;
+mod x509;
+
+use std::sync::Arc;
+
+use quorate_core::Durable;
+use tokio::{runtime::Handle as Runtime, sync::mpsc};
+use tokio_util::sync::CancellationToken;
+
+pub use self::{
+    ask::{Outcome, answer_of, ask},
+    credentials::Credentials,
+    issuer::Issuer,
+    replica::Replica,
+    x509::{hex, sha256},
+};
+use crate::{
+    api::Context, config::Config, consensus::Council, error::AgentError, tls::PeerTls, transport::AdmissionCall,
+};
+
+/// Admission on a node whose driver does not run yet.
+#[derive(Debug)]
+pub struct Prepared {
+    issuer: Arc<Issuer>,
+    tls: PeerTls,
+}
+
+/// Gives the node a key if it has none, and lets it answer as the leader. Returns none unless certificates come from the
+/// cluster's own CA. The data folder must be locked.
+///
+/// # Errors
+/// [`AgentError`] when the key cannot be written, or no certificate can have the node's name.
+pub fn prepare(
+    config: &Config,
+    tls: Option<&PeerTls>,
+    durable: &Durable,
+    council: &Council,
+) -> Result<Option<Prepared>, AgentError> {
+    let Some((tls, credentials)) = tls.zip(tls.and_then(PeerTls::credentials)) else { return Ok(None) };
+    if rustls::pki_types::DnsName::try_from(config.node_name.as_str()).is_err() {
+        let text =
+            format!("node_name is {}; it must be a DNS name, because the certificate contains it", config.node_name);
+        return Err(AgentError::Setup(text));
+    }
+    credentials.ensure_key()?;
+    credentials.set_evictions(&durable.evictions);
+    let issuer = council.admit_with(|consensus| Issuer::new(config, consensus, credentials.clone()));
+    Ok(Some(Prepared { issuer, tls: tls.clone() }))
+}
+
+impl Prepared {
+    /// Starts the tasks, which end with `cancel`.
+    pub fn start(
+        self,
+        context: &Arc<Context>,
+        calls: mpsc::Receiver<AdmissionCall>,
+        runtime: &Runtime,
+        cancel: &CancellationToken,
+    ) {
+        let (Self { issuer, tls }, context) = (self, Arc::clone(context));
+        runtime.spawn(cancel.clone().run_until_cancelled_owned(async move {
+            tokio::join!(
+                renewal::run(&issuer, &context),
+                custody::run(&issuer, &context, &tls),
+                port::serve(&issuer, &context.handle, calls),
+            )
+        }));
+    }
+}

@@ -1,0 +1,159 @@
+//! The registry as a state machine: node keys, invitations and the certificates of the CA. Reads no clock and no file.
+
+use quorate_proto::store::v1::{
+    AdmissionRefusal as Refusal, NewAuthority, OpenInvitation, RecordedKey, Registry, registry_change::Kind,
+};
+
+/// Most keys and invitations together (L1).
+const MOST: usize = 10_000;
+/// Most certificates of CAs that are kept: webpki follows no longer chain.
+const AUTHORITIES: usize = 6;
+/// How far the clock of a leader may be behind that of the leader that made an invitation.
+const SKEW_MILLIS: u64 = 5 * 60 * 1000;
+/// How many revisions a forced new cluster skips, so that its registry replaces every copy.
+const REVISIONS_SKIPPED: u64 = 1_000_000_000;
+
+/// The recorded key of a node.
+#[must_use]
+pub fn key_of<'a>(registry: &'a Registry, node: &str) -> Option<&'a RecordedKey> {
+    registry.keys.binary_search_by(|key| key.node.as_str().cmp(node)).ok().map(|place| &registry.keys[place])
+}
+
+/// Whether this key is recorded for this node.
+#[must_use]
+pub fn records(registry: &Registry, node: &str, fingerprint: &[u8]) -> bool {
+    key_of(registry, node).is_some_and(|key| key.fingerprint == fingerprint)
+}
+
+/// Checks that a node may get a certificate for this key.
+///
+/// # Errors
+/// Why it may not.
+pub fn may_certify(registry: &Registry, node: &str, fingerprint: &[u8], is_evicted: bool) -> Result<(), Refusal> {
+    if is_evicted {
+        return Err(Refusal::Evicted);
+    }
+    if records(registry, node, fingerprint) { Ok(()) } else { Err(Refusal::UnknownKey) }
+}
+
+/// When an invitation expires, in milliseconds of Unix time.
+#[must_use]
+pub fn expiry(invitation: &OpenInvitation) -> u64 {
+    invitation.unix_millis.saturating_add(invitation.ttl_millis)
+}
+
+/// Whether an invitation can be used at this time. A clock that was set back does not prolong it.
+#[must_use]
+pub fn is_valid(invitation: &OpenInvitation, unix_millis: u64) -> bool {
+    (invitation.unix_millis.saturating_sub(SKEW_MILLIS)..expiry(invitation)).contains(&unix_millis)
+}
+
+/// Whether a change would alter the registry. A change that was made already does not, so each may be repeated.
+///
+/// # Errors
+/// Why the change is refused.
+pub fn check(registry: &Registry, change: &Kind, is_evicted: impl Fn(&str) -> bool) -> Result<bool, Refusal> {
+    let allowed = |node: &str| if is_evicted(node) { Err(Refusal::Evicted) } else { Ok(()) };
+    let room = |now| {
+        let open = registry.invitations.iter().filter(|open| is_valid(open, now)).count();
+        if registry.keys.len() + open < MOST { Ok(()) } else { Err(Refusal::Full) }
+    };
+    let unique = |new: &RecordedKey| {
+        let taken = registry.keys.iter().any(|key| key.fingerprint == new.fingerprint && key.node != new.node);
+        if taken { Err(Refusal::KeyInUse) } else { Ok(()) }
+    };
+    let spent_on = |node, hash: &[u8]| key_of(registry, node).filter(|key| key.secret_hash == hash);
+    match change {
+        Kind::Invite(new) => {
+            allowed(&new.node).and(room(new.unix_millis))?;
+            Ok(spent_on(&new.node, &new.secret_hash).is_none())
+        }
+        Kind::Cancel(node) => Ok(registry.invitations.iter().any(|open| open.node == *node)),
+        Kind::Join(new) => {
+            allowed(&new.node)?;
+            if let Some(admitted) = spent_on(&new.node, &new.secret_hash) {
+                return if admitted.fingerprint == new.fingerprint { Ok(false) } else { Err(Refusal::Spent) };
+            }
+            let fits = |open: &&OpenInvitation| open.node == new.node && open.secret_hash == new.secret_hash;
+            let open = registry.invitations.iter().find(fits).ok_or(Refusal::UnknownInvitation)?;
+            if !is_valid(open, new.unix_millis) {
+                return Err(Refusal::Expired);
+            }
+            unique(new).map(|()| true)
+        }
+        Kind::Enrol(new) => {
+            allowed(&new.node).and(unique(new)).and(room(new.unix_millis))?;
+            Ok(!records(registry, &new.node, &new.fingerprint))
+        }
+        Kind::Rotate(new) => allowed(&new.holder).map(|()| new.generation == registry.generation + 1),
+        Kind::Share(node) => allowed(node).map(|()| !registry.holders.contains(node)),
+    }
+}
+
+/// Makes a change, and returns whether it altered the registry.
+///
+/// # Errors
+/// Why the change is refused; nothing was changed.
+pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) -> bool) -> Result<bool, Refusal> {
+    if !check(registry, &change, is_evicted)? {
+        return Ok(false);
+    }
+    registry.revision += 1;
+    match change {
+        Kind::Invite(new) => {
+            registry.invitations.retain(|open| open.node != new.node && is_valid(open, new.unix_millis));
+            let place = registry.invitations.partition_point(|open| open.node < new.node);
+            registry.invitations.insert(place, new);
+        }
+        Kind::Cancel(node) => registry.invitations.retain(|open| open.node != node),
+        Kind::Join(new) | Kind::Enrol(new) => {
+            if key_of(registry, &new.node).is_some() {
+                remove(registry, |node| node == new.node);
+            }
+            registry.invitations.retain(|open| open.node != new.node);
+            let place = registry.keys.partition_point(|key| key.node < new.node);
+            registry.keys.insert(place, new);
+        }
+        Kind::Rotate(NewAuthority { generation, certificate, holder }) => {
+            registry.authorities.insert(0, certificate);
+            registry.authorities.truncate(AUTHORITIES);
+            (registry.generation, registry.holders, registry.exposed) = (generation, vec![holder], false);
+            registry.least_revision = registry.revision;
+            // They name a CA whose key may be in the wrong hands.
+            registry.invitations.clear();
+        }
+        Kind::Share(node) => registry.holders.push(node),
+    }
+    Ok(true)
+}
+
+/// Whether the registry still has a key, an invitation or a holder among these nodes.
+pub fn mentions(registry: &Registry, is_meant: impl Fn(&str) -> bool) -> bool {
+    let (keys, invited) = (registry.keys.iter().map(|key| &key.node), registry.invitations.iter());
+    keys.chain(invited.map(|open| &open.node)).chain(&registry.holders).any(|node| is_meant(node))
+}
+
+/// Revokes the keys and invitations of evicted nodes (A11).
+pub fn revoke(registry: &mut Registry, is_evicted: impl Fn(&str) -> bool) {
+    registry.revision += 1;
+    remove(registry, is_evicted);
+}
+
+/// Continues from a copy that may lack the last changes.
+pub fn skip_revisions(registry: &mut Registry) {
+    if registry.generation > 0 {
+        registry.revision += REVISIONS_SKIPPED;
+        registry.least_revision = registry.revision;
+        // They may have been spent (A9), and the CA may have holders that this copy does not name.
+        registry.invitations.clear();
+        registry.exposed = true;
+    }
+}
+
+fn remove(registry: &mut Registry, is_meant: impl Fn(&str) -> bool) {
+    registry.keys.retain(|key| !is_meant(&key.node));
+    registry.invitations.retain(|open| !is_meant(&open.node));
+    registry.exposed |= registry.holders.iter().any(|node| is_meant(node));
+    registry.holders.retain(|node| !is_meant(node));
+    registry.least_revision = registry.revision;
+}

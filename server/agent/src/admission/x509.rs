@@ -1,0 +1,180 @@
+//! Makes and reads keys, signing requests and certificates. All keys are ECDSA P-256, and all bytes are DER.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use quorate_tls::{dns_names, provider};
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, Error, ExtendedKeyUsagePurpose, IsCa, Issuer,
+    KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SerialNumber, SignatureAlgorithm,
+};
+use ring::{
+    digest::{SHA256, digest},
+    signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey},
+};
+use rustls::{
+    RootCertStore,
+    client::verify_server_cert_signed_by_trust_anchor,
+    pki_types::{CertificateDer, UnixTime},
+    server::ParsedCertificate,
+};
+use x509_parser::{certification_request::X509CertificationRequest, parse_x509_certificate, prelude::FromDer};
+
+/// Seconds of a day.
+pub(super) const DAY: u64 = 24 * 3600;
+/// Seconds for which a certificate is valid.
+const LIFETIME: u64 = 30 * DAY;
+/// Seconds after which a certificate is renewed.
+const RENEW_AFTER: u64 = 10 * DAY;
+/// Seconds by which a certificate begins before it was issued: clocks differ.
+const BACKDATE: u64 = 3600;
+
+/// SHA-256.
+#[must_use]
+pub fn sha256(bytes: &[u8]) -> Vec<u8> {
+    digest(&SHA256, bytes).as_ref().to_vec()
+}
+
+/// Bytes in hexadecimal.
+#[must_use]
+pub fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// A new private key.
+pub(super) fn new_key() -> Result<Vec<u8>, Error> {
+    Ok(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?.serialize_der())
+}
+
+/// A signing request for a private key.
+pub(super) fn signing_request(key: &[u8]) -> Result<Vec<u8>, Error> {
+    Ok(CertificateParams::default().serialize_request(&KeyPair::try_from(key)?)?.der().to_vec())
+}
+
+/// A public key whose owner has signed a request.
+#[derive(Debug)]
+pub(super) struct PublicKey(Vec<u8>);
+
+impl PublicKey {
+    /// The key of a signing request, if its signature is good. The names and extensions in the request are ignored.
+    pub(super) fn of_request(request: &[u8]) -> Option<Self> {
+        let (_, request) = X509CertificationRequest::from_der(request).ok()?;
+        let info = &request.certification_request_info;
+        let key = info.subject_pki.subject_public_key.data.to_vec();
+        UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, &key).verify(info.raw, &request.signature_value.data).ok()?;
+        Some(Self(key))
+    }
+
+    pub(super) fn fingerprint(&self) -> Vec<u8> {
+        sha256(&self.subject_public_key_info())
+    }
+}
+
+impl PublicKeyData for PublicKey {
+    fn der_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    fn algorithm(&self) -> &'static SignatureAlgorithm {
+        &PKCS_ECDSA_P256_SHA256
+    }
+}
+
+/// What the certificate of a node claims.
+#[derive(Debug)]
+pub(super) struct Claims {
+    pub(super) node: String,
+    pub(super) fingerprint: Vec<u8>,
+    /// The revision of the registry at which it was issued; 0 if it does not say.
+    pub(super) revision: u64,
+    /// Its validity, in seconds of Unix time.
+    pub(super) from: u64,
+    pub(super) until: u64,
+}
+
+impl Claims {
+    /// Reads a certificate with exactly one DNS name. Checks no signature.
+    pub(super) fn of(certificate: &[u8]) -> Option<Self> {
+        let [node] = <[String; 1]>::try_from(dns_names(&certificate.into())).ok()?;
+        let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+        let revision = parsed.raw_serial().get(1..).and_then(<[u8]>::first_chunk).copied();
+        Some(Self {
+            node,
+            fingerprint: sha256(parsed.public_key().raw),
+            revision: revision.map_or(0, u64::from_be_bytes),
+            from: parsed.validity().not_before.timestamp().try_into().ok()?,
+            until: parsed.validity().not_after.timestamp().try_into().ok()?,
+        })
+    }
+
+    /// Seconds until the certificate is due for renewal. One that is not valid yet is due, too.
+    pub(super) fn renew_after(&self, now: u64) -> u64 {
+        if now < self.from { 0 } else { self.until.saturating_sub(LIFETIME - RENEW_AFTER).saturating_sub(now) }
+    }
+}
+
+/// The description of the CA with this key. A CA does not expire (A10).
+fn authority(key: &KeyPair) -> CertificateParams {
+    let id = hex(&sha256(key.der_bytes())[..8]);
+    let mut params = named(&format!("Quorate CA {id}"));
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    (params.not_before, params.not_after) = (UNIX_EPOCH.into(), rcgen::date_time_ymd(9999, 12, 31));
+    params
+}
+
+fn named(name: &str) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params
+}
+
+fn issuer(key: &[u8]) -> Result<Issuer<'static, KeyPair>, Error> {
+    let key = KeyPair::try_from(key)?;
+    Ok(Issuer::new(authority(&key), key))
+}
+
+/// The certificate of the CA with this key, signed by the previous CA or else by itself.
+pub(super) fn authority_certificate(key: &[u8], previous_key: Option<&[u8]>) -> Result<Vec<u8>, Error> {
+    let (issuer, key) = (issuer(previous_key.unwrap_or(key))?, KeyPair::try_from(key)?);
+    Ok(authority(&key).signed_by(&key, &issuer)?.der().to_vec())
+}
+
+/// Whether a private key belongs to a certificate.
+pub(super) fn fits(key: &[u8], certificate: &[u8]) -> bool {
+    let both = KeyPair::try_from(key).ok().zip(parse_x509_certificate(certificate).ok());
+    both.is_some_and(|(key, (_, certificate))| key.subject_public_key_info() == certificate.public_key().raw)
+}
+
+/// The certificate of a node, at `now` seconds of Unix time. Its serial number is 1, the revision, and random bytes.
+pub(super) fn issue(
+    authority_key: &[u8],
+    node: &str,
+    key: &PublicKey,
+    revision: u64,
+    now: u64,
+) -> Result<Vec<u8>, Error> {
+    let mut params = named(node);
+    params.subject_alt_names = vec![SanType::DnsName(node.try_into()?)];
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    let serial = [&[1][..], &revision.to_be_bytes(), &uuid::Uuid::new_v4().as_bytes()[8..]].concat();
+    params.serial_number = Some(SerialNumber::from(serial));
+    params.not_before = (UNIX_EPOCH + Duration::from_secs(now.saturating_sub(BACKDATE))).into();
+    params.not_after = (UNIX_EPOCH + Duration::from_secs(now + LIFETIME)).into();
+    Ok(params.signed_by(key, &issuer(authority_key)?)?.der().to_vec())
+}
+
+/// Checks that this CA, or one of its successors in `between`, has signed a certificate that was valid at that time.
+pub(super) fn verify(
+    authority: &[u8],
+    certificate: &CertificateDer<'_>,
+    between: &[CertificateDer<'_>],
+    at: u64,
+) -> Result<(), rustls::Error> {
+    let mut roots = RootCertStore::empty();
+    roots.add(authority.into())?;
+    let (parsed, at) = (ParsedCertificate::try_from(certificate)?, UnixTime::since_unix_epoch(Duration::from_secs(at)));
+    let algorithms = provider().signature_verification_algorithms.all;
+    verify_server_cert_signed_by_trust_anchor(&parsed, &roots, between, at, algorithms)
+}

@@ -1,0 +1,131 @@
+//! `AdmissionService`: invitations, and the recorded keys of the nodes.
+
+mod leader;
+
+use std::{ops::RangeInclusive, sync::Arc, time::Duration};
+
+use quorate_core::{
+    status::{NodeStatus, Standing},
+    types::WallTime,
+};
+use quorate_proto::{
+    store::v1::{Invitation, OpenInvitation, Registry, admission_request::Kind},
+    v1::{
+        CancelInvitationRequest, CancelInvitationResponse, GetAdmissionRequest, GetAdmissionResponse,
+        InviteNodeRequest, InviteNodeResponse, NodeInvitation, NodeKey, admission_service_server::AdmissionService,
+    },
+};
+use tonic::{Request, Response, Status};
+
+use self::leader::NOT_READY;
+use super::shared::{context::Context, error::ApiError, map, request};
+use crate::admission::{hex, invitation, registry, sha256};
+
+/// How long an invitation may be valid. The end is the default.
+const TTL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
+/// Most addresses in an invitation.
+const CONTACTS: usize = 3;
+
+/// The service.
+#[derive(Debug)]
+pub struct Admissions(pub Arc<Context>);
+
+impl Admissions {
+    async fn members(&self) -> Result<Vec<NodeStatus>, ApiError> {
+        Ok(self.0.handle.nodes().await?.into_iter().filter(|node| node.standing == Standing::Member).collect())
+    }
+
+    async fn invite(&self, asked: InviteNodeRequest) -> Result<InviteNodeResponse, ApiError> {
+        let node = request::node_name("node_name", &asked.node_name)?.to_string();
+        if rustls::pki_types::DnsName::try_from(node.as_str()).is_err() {
+            return Err(ApiError::bad_request("node_name", "must be a DNS name, because the certificate contains it"));
+        }
+        let ttl = asked.ttl.map_or(Ok(*TTL.end()), |ttl| request::span("ttl", ttl))?;
+        if !TTL.contains(&ttl) {
+            return Err(ApiError::bad_request("ttl", "must be 1 s to 1 h"));
+        }
+        let members = self.members().await?;
+        if members.iter().any(|member| member.name.as_str() == node) {
+            let text = "a member has this name: choose another name, or stop its agent first to replace its key";
+            return Err(ApiError::ClusterState { state: "member", text });
+        }
+        let secret = invitation::secret().ok_or(ApiError::Internal("the system gives no random numbers"))?;
+        let (hash, ttl_millis) = (sha256(&secret), ttl.as_millis().try_into().unwrap_or_default());
+        let open = OpenInvitation { node: node.clone(), secret_hash: hash.clone(), unix_millis: 0, ttl_millis };
+        let registry = leader::ask(&self.0, &node, Kind::Invite(open)).await?;
+        let open = registry.invitations.iter().find(|open| open.secret_hash == hash).ok_or(ApiError::OutcomeUnknown)?;
+        let (network, addresses) = self.contacts(&members, &registry).ok_or(NOT_READY)?;
+        let invitation = invitation::encode(&Invitation {
+            cluster: self.0.about.cluster.clone(),
+            node,
+            secret,
+            authority_hash: sha256(registry.authorities.first().ok_or(NOT_READY)?),
+            least_revision: registry.least_revision,
+            network,
+            addresses,
+        });
+        Ok(InviteNodeResponse { header: self.0.header(), invitation, expire_time: time(registry::expiry(open)) })
+    }
+
+    /// The first network of this node, and addresses on it: that of this node, and those of other members with a key.
+    fn contacts(&self, members: &[NodeStatus], registry: &Registry) -> Option<(String, Vec<String>)> {
+        let (network, own) = self.0.about.advertises.first()?;
+        let others = members.iter().filter(|member| registry::key_of(registry, member.name.as_str()).is_some());
+        let others = others.flat_map(|member| &member.endpoints).filter(|(on, at)| on == network && at != own);
+        let addresses = std::iter::once(own).chain(others.map(|(_, address)| address));
+        Some((network.to_string(), addresses.take(CONTACTS).map(ToString::to_string).collect()))
+    }
+
+    async fn cancel(&self, asked: CancelInvitationRequest) -> Result<CancelInvitationResponse, ApiError> {
+        let node = request::node_name("node_name", &asked.node_name)?.to_string();
+        let before = leader::ask(&self.0, &node, Kind::Cancel(node.clone())).await?;
+        let cancelled = before.invitations.iter().any(|open| open.node == node);
+        Ok(CancelInvitationResponse { header: self.0.header(), cancelled })
+    }
+
+    async fn get(&self) -> Result<GetAdmissionResponse, ApiError> {
+        let registry = leader::ask(&self.0, "", Kind::Read(true)).await?;
+        let members = self.members().await?.into_iter().map(|member| member.name.to_string());
+        let keys = registry.keys.iter().map(|key| NodeKey {
+            node_name: key.node.clone(),
+            fingerprint: hex(&key.fingerprint),
+            admit_time: time(key.unix_millis),
+            invited: !key.secret_hash.is_empty(),
+            had_authority_key: registry.holders.contains(&key.node),
+        });
+        let invitation = |open: &OpenInvitation| NodeInvitation {
+            node_name: open.node.clone(),
+            expire_time: time(registry::expiry(open)),
+        };
+        Ok(GetAdmissionResponse {
+            header: self.0.header(),
+            authority_fingerprint: hex(&sha256(registry.authorities.first().ok_or(NOT_READY)?)),
+            authority_generation: registry.generation,
+            keys: keys.collect(),
+            invitations: registry.invitations.iter().map(invitation).collect(),
+            members_without_key: members.filter(|name| registry::key_of(&registry, name).is_none()).collect(),
+        })
+    }
+}
+
+fn time(unix_millis: u64) -> Option<prost_types::Timestamp> {
+    Some(map::timestamp(WallTime(unix_millis)))
+}
+
+#[tonic::async_trait]
+impl AdmissionService for Admissions {
+    async fn invite_node(&self, request: Request<InviteNodeRequest>) -> Result<Response<InviteNodeResponse>, Status> {
+        Ok(Response::new(self.invite(request.into_inner()).await?))
+    }
+
+    async fn cancel_invitation(
+        &self,
+        request: Request<CancelInvitationRequest>,
+    ) -> Result<Response<CancelInvitationResponse>, Status> {
+        Ok(Response::new(self.cancel(request.into_inner()).await?))
+    }
+
+    async fn get_admission(&self, _: Request<GetAdmissionRequest>) -> Result<Response<GetAdmissionResponse>, Status> {
+        Ok(Response::new(self.get().await?))
+    }
+}
