@@ -44,11 +44,7 @@ impl Cli {
 
     /// Runs a command to its end.
     pub async fn run(&self, args: &[&str]) -> Output {
-        let output = timeout(LIMIT, self.command(args).output()).await;
-        let output = output.unwrap_or_else(|_| panic!("quorate {args:?} does not end")).expect("quorate can be run");
-        let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("UTF-8");
-        let code = output.status.code().unwrap_or_else(|| panic!("quorate {args:?} was killed"));
-        Output { code, stdout: text(output.stdout), stderr: text(output.stderr) }
+        finish(&mut self.command(args)).await
     }
 
     /// Runs a command that must succeed, and returns what it printed.
@@ -84,6 +80,20 @@ impl Cli {
         let lines = BufReader::new(child.stdout.take().expect("its output")).lines();
         Following { child, lines }
     }
+}
+
+/// Runs a command of `quorated` that ends by itself.
+pub async fn quorated(args: &[&str]) -> Output {
+    finish(Command::new(&binaries().quorated).args(args).stdin(Stdio::null()).kill_on_drop(true)).await
+}
+
+async fn finish(command: &mut Command) -> Output {
+    let output = timeout(LIMIT, command.output()).await;
+    let command = command.as_std();
+    let output = output.unwrap_or_else(|_| panic!("{command:?} does not end")).expect("the program can be run");
+    let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("UTF-8");
+    let code = output.status.code().unwrap_or_else(|| panic!("{command:?} was killed"));
+    Output { code, stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
 /// A command that goes on.

@@ -49,7 +49,7 @@ pub mod web;
 pub use agent::{Agent, Spec};
 pub use binaries::build_programs;
 pub use calm::Calm;
-pub use cli::{Cli, Following, Output};
+pub use cli::{Cli, Following, Output, quorated};
 pub use cluster::{Cluster, Plan};
 pub use disk::{BrokenDisk, SmallDisk, slow_disk, wrong_clock};
 pub use lab::{Lab, Weather};

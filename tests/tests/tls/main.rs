@@ -2,5 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod admission;
 mod clients;
+mod invited;
+mod modes;
 mod peers;

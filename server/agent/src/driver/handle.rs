@@ -366,14 +366,6 @@ impl Handle {
         self.rules_revision.clone()
     }
 
-    /// Sends an encoded `LeaderRequest` to a node, or else to the leader, once.
-    ///
-    /// # Errors
-    /// [`HandleError::Stopping`].
-    pub async fn request(&self, to: Option<NodeName>, body: Vec<u8>) -> Result<Reply, HandleError> {
-        self.ask(|reply| Request::Ask { to, body, reply }).await
-    }
-
     /// Asks a node what services have printed there: a `ReadServiceOutputRequest`. None when it does not answer.
     ///
     /// # Errors
