@@ -3,7 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_proto::store::v1::{AdmissionRefusal as Refusal, RenewRequest, admission_request::Kind};
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
 
 use super::{
     Issuer, ask, refusal, registry, trust,
@@ -15,6 +18,8 @@ use crate::{api::Context, clock::wall, config::PeerMode, problems::Subject};
 const EVERY: Duration = Duration::from_secs(300);
 /// First and longest pause after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+/// How long requests must fail before that is a problem: they also fail just after the start, and during an election.
+const QUIET: Duration = Duration::from_secs(3);
 /// The requests of all members are spread over this time for each member.
 const SPREAD: Duration = Duration::from_millis(5);
 /// Seconds before expiry from which a failed renewal is a problem: it has failed for a day then.
@@ -27,13 +32,13 @@ const SAVING: &str = "issued file";
 pub(super) async fn run(issuer: &Issuer, context: &Context) {
     let (mut quorum, mut logged) = (context.handle.watch_quorum(), issuer.logged.clone());
     let mut evicted = issuer.credentials.watch_evicted();
-    let mut retry = RETRY.0;
+    let (mut retry, mut failing) = (RETRY.0, None);
     loop {
         issuer.credentials.learn(issuer.registry());
         let renewed = renew(issuer, context).await;
         let saved = save(issuer, context).await;
-        // A failure just after the start, or during an election, is no problem yet.
-        report(issuer, context, renewed.err().filter(|_| retry == RETRY.1));
+        failing = renewed.is_err().then(|| failing.unwrap_or_else(Instant::now));
+        report(issuer, context, renewed.err().filter(|_| failing.is_some_and(|since| since.elapsed() >= QUIET)));
         let pause;
         (pause, retry) = match renewed {
             Ok(due) if saved => (due.min(EVERY), RETRY.0),
