@@ -900,7 +900,7 @@ var File_quorate_v1_admin_proto protoreflect.FileDescriptor
 const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/admin.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\"\x11\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x11\n" +
 	"\x0fGetAgentRequest\"o\n" +
 	"\x10GetAgentResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
@@ -964,14 +964,14 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\frecord_count\x18\x05 \x01(\rR\vrecordCount\x12'\n" +
 	"\x0fprogram_version\x18\x06 \x01(\tR\x0eprogramVersion\x12\x1f\n" +
 	"\vvalue_count\x18\a \x01(\x04R\n" +
-	"valueCount2\xfe\x02\n" +
-	"\fAdminService\x12E\n" +
-	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\x12Q\n" +
-	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\x12K\n" +
+	"valueCount2\x9c\x03\n" +
+	"\fAdminService\x12K\n" +
+	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
+	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +
 	"\n" +
-	"SetSetting\x12\x1d.quorate.v1.SetSettingRequest\x1a\x1e.quorate.v1.SetSettingResponse\x12A\n" +
-	"\x06Backup\x12\x19.quorate.v1.BackupRequest\x1a\x1a.quorate.v1.BackupResponse0\x01\x12D\n" +
-	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse(\x01B\x96\x01\n" +
+	"SetSetting\x12\x1d.quorate.v1.SetSettingRequest\x1a\x1e.quorate.v1.SetSettingResponse\"\x04\xe8\xe0\x18\x05\x12G\n" +
+	"\x06Backup\x12\x19.quorate.v1.BackupRequest\x1a\x1a.quorate.v1.BackupResponse\"\x04\xe8\xe0\x18\b0\x01\x12J\n" +
+	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse\"\x04\xe8\xe0\x18\b(\x01B\x96\x01\n" +
 	"\rio.quorate.v1B\n" +
 	"AdminProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
@@ -1046,6 +1046,7 @@ func file_quorate_v1_admin_proto_init() {
 		return
 	}
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_rights_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1369,7 +1369,7 @@ var File_quorate_v1_barrier_proto protoreflect.FileDescriptor
 const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\n" +
 	"\x18quorate/v1/barrier.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\"\xc7\x02\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xc7\x02\n" +
 	"\vBarrierPlan\x12\x16\n" +
 	"\x05count\x18\x01 \x01(\rH\x00R\x05count\x125\n" +
 	"\amembers\x18\x02 \x01(\v2\x19.quorate.v1.MemberPartiesH\x00R\amembers\x120\n" +
@@ -1475,15 +1475,15 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x1cDEPARTURE_POLICY_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16DEPARTURE_POLICY_ABORT\x10\x01\x12\x19\n" +
 	"\x15DEPARTURE_POLICY_WAIT\x10\x02\x12\x1b\n" +
-	"\x17DEPARTURE_POLICY_SHRINK\x10\x032\xfe\x03\n" +
-	"\x0eBarrierService\x12Q\n" +
-	"\fEnterBarrier\x12\x1f.quorate.v1.EnterBarrierRequest\x1a .quorate.v1.EnterBarrierResponse\x12Q\n" +
-	"\fLeaveBarrier\x12\x1f.quorate.v1.LeaveBarrierRequest\x1a .quorate.v1.LeaveBarrierResponse\x12K\n" +
+	"\x17DEPARTURE_POLICY_SHRINK\x10\x032\xa2\x04\n" +
+	"\x0eBarrierService\x12W\n" +
+	"\fEnterBarrier\x12\x1f.quorate.v1.EnterBarrierRequest\x1a .quorate.v1.EnterBarrierResponse\"\x04\xe8\xe0\x18\x04\x12W\n" +
+	"\fLeaveBarrier\x12\x1f.quorate.v1.LeaveBarrierRequest\x1a .quorate.v1.LeaveBarrierResponse\"\x04\xe8\xe0\x18\x02\x12Q\n" +
 	"\n" +
-	"GetBarrier\x12\x1d.quorate.v1.GetBarrierRequest\x1a\x1e.quorate.v1.GetBarrierResponse\x12Q\n" +
-	"\fListBarriers\x12\x1f.quorate.v1.ListBarriersRequest\x1a .quorate.v1.ListBarriersResponse\x12S\n" +
-	"\fWatchBarrier\x12\x1f.quorate.v1.WatchBarrierRequest\x1a .quorate.v1.WatchBarrierResponse0\x01\x12Q\n" +
-	"\fAbortBarrier\x12\x1f.quorate.v1.AbortBarrierRequest\x1a .quorate.v1.AbortBarrierResponseB\x98\x01\n" +
+	"GetBarrier\x12\x1d.quorate.v1.GetBarrierRequest\x1a\x1e.quorate.v1.GetBarrierResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
+	"\fListBarriers\x12\x1f.quorate.v1.ListBarriersRequest\x1a .quorate.v1.ListBarriersResponse\"\x04\xe8\xe0\x18\x03\x12Y\n" +
+	"\fWatchBarrier\x12\x1f.quorate.v1.WatchBarrierRequest\x1a .quorate.v1.WatchBarrierResponse\"\x04\xe8\xe0\x18\x030\x01\x12W\n" +
+	"\fAbortBarrier\x12\x1f.quorate.v1.AbortBarrierRequest\x1a .quorate.v1.AbortBarrierResponse\"\x04\xe8\xe0\x18\x04B\x98\x01\n" +
 	"\rio.quorate.v1B\fBarrierProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -1573,6 +1573,7 @@ func file_quorate_v1_barrier_proto_init() {
 	}
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_barrier_proto_msgTypes[0].OneofWrappers = []any{
 		(*BarrierPlan_Count)(nil),
 		(*BarrierPlan_Members)(nil),

@@ -352,7 +352,10 @@ type ResponseHeader struct {
 	// Revision of the data that the response shows. Sessions, names, locks, elections and barriers share one revision.
 	// Durable values have their own, and so has the cluster database (settings, services, history). 0 if the response
 	// shows none of these.
-	Revision      uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Set in lists and watches when access rules hide some of the requested paths from the caller. It does not say
+	// whether anything exists at these paths.
+	Filtered      bool `protobuf:"varint,6,opt,name=filtered,proto3" json:"filtered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -420,6 +423,13 @@ func (x *ResponseHeader) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *ResponseHeader) GetFiltered() bool {
+	if x != nil {
+		return x.Filtered
+	}
+	return false
 }
 
 // Identity of a view. Views are totally ordered, by incarnation and then by controller.
@@ -1302,19 +1312,93 @@ func (x *Channel) GetLastFailure() string {
 	return ""
 }
 
+// Who made a call.
+type Caller struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its account; "anonymous" if it has none.
+	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// The credential that identified it, such as "os:alice" or "key:3f9a01c2d4e5"; empty if it showed none.
+	Credential string `protobuf:"bytes,2,opt,name=credential,proto3" json:"credential,omitempty"`
+	// The IP address that it called from, or "socket" for a Unix socket.
+	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	// The agent that it called.
+	NodeName      string `protobuf:"bytes,4,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Caller) Reset() {
+	*x = Caller{}
+	mi := &file_quorate_v1_common_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Caller) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Caller) ProtoMessage() {}
+
+func (x *Caller) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_common_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Caller.ProtoReflect.Descriptor instead.
+func (*Caller) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Caller) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Caller) GetCredential() string {
+	if x != nil {
+		return x.Credential
+	}
+	return ""
+}
+
+func (x *Caller) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Caller) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
 var File_quorate_v1_common_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_common_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/common.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xab\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc7\x01\n" +
 	"\x0eResponseHeader\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12+\n" +
 	"\aview_id\x18\x03 \x01(\v2\x12.quorate.v1.ViewIdR\x06viewId\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x1a\n" +
-	"\brevision\x18\x05 \x01(\x04R\brevision\"J\n" +
+	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x1a\n" +
+	"\bfiltered\x18\x06 \x01(\bR\bfiltered\"J\n" +
 	"\x06ViewId\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1e\n" +
 	"\n" +
@@ -1389,7 +1473,14 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\x04hold\x18\t \x01(\v2\x19.google.protobuf.DurationR\x04hold\x12\x1a\n" +
 	"\bfailures\x18\n" +
 	" \x01(\rR\bfailures\x12!\n" +
-	"\flast_failure\x18\v \x01(\tR\vlastFailure*\x8b\x01\n" +
+	"\flast_failure\x18\v \x01(\tR\vlastFailure\"y\n" +
+	"\x06Caller\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1e\n" +
+	"\n" +
+	"credential\x18\x02 \x01(\tR\n" +
+	"credential\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x1b\n" +
+	"\tnode_name\x18\x04 \x01(\tR\bnodeName*\x8b\x01\n" +
 	"\tViewState\x12\x1a\n" +
 	"\x16VIEW_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12VIEW_STATE_FORMING\x10\x01\x12\x19\n" +
@@ -1439,7 +1530,7 @@ func file_quorate_v1_common_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_quorate_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_quorate_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_quorate_v1_common_proto_goTypes = []any{
 	(ViewState)(0),                // 0: quorate.v1.ViewState
 	(CauseKind)(0),                // 1: quorate.v1.CauseKind
@@ -1457,8 +1548,9 @@ var file_quorate_v1_common_proto_goTypes = []any{
 	(*NetworkAddress)(nil),        // 13: quorate.v1.NetworkAddress
 	(*Link)(nil),                  // 14: quorate.v1.Link
 	(*Channel)(nil),               // 15: quorate.v1.Channel
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
+	(*Caller)(nil),                // 16: quorate.v1.Caller
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
 }
 var file_quorate_v1_common_proto_depIdxs = []int32{
 	6,  // 0: quorate.v1.ResponseHeader.view_id:type_name -> quorate.v1.ViewId
@@ -1466,10 +1558,10 @@ var file_quorate_v1_common_proto_depIdxs = []int32{
 	8,  // 2: quorate.v1.View.members:type_name -> quorate.v1.Member
 	6,  // 3: quorate.v1.View.parents:type_name -> quorate.v1.ViewId
 	9,  // 4: quorate.v1.View.transition:type_name -> quorate.v1.Transition
-	16, // 5: quorate.v1.View.commit_time:type_name -> google.protobuf.Timestamp
+	17, // 5: quorate.v1.View.commit_time:type_name -> google.protobuf.Timestamp
 	10, // 6: quorate.v1.Transition.causes:type_name -> quorate.v1.Cause
-	17, // 7: quorate.v1.Transition.settle_duration:type_name -> google.protobuf.Duration
-	17, // 8: quorate.v1.Transition.prepare_duration:type_name -> google.protobuf.Duration
+	18, // 7: quorate.v1.Transition.settle_duration:type_name -> google.protobuf.Duration
+	18, // 8: quorate.v1.Transition.prepare_duration:type_name -> google.protobuf.Duration
 	1,  // 9: quorate.v1.Cause.kind:type_name -> quorate.v1.CauseKind
 	11, // 10: quorate.v1.Cause.observations:type_name -> quorate.v1.Observation
 	2,  // 11: quorate.v1.Node.state:type_name -> quorate.v1.NodeState
@@ -1478,10 +1570,10 @@ var file_quorate_v1_common_proto_depIdxs = []int32{
 	6,  // 14: quorate.v1.Node.view_id:type_name -> quorate.v1.ViewId
 	3,  // 15: quorate.v1.Link.state:type_name -> quorate.v1.LinkState
 	15, // 16: quorate.v1.Link.channels:type_name -> quorate.v1.Channel
-	17, // 17: quorate.v1.Link.state_age:type_name -> google.protobuf.Duration
+	18, // 17: quorate.v1.Link.state_age:type_name -> google.protobuf.Duration
 	4,  // 18: quorate.v1.Channel.state:type_name -> quorate.v1.ChannelState
-	17, // 19: quorate.v1.Channel.round_trip_time:type_name -> google.protobuf.Duration
-	17, // 20: quorate.v1.Channel.hold:type_name -> google.protobuf.Duration
+	18, // 19: quorate.v1.Channel.round_trip_time:type_name -> google.protobuf.Duration
+	18, // 20: quorate.v1.Channel.hold:type_name -> google.protobuf.Duration
 	21, // [21:21] is the sub-list for method output_type
 	21, // [21:21] is the sub-list for method input_type
 	21, // [21:21] is the sub-list for extension type_name
@@ -1500,7 +1592,7 @@ func file_quorate_v1_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_common_proto_rawDesc), len(file_quorate_v1_common_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

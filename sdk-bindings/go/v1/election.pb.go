@@ -701,7 +701,7 @@ var File_quorate_v1_election_proto protoreflect.FileDescriptor
 const file_quorate_v1_election_proto_rawDesc = "" +
 	"\n" +
 	"\x19quorate/v1/election.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\"\xa5\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xa5\x01\n" +
 	"\x0fCampaignRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
@@ -742,13 +742,13 @@ const file_quorate_v1_election_proto_rawDesc = "" +
 	"\bbookmark\x18\x04 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmarkB\t\n" +
 	"\amessage\"\n" +
 	"\n" +
-	"\bNoLeader2\x82\x03\n" +
-	"\x0fElectionService\x12E\n" +
-	"\bCampaign\x12\x1b.quorate.v1.CampaignRequest\x1a\x1c.quorate.v1.CampaignResponse\x12E\n" +
-	"\bProclaim\x12\x1b.quorate.v1.ProclaimRequest\x1a\x1c.quorate.v1.ProclaimResponse\x12?\n" +
-	"\x06Resign\x12\x19.quorate.v1.ResignRequest\x1a\x1a.quorate.v1.ResignResponse\x12H\n" +
-	"\tGetLeader\x12\x1c.quorate.v1.GetLeaderRequest\x1a\x1d.quorate.v1.GetLeaderResponse\x12V\n" +
-	"\rObserveLeader\x12 .quorate.v1.ObserveLeaderRequest\x1a!.quorate.v1.ObserveLeaderResponse0\x01B\x99\x01\n" +
+	"\bNoLeader2\xa0\x03\n" +
+	"\x0fElectionService\x12K\n" +
+	"\bCampaign\x12\x1b.quorate.v1.CampaignRequest\x1a\x1c.quorate.v1.CampaignResponse\"\x04\xe8\xe0\x18\x04\x12K\n" +
+	"\bProclaim\x12\x1b.quorate.v1.ProclaimRequest\x1a\x1c.quorate.v1.ProclaimResponse\"\x04\xe8\xe0\x18\x04\x12E\n" +
+	"\x06Resign\x12\x19.quorate.v1.ResignRequest\x1a\x1a.quorate.v1.ResignResponse\"\x04\xe8\xe0\x18\x02\x12N\n" +
+	"\tGetLeader\x12\x1c.quorate.v1.GetLeaderRequest\x1a\x1d.quorate.v1.GetLeaderResponse\"\x04\xe8\xe0\x18\x03\x12\\\n" +
+	"\rObserveLeader\x12 .quorate.v1.ObserveLeaderRequest\x1a!.quorate.v1.ObserveLeaderResponse\"\x04\xe8\xe0\x18\x030\x01B\x99\x01\n" +
 	"\rio.quorate.v1B\rElectionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -823,6 +823,7 @@ func file_quorate_v1_election_proto_init() {
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
 	file_quorate_v1_name_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_election_proto_msgTypes[9].OneofWrappers = []any{
 		(*ObserveLeaderResponse_Leader)(nil),
 		(*ObserveLeaderResponse_NoLeader)(nil),

@@ -133,6 +133,12 @@ const (
 	// recently. The metadata "path" names the value, and "modified_revision" has its revision, or 0 if it does not exist.
 	// Nothing was changed. Read the value and retry.
 	ErrorReason_ERROR_REASON_VALUE_CHANGED ErrorReason = 35
+	// PERMISSION_DENIED: the access rules do not allow the call. The metadata "account" names the caller, and "lacks"
+	// what it needs. Do not retry: show another credential, or change the rules.
+	ErrorReason_ERROR_REASON_ACCESS_DENIED ErrorReason = 36
+	// UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
+	// retry: use another key.
+	ErrorReason_ERROR_REASON_BAD_KEY ErrorReason = 37
 )
 
 // Enum value maps for ErrorReason.
@@ -174,6 +180,8 @@ var (
 		33: "ERROR_REASON_CANNOT_MOVE",
 		34: "ERROR_REASON_HOST_NOT_ALLOWED",
 		35: "ERROR_REASON_VALUE_CHANGED",
+		36: "ERROR_REASON_ACCESS_DENIED",
+		37: "ERROR_REASON_BAD_KEY",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":         0,
@@ -212,6 +220,8 @@ var (
 		"ERROR_REASON_CANNOT_MOVE":         33,
 		"ERROR_REASON_HOST_NOT_ALLOWED":    34,
 		"ERROR_REASON_VALUE_CHANGED":       35,
+		"ERROR_REASON_ACCESS_DENIED":       36,
+		"ERROR_REASON_BAD_KEY":             37,
 	}
 )
 
@@ -247,7 +257,7 @@ var File_quorate_v1_errors_proto protoreflect.FileDescriptor
 const file_quorate_v1_errors_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/errors.proto\x12\n" +
-	"quorate.v1*\x82\t\n" +
+	"quorate.v1*\xbc\t\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18ERROR_REASON_BAD_REQUEST\x10\x01\x12\x1f\n" +
@@ -285,7 +295,9 @@ const file_quorate_v1_errors_proto_rawDesc = "" +
 	"\x1eERROR_REASON_SERVICE_NOT_FOUND\x10 \x12\x1c\n" +
 	"\x18ERROR_REASON_CANNOT_MOVE\x10!\x12!\n" +
 	"\x1dERROR_REASON_HOST_NOT_ALLOWED\x10\"\x12\x1e\n" +
-	"\x1aERROR_REASON_VALUE_CHANGED\x10#B\x97\x01\n" +
+	"\x1aERROR_REASON_VALUE_CHANGED\x10#\x12\x1e\n" +
+	"\x1aERROR_REASON_ACCESS_DENIED\x10$\x12\x18\n" +
+	"\x14ERROR_REASON_BAD_KEY\x10%B\x97\x01\n" +
 	"\rio.quorate.v1B\vErrorsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"

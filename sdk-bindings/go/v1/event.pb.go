@@ -45,6 +45,9 @@ const (
 	EventKind_EVENT_KIND_BARRIER EventKind = 7
 	// Service or recovery status changed.
 	EventKind_EVENT_KIND_RECOVERY EventKind = 8
+	// The answering agent refused calls. Sent only on request, and requires the right `root`. A cursor does not resume
+	// these events: ListHistory has those of all agents.
+	EventKind_EVENT_KIND_REFUSAL EventKind = 9
 )
 
 // Enum value maps for EventKind.
@@ -59,6 +62,7 @@ var (
 		6: "EVENT_KIND_NAME",
 		7: "EVENT_KIND_BARRIER",
 		8: "EVENT_KIND_RECOVERY",
+		9: "EVENT_KIND_REFUSAL",
 	}
 	EventKind_value = map[string]int32{
 		"EVENT_KIND_UNSPECIFIED":        0,
@@ -70,6 +74,7 @@ var (
 		"EVENT_KIND_NAME":               6,
 		"EVENT_KIND_BARRIER":            7,
 		"EVENT_KIND_RECOVERY":           8,
+		"EVENT_KIND_REFUSAL":            9,
 	}
 )
 
@@ -191,6 +196,11 @@ const (
 	HistoryKind_HISTORY_KIND_RESTORE HistoryKind = 5
 	// An operator formed a new cluster with ForceNewCluster.
 	HistoryKind_HISTORY_KIND_FORCED HistoryKind = 6
+	// A change of access rules, or an action of an operator that has no other record.
+	HistoryKind_HISTORY_KIND_ACTION HistoryKind = 7
+	// Refused calls. They have a history of their own, with its own numbers and the last 1,024 records. Request this
+	// kind alone; it requires the right `root`.
+	HistoryKind_HISTORY_KIND_REFUSAL HistoryKind = 8
 )
 
 // Enum value maps for HistoryKind.
@@ -203,6 +213,8 @@ var (
 		4: "HISTORY_KIND_EVICTION",
 		5: "HISTORY_KIND_RESTORE",
 		6: "HISTORY_KIND_FORCED",
+		7: "HISTORY_KIND_ACTION",
+		8: "HISTORY_KIND_REFUSAL",
 	}
 	HistoryKind_value = map[string]int32{
 		"HISTORY_KIND_UNSPECIFIED": 0,
@@ -212,6 +224,8 @@ var (
 		"HISTORY_KIND_EVICTION":    4,
 		"HISTORY_KIND_RESTORE":     5,
 		"HISTORY_KIND_FORCED":      6,
+		"HISTORY_KIND_ACTION":      7,
+		"HISTORY_KIND_REFUSAL":     8,
 	}
 )
 
@@ -261,6 +275,7 @@ type Event struct {
 	//	*Event_Name
 	//	*Event_Barrier
 	//	*Event_Recovery
+	//	*Event_Refusal
 	Kind          isEvent_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -389,6 +404,15 @@ func (x *Event) GetRecovery() *RecoveryChange {
 	return nil
 }
 
+func (x *Event) GetRefusal() *Refusal {
+	if x != nil {
+		if x, ok := x.Kind.(*Event_Refusal); ok {
+			return x.Refusal
+		}
+	}
+	return nil
+}
+
 type isEvent_Kind interface {
 	isEvent_Kind()
 }
@@ -434,6 +458,11 @@ type Event_Recovery struct {
 	Recovery *RecoveryChange `protobuf:"bytes,10,opt,name=recovery,proto3,oneof"`
 }
 
+type Event_Refusal struct {
+	// The answering agent refused calls.
+	Refusal *Refusal `protobuf:"bytes,11,opt,name=refusal,proto3,oneof"`
+}
+
 func (*Event_View) isEvent_Kind() {}
 
 func (*Event_TransitionStarted) isEvent_Kind() {}
@@ -449,6 +478,8 @@ func (*Event_Name) isEvent_Kind() {}
 func (*Event_Barrier) isEvent_Kind() {}
 
 func (*Event_Recovery) isEvent_Kind() {}
+
+func (*Event_Refusal) isEvent_Kind() {}
 
 // A session was opened, or ended.
 type SessionChange struct {
@@ -1041,7 +1072,9 @@ type WatchEventsRequest struct {
 	// Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with the current
 	// state.
 	Cursor string `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Kinds of events to send; empty means all. Any cursor can resume a stream, whatever its filter was. But if a stream
+	// Kinds of events to send; empty means all but refusals.
+	//
+	// Any cursor can resume a stream, whatever its filter was. But if a stream
 	// had no sessions, names or barriers, its cursors have no position for them, and a resumed stream that has them
 	// starts with a new CoordinationSnapshot.
 	Kinds []EventKind `protobuf:"varint,2,rep,packed,name=kinds,proto3,enum=quorate.v1.EventKind" json:"kinds,omitempty"`
@@ -1638,7 +1671,11 @@ type HistoryRecord struct {
 	//	*HistoryRecord_Eviction
 	//	*HistoryRecord_Restore
 	//	*HistoryRecord_Forced
-	Kind          isHistoryRecord_Kind `protobuf_oneof:"kind"`
+	//	*HistoryRecord_Action
+	//	*HistoryRecord_Refusal
+	Kind isHistoryRecord_Kind `protobuf_oneof:"kind"`
+	// The caller that asked for it; unset for what the cluster did by itself.
+	Caller        *Caller `protobuf:"bytes,12,opt,name=caller,proto3" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1755,6 +1792,31 @@ func (x *HistoryRecord) GetForced() *HistoryForced {
 	return nil
 }
 
+func (x *HistoryRecord) GetAction() *HistoryAction {
+	if x != nil {
+		if x, ok := x.Kind.(*HistoryRecord_Action); ok {
+			return x.Action
+		}
+	}
+	return nil
+}
+
+func (x *HistoryRecord) GetRefusal() *Refusal {
+	if x != nil {
+		if x, ok := x.Kind.(*HistoryRecord_Refusal); ok {
+			return x.Refusal
+		}
+	}
+	return nil
+}
+
+func (x *HistoryRecord) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 type isHistoryRecord_Kind interface {
 	isHistoryRecord_Kind()
 }
@@ -1789,6 +1851,16 @@ type HistoryRecord_Forced struct {
 	Forced *HistoryForced `protobuf:"bytes,9,opt,name=forced,proto3,oneof"`
 }
 
+type HistoryRecord_Action struct {
+	// A change of access rules, or an action of an operator.
+	Action *HistoryAction `protobuf:"bytes,10,opt,name=action,proto3,oneof"`
+}
+
+type HistoryRecord_Refusal struct {
+	// Refused calls.
+	Refusal *Refusal `protobuf:"bytes,11,opt,name=refusal,proto3,oneof"`
+}
+
 func (*HistoryRecord_View) isHistoryRecord_Kind() {}
 
 func (*HistoryRecord_Grant) isHistoryRecord_Kind() {}
@@ -1800,6 +1872,10 @@ func (*HistoryRecord_Eviction) isHistoryRecord_Kind() {}
 func (*HistoryRecord_Restore) isHistoryRecord_Kind() {}
 
 func (*HistoryRecord_Forced) isHistoryRecord_Kind() {}
+
+func (*HistoryRecord_Action) isHistoryRecord_Kind() {}
+
+func (*HistoryRecord_Refusal) isHistoryRecord_Kind() {}
 
 // Summary of a view.
 type HistoryView struct {
@@ -2169,7 +2245,7 @@ type ListHistoryRequest struct {
 	SinceTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`
 	// Lists only records of this time or earlier; unset means all.
 	UntilTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until_time,json=untilTime,proto3" json:"until_time,omitempty"`
-	// Kinds of records to list; empty means all.
+	// Kinds of records to list; empty means all but refusals.
 	Kinds         []HistoryKind `protobuf:"varint,5,rep,packed,name=kinds,proto3,enum=quorate.v1.HistoryKind" json:"kinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2313,12 +2389,122 @@ func (x *ListHistoryResponse) GetHistoryDropped() bool {
 	return false
 }
 
+// A change of access rules, or an action of an operator.
+type HistoryAction struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What was done. It may name paths, so it is empty for a caller from whom a space is hidden.
+	Text          string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryAction) Reset() {
+	*x = HistoryAction{}
+	mi := &file_quorate_v1_event_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryAction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryAction) ProtoMessage() {}
+
+func (x *HistoryAction) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_event_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryAction.ProtoReflect.Descriptor instead.
+func (*HistoryAction) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_event_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *HistoryAction) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// Refused calls of one caller. An agent reports the first ones at once, and later ones once a minute.
+type Refusal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The caller; unset in a summary of many callers.
+	Caller *Caller `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	// The method, and what the caller lacked.
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// The number of calls.
+	Count         uint64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Refusal) Reset() {
+	*x = Refusal{}
+	mi := &file_quorate_v1_event_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Refusal) ProtoMessage() {}
+
+func (x *Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_event_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
+func (*Refusal) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_event_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Refusal) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *Refusal) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Refusal) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 var File_quorate_v1_event_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_event_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/event.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18quorate/v1/barrier.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/quorum.proto\x1a\x19quorate/v1/recovery.proto\x1a\x18quorate/v1/session.proto\"\x9d\x04\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18quorate/v1/barrier.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/quorum.proto\x1a\x19quorate/v1/recovery.proto\x1a\x17quorate/v1/rights.proto\x1a\x18quorate/v1/session.proto\"\xce\x04\n" +
 	"\x05Event\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12?\n" +
 	"\robserved_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\fobservedTime\x12&\n" +
@@ -2331,7 +2517,8 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x04name\x18\b \x01(\v2\x16.quorate.v1.NameChangeH\x00R\x04name\x123\n" +
 	"\abarrier\x18\t \x01(\v2\x17.quorate.v1.BarrierStepH\x00R\abarrier\x128\n" +
 	"\brecovery\x18\n" +
-	" \x01(\v2\x1a.quorate.v1.RecoveryChangeH\x00R\brecoveryB\x06\n" +
+	" \x01(\v2\x1a.quorate.v1.RecoveryChangeH\x00R\brecovery\x12/\n" +
+	"\arefusal\x18\v \x01(\v2\x13.quorate.v1.RefusalH\x00R\arefusalB\x06\n" +
 	"\x04kind\"\x96\x01\n" +
 	"\rSessionChange\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12-\n" +
@@ -2413,7 +2600,7 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n" +
 	"\x06events\x18\x02 \x03(\v2\x11.quorate.v1.EventR\x06events\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12'\n" +
-	"\x0fhistory_dropped\x18\x04 \x01(\bR\x0ehistoryDropped\"\xb6\x03\n" +
+	"\x0fhistory_dropped\x18\x04 \x01(\bR\x0ehistoryDropped\"\xc8\x04\n" +
 	"\rHistoryRecord\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
@@ -2423,7 +2610,11 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\asetting\x18\x06 \x01(\v2\x1a.quorate.v1.HistorySettingH\x00R\asetting\x129\n" +
 	"\beviction\x18\a \x01(\v2\x1b.quorate.v1.HistoryEvictionH\x00R\beviction\x126\n" +
 	"\arestore\x18\b \x01(\v2\x1a.quorate.v1.HistoryRestoreH\x00R\arestore\x123\n" +
-	"\x06forced\x18\t \x01(\v2\x19.quorate.v1.HistoryForcedH\x00R\x06forcedB\x06\n" +
+	"\x06forced\x18\t \x01(\v2\x19.quorate.v1.HistoryForcedH\x00R\x06forced\x123\n" +
+	"\x06action\x18\n" +
+	" \x01(\v2\x19.quorate.v1.HistoryActionH\x00R\x06action\x12/\n" +
+	"\arefusal\x18\v \x01(\v2\x13.quorate.v1.RefusalH\x00R\arefusal\x12*\n" +
+	"\x06caller\x18\f \x01(\v2\x12.quorate.v1.CallerR\x06callerB\x06\n" +
 	"\x04kind\"\x9d\x01\n" +
 	"\vHistoryView\x12+\n" +
 	"\aview_id\x18\x01 \x01(\v2\x12.quorate.v1.ViewIdR\x06viewId\x12!\n" +
@@ -2459,7 +2650,13 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x123\n" +
 	"\arecords\x18\x02 \x03(\v2\x19.quorate.v1.HistoryRecordR\arecords\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12'\n" +
-	"\x0fhistory_dropped\x18\x04 \x01(\bR\x0ehistoryDropped*\xf0\x01\n" +
+	"\x0fhistory_dropped\x18\x04 \x01(\bR\x0ehistoryDropped\"#\n" +
+	"\rHistoryAction\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\"_\n" +
+	"\aRefusal\x12*\n" +
+	"\x06caller\x18\x01 \x01(\v2\x12.quorate.v1.CallerR\x06caller\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count*\x88\x02\n" +
 	"\tEventKind\x12\x1a\n" +
 	"\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fEVENT_KIND_VIEW\x10\x01\x12!\n" +
@@ -2469,7 +2666,8 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x12EVENT_KIND_SESSION\x10\x05\x12\x13\n" +
 	"\x0fEVENT_KIND_NAME\x10\x06\x12\x16\n" +
 	"\x12EVENT_KIND_BARRIER\x10\a\x12\x17\n" +
-	"\x13EVENT_KIND_RECOVERY\x10\b*\x88\x02\n" +
+	"\x13EVENT_KIND_RECOVERY\x10\b\x12\x16\n" +
+	"\x12EVENT_KIND_REFUSAL\x10\t*\x88\x02\n" +
 	"\x0fBarrierStepKind\x12!\n" +
 	"\x1dBARRIER_STEP_KIND_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19BARRIER_STEP_KIND_ARRIVED\x10\x01\x12\x1a\n" +
@@ -2478,7 +2676,7 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x16BARRIER_STEP_KIND_LEFT\x10\x04\x12\x1f\n" +
 	"\x1bBARRIER_STEP_KIND_COMPLETED\x10\x05\x12\x1c\n" +
 	"\x18BARRIER_STEP_KIND_BROKEN\x10\x06\x12\x1c\n" +
-	"\x18BARRIER_STEP_KIND_CLOSED\x10\a*\xc2\x01\n" +
+	"\x18BARRIER_STEP_KIND_CLOSED\x10\a*\xf5\x01\n" +
 	"\vHistoryKind\x12\x1c\n" +
 	"\x18HISTORY_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11HISTORY_KIND_VIEW\x10\x01\x12\x16\n" +
@@ -2486,12 +2684,14 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x14HISTORY_KIND_SETTING\x10\x03\x12\x19\n" +
 	"\x15HISTORY_KIND_EVICTION\x10\x04\x12\x18\n" +
 	"\x14HISTORY_KIND_RESTORE\x10\x05\x12\x17\n" +
-	"\x13HISTORY_KIND_FORCED\x10\x062\xfd\x01\n" +
-	"\fEventService\x12P\n" +
-	"\vWatchEvents\x12\x1e.quorate.v1.WatchEventsRequest\x1a\x1f.quorate.v1.WatchEventsResponse0\x01\x12K\n" +
+	"\x13HISTORY_KIND_FORCED\x10\x06\x12\x17\n" +
+	"\x13HISTORY_KIND_ACTION\x10\a\x12\x18\n" +
+	"\x14HISTORY_KIND_REFUSAL\x10\b2\x8f\x02\n" +
+	"\fEventService\x12V\n" +
+	"\vWatchEvents\x12\x1e.quorate.v1.WatchEventsRequest\x1a\x1f.quorate.v1.WatchEventsResponse\"\x04\xe8\xe0\x18\x030\x01\x12Q\n" +
 	"\n" +
-	"ListEvents\x12\x1d.quorate.v1.ListEventsRequest\x1a\x1e.quorate.v1.ListEventsResponse\x12N\n" +
-	"\vListHistory\x12\x1e.quorate.v1.ListHistoryRequest\x1a\x1f.quorate.v1.ListHistoryResponseB\x96\x01\n" +
+	"ListEvents\x12\x1d.quorate.v1.ListEventsRequest\x1a\x1e.quorate.v1.ListEventsResponse\"\x04\xe8\xe0\x18\x03\x12T\n" +
+	"\vListHistory\x12\x1e.quorate.v1.ListHistoryRequest\x1a\x1f.quorate.v1.ListHistoryResponse\"\x04\xe8\xe0\x18\x03B\x96\x01\n" +
 	"\rio.quorate.v1B\n" +
 	"EventProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
@@ -2510,7 +2710,7 @@ func file_quorate_v1_event_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_event_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_quorate_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_quorate_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_quorate_v1_event_proto_goTypes = []any{
 	(EventKind)(0),                // 0: quorate.v1.EventKind
 	(BarrierStepKind)(0),          // 1: quorate.v1.BarrierStepKind
@@ -2538,98 +2738,106 @@ var file_quorate_v1_event_proto_goTypes = []any{
 	(*HistoryForced)(nil),         // 23: quorate.v1.HistoryForced
 	(*ListHistoryRequest)(nil),    // 24: quorate.v1.ListHistoryRequest
 	(*ListHistoryResponse)(nil),   // 25: quorate.v1.ListHistoryResponse
-	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
-	(*View)(nil),                  // 27: quorate.v1.View
-	(*TransitionStarted)(nil),     // 28: quorate.v1.TransitionStarted
-	(*ViewStable)(nil),            // 29: quorate.v1.ViewStable
-	(*Quorum)(nil),                // 30: quorate.v1.Quorum
-	(*Session)(nil),               // 31: quorate.v1.Session
-	(EndReason)(0),                // 32: quorate.v1.EndReason
-	(*Binding)(nil),               // 33: quorate.v1.Binding
-	(*NameUnbound)(nil),           // 34: quorate.v1.NameUnbound
-	(*ServiceInstance)(nil),       // 35: quorate.v1.ServiceInstance
-	(*UnplacedInstance)(nil),      // 36: quorate.v1.UnplacedInstance
-	(*BlockedService)(nil),        // 37: quorate.v1.BlockedService
-	(*NoRecovery)(nil),            // 38: quorate.v1.NoRecovery
-	(RecoveryStage)(0),            // 39: quorate.v1.RecoveryStage
-	(*durationpb.Duration)(nil),   // 40: google.protobuf.Duration
-	(*ResponseHeader)(nil),        // 41: quorate.v1.ResponseHeader
-	(*Bookmark)(nil),              // 42: quorate.v1.Bookmark
-	(*Recovery)(nil),              // 43: quorate.v1.Recovery
-	(SnapshotReason)(0),           // 44: quorate.v1.SnapshotReason
-	(*Barrier)(nil),               // 45: quorate.v1.Barrier
-	(ViewState)(0),                // 46: quorate.v1.ViewState
-	(*ViewId)(nil),                // 47: quorate.v1.ViewId
+	(*HistoryAction)(nil),         // 26: quorate.v1.HistoryAction
+	(*Refusal)(nil),               // 27: quorate.v1.Refusal
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
+	(*View)(nil),                  // 29: quorate.v1.View
+	(*TransitionStarted)(nil),     // 30: quorate.v1.TransitionStarted
+	(*ViewStable)(nil),            // 31: quorate.v1.ViewStable
+	(*Quorum)(nil),                // 32: quorate.v1.Quorum
+	(*Session)(nil),               // 33: quorate.v1.Session
+	(EndReason)(0),                // 34: quorate.v1.EndReason
+	(*Binding)(nil),               // 35: quorate.v1.Binding
+	(*NameUnbound)(nil),           // 36: quorate.v1.NameUnbound
+	(*ServiceInstance)(nil),       // 37: quorate.v1.ServiceInstance
+	(*UnplacedInstance)(nil),      // 38: quorate.v1.UnplacedInstance
+	(*BlockedService)(nil),        // 39: quorate.v1.BlockedService
+	(*NoRecovery)(nil),            // 40: quorate.v1.NoRecovery
+	(RecoveryStage)(0),            // 41: quorate.v1.RecoveryStage
+	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
+	(*ResponseHeader)(nil),        // 43: quorate.v1.ResponseHeader
+	(*Bookmark)(nil),              // 44: quorate.v1.Bookmark
+	(*Recovery)(nil),              // 45: quorate.v1.Recovery
+	(SnapshotReason)(0),           // 46: quorate.v1.SnapshotReason
+	(*Barrier)(nil),               // 47: quorate.v1.Barrier
+	(ViewState)(0),                // 48: quorate.v1.ViewState
+	(*Caller)(nil),                // 49: quorate.v1.Caller
+	(*ViewId)(nil),                // 50: quorate.v1.ViewId
 }
 var file_quorate_v1_event_proto_depIdxs = []int32{
-	26, // 0: quorate.v1.Event.observed_time:type_name -> google.protobuf.Timestamp
-	27, // 1: quorate.v1.Event.view:type_name -> quorate.v1.View
-	28, // 2: quorate.v1.Event.transition_started:type_name -> quorate.v1.TransitionStarted
-	29, // 3: quorate.v1.Event.view_stable:type_name -> quorate.v1.ViewStable
-	30, // 4: quorate.v1.Event.quorum:type_name -> quorate.v1.Quorum
+	28, // 0: quorate.v1.Event.observed_time:type_name -> google.protobuf.Timestamp
+	29, // 1: quorate.v1.Event.view:type_name -> quorate.v1.View
+	30, // 2: quorate.v1.Event.transition_started:type_name -> quorate.v1.TransitionStarted
+	31, // 3: quorate.v1.Event.view_stable:type_name -> quorate.v1.ViewStable
+	32, // 4: quorate.v1.Event.quorum:type_name -> quorate.v1.Quorum
 	4,  // 5: quorate.v1.Event.session:type_name -> quorate.v1.SessionChange
 	6,  // 6: quorate.v1.Event.name:type_name -> quorate.v1.NameChange
 	7,  // 7: quorate.v1.Event.barrier:type_name -> quorate.v1.BarrierStep
 	8,  // 8: quorate.v1.Event.recovery:type_name -> quorate.v1.RecoveryChange
-	31, // 9: quorate.v1.SessionChange.opened:type_name -> quorate.v1.Session
-	5,  // 10: quorate.v1.SessionChange.ended:type_name -> quorate.v1.SessionEnded
-	32, // 11: quorate.v1.SessionEnded.reason:type_name -> quorate.v1.EndReason
-	33, // 12: quorate.v1.NameChange.bound:type_name -> quorate.v1.Binding
-	34, // 13: quorate.v1.NameChange.unbound:type_name -> quorate.v1.NameUnbound
-	1,  // 14: quorate.v1.BarrierStep.kind:type_name -> quorate.v1.BarrierStepKind
-	9,  // 15: quorate.v1.RecoveryChange.step:type_name -> quorate.v1.RecoveryStep
-	35, // 16: quorate.v1.RecoveryChange.instance:type_name -> quorate.v1.ServiceInstance
-	35, // 17: quorate.v1.RecoveryChange.gone:type_name -> quorate.v1.ServiceInstance
-	36, // 18: quorate.v1.RecoveryChange.unplaced:type_name -> quorate.v1.UnplacedInstance
-	37, // 19: quorate.v1.RecoveryChange.blocked:type_name -> quorate.v1.BlockedService
-	38, // 20: quorate.v1.RecoveryChange.no_recovery:type_name -> quorate.v1.NoRecovery
-	39, // 21: quorate.v1.RecoveryStep.stage:type_name -> quorate.v1.RecoveryStage
-	40, // 22: quorate.v1.RecoveryStep.since:type_name -> google.protobuf.Duration
-	0,  // 23: quorate.v1.WatchEventsRequest.kinds:type_name -> quorate.v1.EventKind
-	41, // 24: quorate.v1.WatchEventsResponse.header:type_name -> quorate.v1.ResponseHeader
-	14, // 25: quorate.v1.WatchEventsResponse.snapshot:type_name -> quorate.v1.EventSnapshot
-	3,  // 26: quorate.v1.WatchEventsResponse.event:type_name -> quorate.v1.Event
-	42, // 27: quorate.v1.WatchEventsResponse.bookmark:type_name -> quorate.v1.Bookmark
-	13, // 28: quorate.v1.WatchEventsResponse.coordination:type_name -> quorate.v1.CoordinationSnapshot
-	12, // 29: quorate.v1.WatchEventsResponse.recovery:type_name -> quorate.v1.RecoverySnapshot
-	43, // 30: quorate.v1.RecoverySnapshot.recovery:type_name -> quorate.v1.Recovery
-	44, // 31: quorate.v1.CoordinationSnapshot.reason:type_name -> quorate.v1.SnapshotReason
-	31, // 32: quorate.v1.CoordinationSnapshot.sessions:type_name -> quorate.v1.Session
-	33, // 33: quorate.v1.CoordinationSnapshot.bindings:type_name -> quorate.v1.Binding
-	45, // 34: quorate.v1.CoordinationSnapshot.barriers:type_name -> quorate.v1.Barrier
-	44, // 35: quorate.v1.EventSnapshot.reason:type_name -> quorate.v1.SnapshotReason
-	27, // 36: quorate.v1.EventSnapshot.view:type_name -> quorate.v1.View
-	46, // 37: quorate.v1.EventSnapshot.state:type_name -> quorate.v1.ViewState
-	30, // 38: quorate.v1.EventSnapshot.quorum:type_name -> quorate.v1.Quorum
-	26, // 39: quorate.v1.ListEventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	41, // 40: quorate.v1.ListEventsResponse.header:type_name -> quorate.v1.ResponseHeader
-	3,  // 41: quorate.v1.ListEventsResponse.events:type_name -> quorate.v1.Event
-	26, // 42: quorate.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
-	18, // 43: quorate.v1.HistoryRecord.view:type_name -> quorate.v1.HistoryView
-	19, // 44: quorate.v1.HistoryRecord.grant:type_name -> quorate.v1.HistoryGrant
-	20, // 45: quorate.v1.HistoryRecord.setting:type_name -> quorate.v1.HistorySetting
-	21, // 46: quorate.v1.HistoryRecord.eviction:type_name -> quorate.v1.HistoryEviction
-	22, // 47: quorate.v1.HistoryRecord.restore:type_name -> quorate.v1.HistoryRestore
-	23, // 48: quorate.v1.HistoryRecord.forced:type_name -> quorate.v1.HistoryForced
-	47, // 49: quorate.v1.HistoryView.view_id:type_name -> quorate.v1.ViewId
-	47, // 50: quorate.v1.HistoryGrant.view_id:type_name -> quorate.v1.ViewId
-	26, // 51: quorate.v1.HistoryRestore.made_time:type_name -> google.protobuf.Timestamp
-	26, // 52: quorate.v1.ListHistoryRequest.since_time:type_name -> google.protobuf.Timestamp
-	26, // 53: quorate.v1.ListHistoryRequest.until_time:type_name -> google.protobuf.Timestamp
-	2,  // 54: quorate.v1.ListHistoryRequest.kinds:type_name -> quorate.v1.HistoryKind
-	41, // 55: quorate.v1.ListHistoryResponse.header:type_name -> quorate.v1.ResponseHeader
-	17, // 56: quorate.v1.ListHistoryResponse.records:type_name -> quorate.v1.HistoryRecord
-	10, // 57: quorate.v1.EventService.WatchEvents:input_type -> quorate.v1.WatchEventsRequest
-	15, // 58: quorate.v1.EventService.ListEvents:input_type -> quorate.v1.ListEventsRequest
-	24, // 59: quorate.v1.EventService.ListHistory:input_type -> quorate.v1.ListHistoryRequest
-	11, // 60: quorate.v1.EventService.WatchEvents:output_type -> quorate.v1.WatchEventsResponse
-	16, // 61: quorate.v1.EventService.ListEvents:output_type -> quorate.v1.ListEventsResponse
-	25, // 62: quorate.v1.EventService.ListHistory:output_type -> quorate.v1.ListHistoryResponse
-	60, // [60:63] is the sub-list for method output_type
-	57, // [57:60] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	27, // 9: quorate.v1.Event.refusal:type_name -> quorate.v1.Refusal
+	33, // 10: quorate.v1.SessionChange.opened:type_name -> quorate.v1.Session
+	5,  // 11: quorate.v1.SessionChange.ended:type_name -> quorate.v1.SessionEnded
+	34, // 12: quorate.v1.SessionEnded.reason:type_name -> quorate.v1.EndReason
+	35, // 13: quorate.v1.NameChange.bound:type_name -> quorate.v1.Binding
+	36, // 14: quorate.v1.NameChange.unbound:type_name -> quorate.v1.NameUnbound
+	1,  // 15: quorate.v1.BarrierStep.kind:type_name -> quorate.v1.BarrierStepKind
+	9,  // 16: quorate.v1.RecoveryChange.step:type_name -> quorate.v1.RecoveryStep
+	37, // 17: quorate.v1.RecoveryChange.instance:type_name -> quorate.v1.ServiceInstance
+	37, // 18: quorate.v1.RecoveryChange.gone:type_name -> quorate.v1.ServiceInstance
+	38, // 19: quorate.v1.RecoveryChange.unplaced:type_name -> quorate.v1.UnplacedInstance
+	39, // 20: quorate.v1.RecoveryChange.blocked:type_name -> quorate.v1.BlockedService
+	40, // 21: quorate.v1.RecoveryChange.no_recovery:type_name -> quorate.v1.NoRecovery
+	41, // 22: quorate.v1.RecoveryStep.stage:type_name -> quorate.v1.RecoveryStage
+	42, // 23: quorate.v1.RecoveryStep.since:type_name -> google.protobuf.Duration
+	0,  // 24: quorate.v1.WatchEventsRequest.kinds:type_name -> quorate.v1.EventKind
+	43, // 25: quorate.v1.WatchEventsResponse.header:type_name -> quorate.v1.ResponseHeader
+	14, // 26: quorate.v1.WatchEventsResponse.snapshot:type_name -> quorate.v1.EventSnapshot
+	3,  // 27: quorate.v1.WatchEventsResponse.event:type_name -> quorate.v1.Event
+	44, // 28: quorate.v1.WatchEventsResponse.bookmark:type_name -> quorate.v1.Bookmark
+	13, // 29: quorate.v1.WatchEventsResponse.coordination:type_name -> quorate.v1.CoordinationSnapshot
+	12, // 30: quorate.v1.WatchEventsResponse.recovery:type_name -> quorate.v1.RecoverySnapshot
+	45, // 31: quorate.v1.RecoverySnapshot.recovery:type_name -> quorate.v1.Recovery
+	46, // 32: quorate.v1.CoordinationSnapshot.reason:type_name -> quorate.v1.SnapshotReason
+	33, // 33: quorate.v1.CoordinationSnapshot.sessions:type_name -> quorate.v1.Session
+	35, // 34: quorate.v1.CoordinationSnapshot.bindings:type_name -> quorate.v1.Binding
+	47, // 35: quorate.v1.CoordinationSnapshot.barriers:type_name -> quorate.v1.Barrier
+	46, // 36: quorate.v1.EventSnapshot.reason:type_name -> quorate.v1.SnapshotReason
+	29, // 37: quorate.v1.EventSnapshot.view:type_name -> quorate.v1.View
+	48, // 38: quorate.v1.EventSnapshot.state:type_name -> quorate.v1.ViewState
+	32, // 39: quorate.v1.EventSnapshot.quorum:type_name -> quorate.v1.Quorum
+	28, // 40: quorate.v1.ListEventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	43, // 41: quorate.v1.ListEventsResponse.header:type_name -> quorate.v1.ResponseHeader
+	3,  // 42: quorate.v1.ListEventsResponse.events:type_name -> quorate.v1.Event
+	28, // 43: quorate.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	18, // 44: quorate.v1.HistoryRecord.view:type_name -> quorate.v1.HistoryView
+	19, // 45: quorate.v1.HistoryRecord.grant:type_name -> quorate.v1.HistoryGrant
+	20, // 46: quorate.v1.HistoryRecord.setting:type_name -> quorate.v1.HistorySetting
+	21, // 47: quorate.v1.HistoryRecord.eviction:type_name -> quorate.v1.HistoryEviction
+	22, // 48: quorate.v1.HistoryRecord.restore:type_name -> quorate.v1.HistoryRestore
+	23, // 49: quorate.v1.HistoryRecord.forced:type_name -> quorate.v1.HistoryForced
+	26, // 50: quorate.v1.HistoryRecord.action:type_name -> quorate.v1.HistoryAction
+	27, // 51: quorate.v1.HistoryRecord.refusal:type_name -> quorate.v1.Refusal
+	49, // 52: quorate.v1.HistoryRecord.caller:type_name -> quorate.v1.Caller
+	50, // 53: quorate.v1.HistoryView.view_id:type_name -> quorate.v1.ViewId
+	50, // 54: quorate.v1.HistoryGrant.view_id:type_name -> quorate.v1.ViewId
+	28, // 55: quorate.v1.HistoryRestore.made_time:type_name -> google.protobuf.Timestamp
+	28, // 56: quorate.v1.ListHistoryRequest.since_time:type_name -> google.protobuf.Timestamp
+	28, // 57: quorate.v1.ListHistoryRequest.until_time:type_name -> google.protobuf.Timestamp
+	2,  // 58: quorate.v1.ListHistoryRequest.kinds:type_name -> quorate.v1.HistoryKind
+	43, // 59: quorate.v1.ListHistoryResponse.header:type_name -> quorate.v1.ResponseHeader
+	17, // 60: quorate.v1.ListHistoryResponse.records:type_name -> quorate.v1.HistoryRecord
+	49, // 61: quorate.v1.Refusal.caller:type_name -> quorate.v1.Caller
+	10, // 62: quorate.v1.EventService.WatchEvents:input_type -> quorate.v1.WatchEventsRequest
+	15, // 63: quorate.v1.EventService.ListEvents:input_type -> quorate.v1.ListEventsRequest
+	24, // 64: quorate.v1.EventService.ListHistory:input_type -> quorate.v1.ListHistoryRequest
+	11, // 65: quorate.v1.EventService.WatchEvents:output_type -> quorate.v1.WatchEventsResponse
+	16, // 66: quorate.v1.EventService.ListEvents:output_type -> quorate.v1.ListEventsResponse
+	25, // 67: quorate.v1.EventService.ListHistory:output_type -> quorate.v1.ListHistoryResponse
+	65, // [65:68] is the sub-list for method output_type
+	62, // [62:65] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_event_proto_init() }
@@ -2643,6 +2851,7 @@ func file_quorate_v1_event_proto_init() {
 	file_quorate_v1_name_proto_init()
 	file_quorate_v1_quorum_proto_init()
 	file_quorate_v1_recovery_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_session_proto_init()
 	file_quorate_v1_event_proto_msgTypes[0].OneofWrappers = []any{
 		(*Event_View)(nil),
@@ -2653,6 +2862,7 @@ func file_quorate_v1_event_proto_init() {
 		(*Event_Name)(nil),
 		(*Event_Barrier)(nil),
 		(*Event_Recovery)(nil),
+		(*Event_Refusal)(nil),
 	}
 	file_quorate_v1_event_proto_msgTypes[1].OneofWrappers = []any{
 		(*SessionChange_Opened)(nil),
@@ -2684,6 +2894,8 @@ func file_quorate_v1_event_proto_init() {
 		(*HistoryRecord_Eviction)(nil),
 		(*HistoryRecord_Restore)(nil),
 		(*HistoryRecord_Forced)(nil),
+		(*HistoryRecord_Action)(nil),
+		(*HistoryRecord_Refusal)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2691,7 +2903,7 @@ func file_quorate_v1_event_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_event_proto_rawDesc), len(file_quorate_v1_event_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -573,7 +573,7 @@ var File_quorate_v1_hierarchy_proto protoreflect.FileDescriptor
 const file_quorate_v1_hierarchy_proto_rawDesc = "" +
 	"\n" +
 	"\x1aquorate/v1/hierarchy.proto\x12\n" +
-	"quorate.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\"\x13\n" +
+	"quorate.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\x13\n" +
 	"\x11ListLevelsRequest\"`\n" +
 	"\x12ListLevelsResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n" +
@@ -607,13 +607,13 @@ const file_quorate_v1_hierarchy_proto_rawDesc = "" +
 	"\fmember_count\x18\x05 \x01(\rR\vmemberCount\x12#\n" +
 	"\rservice_count\x18\x06 \x01(\rR\fserviceCount\x12\x18\n" +
 	"\atickets\x18\a \x03(\tR\atickets\x12\x1a\n" +
-	"\bproblems\x18\b \x03(\tR\bproblems2\xf8\x01\n" +
-	"\x10HierarchyService\x12K\n" +
+	"\bproblems\x18\b \x03(\tR\bproblems2\x8a\x02\n" +
+	"\x10HierarchyService\x12Q\n" +
 	"\n" +
-	"ListLevels\x12\x1d.quorate.v1.ListLevelsRequest\x1a\x1e.quorate.v1.ListLevelsResponse\x12H\n" +
-	"\tListSites\x12\x1c.quorate.v1.ListSitesRequest\x1a\x1d.quorate.v1.ListSitesResponse\x12M\n" +
+	"ListLevels\x12\x1d.quorate.v1.ListLevelsRequest\x1a\x1e.quorate.v1.ListLevelsResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
+	"\tListSites\x12\x1c.quorate.v1.ListSitesRequest\x1a\x1d.quorate.v1.ListSitesResponse\"\x04\xe8\xe0\x18\x03\x12S\n" +
 	"\n" +
-	"WatchSites\x12\x1d.quorate.v1.WatchSitesRequest\x1a\x1e.quorate.v1.WatchSitesResponse0\x01B\x9a\x01\n" +
+	"WatchSites\x12\x1d.quorate.v1.WatchSitesRequest\x1a\x1e.quorate.v1.WatchSitesResponse\"\x04\xe8\xe0\x18\x030\x01B\x9a\x01\n" +
 	"\rio.quorate.v1B\x0eHierarchyProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -677,6 +677,7 @@ func file_quorate_v1_hierarchy_proto_init() {
 	}
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_hierarchy_proto_msgTypes[5].OneofWrappers = []any{
 		(*WatchSitesResponse_Sites)(nil),
 		(*WatchSitesResponse_Bookmark)(nil),

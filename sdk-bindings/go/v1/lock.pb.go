@@ -959,7 +959,7 @@ var File_quorate_v1_lock_proto protoreflect.FileDescriptor
 const file_quorate_v1_lock_proto_rawDesc = "" +
 	"\n" +
 	"\x15quorate/v1/lock.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x15quorate/v1/name.proto\"\xbf\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xbf\x01\n" +
 	"\tLockClaim\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12(\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x14.quorate.v1.NameModeR\x04mode\x12\x14\n" +
@@ -1021,12 +1021,12 @@ const file_quorate_v1_lock_proto_rawDesc = "" +
 	"\adelayed\x18\x05 \x01(\bR\adelayed\x12!\n" +
 	"\fholder_count\x18\x06 \x01(\rR\vholderCount\x12\x14\n" +
 	"\x05limit\x18\a \x01(\rR\x05limit\x12<\n" +
-	"\freserved_for\x18\b \x01(\v2\x19.google.protobuf.DurationR\vreservedFor2\xba\x02\n" +
-	"\vLockService\x12N\n" +
-	"\vAcquireLock\x12\x1e.quorate.v1.AcquireLockRequest\x1a\x1f.quorate.v1.AcquireLockResponse\x12N\n" +
-	"\vReleaseLock\x12\x1e.quorate.v1.ReleaseLockRequest\x1a\x1f.quorate.v1.ReleaseLockResponse\x12G\n" +
-	"\bHoldLock\x12\x1b.quorate.v1.HoldLockRequest\x1a\x1c.quorate.v1.HoldLockResponse0\x01\x12B\n" +
-	"\aGetLock\x12\x1a.quorate.v1.GetLockRequest\x1a\x1b.quorate.v1.GetLockResponseB\x95\x01\n" +
+	"\freserved_for\x18\b \x01(\v2\x19.google.protobuf.DurationR\vreservedFor2\xd2\x02\n" +
+	"\vLockService\x12T\n" +
+	"\vAcquireLock\x12\x1e.quorate.v1.AcquireLockRequest\x1a\x1f.quorate.v1.AcquireLockResponse\"\x04\xe8\xe0\x18\x04\x12T\n" +
+	"\vReleaseLock\x12\x1e.quorate.v1.ReleaseLockRequest\x1a\x1f.quorate.v1.ReleaseLockResponse\"\x04\xe8\xe0\x18\x02\x12M\n" +
+	"\bHoldLock\x12\x1b.quorate.v1.HoldLockRequest\x1a\x1c.quorate.v1.HoldLockResponse\"\x04\xe8\xe0\x18\x040\x01\x12H\n" +
+	"\aGetLock\x12\x1a.quorate.v1.GetLockRequest\x1a\x1b.quorate.v1.GetLockResponse\"\x04\xe8\xe0\x18\x03B\x95\x01\n" +
 	"\rio.quorate.v1B\tLockProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -1111,6 +1111,7 @@ func file_quorate_v1_lock_proto_init() {
 	}
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_name_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_lock_proto_msgTypes[6].OneofWrappers = []any{
 		(*HoldLockResponse_Held)(nil),
 		(*HoldLockResponse_Extended)(nil),

@@ -38,6 +38,8 @@ const (
 	// The cursor is older than the stored history, unknown to this agent, or from before a new cluster was formed. The
 	// stream continues from this snapshot.
 	SnapshotReason_SNAPSHOT_REASON_HISTORY_DROPPED SnapshotReason = 4
+	// The access rules changed which paths the caller may see. Replace your state with this snapshot.
+	SnapshotReason_SNAPSHOT_REASON_ACCESS_CHANGED SnapshotReason = 5
 )
 
 // Enum value maps for SnapshotReason.
@@ -48,6 +50,7 @@ var (
 		2: "SNAPSHOT_REASON_RESUMED",
 		3: "SNAPSHOT_REASON_LAGGED",
 		4: "SNAPSHOT_REASON_HISTORY_DROPPED",
+		5: "SNAPSHOT_REASON_ACCESS_CHANGED",
 	}
 	SnapshotReason_value = map[string]int32{
 		"SNAPSHOT_REASON_UNSPECIFIED":     0,
@@ -55,6 +58,7 @@ var (
 		"SNAPSHOT_REASON_RESUMED":         2,
 		"SNAPSHOT_REASON_LAGGED":          3,
 		"SNAPSHOT_REASON_HISTORY_DROPPED": 4,
+		"SNAPSHOT_REASON_ACCESS_CHANGED":  5,
 	}
 )
 
@@ -1218,7 +1222,7 @@ var File_quorate_v1_membership_proto protoreflect.FileDescriptor
 const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\n" +
 	"\x1bquorate/v1/membership.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\"\x10\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x10\n" +
 	"\x0eGetViewRequest\"\x98\x01\n" +
 	"\x0fGetViewResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n" +
@@ -1284,21 +1288,22 @@ const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\x12ReadmitNodeRequest\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\"I\n" +
 	"\x13ReadmitNodeResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header*\xaa\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header*\xce\x01\n" +
 	"\x0eSnapshotReason\x12\x1f\n" +
 	"\x1bSNAPSHOT_REASON_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SNAPSHOT_REASON_START\x10\x01\x12\x1b\n" +
 	"\x17SNAPSHOT_REASON_RESUMED\x10\x02\x12\x1a\n" +
 	"\x16SNAPSHOT_REASON_LAGGED\x10\x03\x12#\n" +
-	"\x1fSNAPSHOT_REASON_HISTORY_DROPPED\x10\x042\x9b\x04\n" +
-	"\x11MembershipService\x12B\n" +
-	"\aGetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\x12H\n" +
-	"\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\x12B\n" +
-	"\aGetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\x12\\\n" +
-	"\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse0\x01\x12<\n" +
-	"\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\x12H\n" +
-	"\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\x12N\n" +
-	"\vReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponseB\x9b\x01\n" +
+	"\x1fSNAPSHOT_REASON_HISTORY_DROPPED\x10\x04\x12\"\n" +
+	"\x1eSNAPSHOT_REASON_ACCESS_CHANGED\x10\x052\xc5\x04\n" +
+	"\x11MembershipService\x12H\n" +
+	"\aGetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
+	"\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\"\x04\xe8\xe0\x18\x03\x12H\n" +
+	"\aGetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\"\x04\xe8\xe0\x18\x03\x12b\n" +
+	"\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\x030\x01\x12B\n" +
+	"\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\"\x04\xe8\xe0\x18\x05\x12N\n" +
+	"\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\"\x04\xe8\xe0\x18\x05\x12T\n" +
+	"\vReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05B\x9b\x01\n" +
 	"\rio.quorate.v1B\x0fMembershipProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -1399,6 +1404,7 @@ func file_quorate_v1_membership_proto_init() {
 		return
 	}
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_membership_proto_msgTypes[7].OneofWrappers = []any{
 		(*WatchMembershipResponse_Snapshot)(nil),
 		(*WatchMembershipResponse_View)(nil),

@@ -1382,7 +1382,7 @@ var File_quorate_v1_name_proto protoreflect.FileDescriptor
 const file_quorate_v1_name_proto_rawDesc = "" +
 	"\n" +
 	"\x15quorate/v1/name.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\"7\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"7\n" +
 	"\x05Token\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acounter\x18\x02 \x01(\x04R\acounter\"\xa1\x02\n" +
@@ -1478,16 +1478,16 @@ const file_quorate_v1_name_proto_rawDesc = "" +
 	"\x11END_REASON_CLOSED\x10\x01\x12\x16\n" +
 	"\x12END_REASON_EXPIRED\x10\x02\x12\x13\n" +
 	"\x0fEND_REASON_LOST\x10\x03\x12\x14\n" +
-	"\x10END_REASON_ENDED\x10\x042\xd7\x03\n" +
-	"\vNameService\x12E\n" +
-	"\bBindName\x12\x1b.quorate.v1.BindNameRequest\x1a\x1c.quorate.v1.BindNameResponse\x12K\n" +
+	"\x10END_REASON_ENDED\x10\x042\xfb\x03\n" +
+	"\vNameService\x12K\n" +
+	"\bBindName\x12\x1b.quorate.v1.BindNameRequest\x1a\x1c.quorate.v1.BindNameResponse\"\x04\xe8\xe0\x18\x04\x12Q\n" +
 	"\n" +
-	"UnbindName\x12\x1d.quorate.v1.UnbindNameRequest\x1a\x1e.quorate.v1.UnbindNameResponse\x12B\n" +
-	"\aGetName\x12\x1a.quorate.v1.GetNameRequest\x1a\x1b.quorate.v1.GetNameResponse\x12H\n" +
-	"\tListNames\x12\x1c.quorate.v1.ListNamesRequest\x1a\x1d.quorate.v1.ListNamesResponse\x12M\n" +
+	"UnbindName\x12\x1d.quorate.v1.UnbindNameRequest\x1a\x1e.quorate.v1.UnbindNameResponse\"\x04\xe8\xe0\x18\x02\x12H\n" +
+	"\aGetName\x12\x1a.quorate.v1.GetNameRequest\x1a\x1b.quorate.v1.GetNameResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
+	"\tListNames\x12\x1c.quorate.v1.ListNamesRequest\x1a\x1d.quorate.v1.ListNamesResponse\"\x04\xe8\xe0\x18\x03\x12S\n" +
 	"\n" +
-	"WatchNames\x12\x1d.quorate.v1.WatchNamesRequest\x1a\x1e.quorate.v1.WatchNamesResponse0\x01\x12W\n" +
-	"\x0eEndReservation\x12!.quorate.v1.EndReservationRequest\x1a\".quorate.v1.EndReservationResponseB\x95\x01\n" +
+	"WatchNames\x12\x1d.quorate.v1.WatchNamesRequest\x1a\x1e.quorate.v1.WatchNamesResponse\"\x04\xe8\xe0\x18\x030\x01\x12]\n" +
+	"\x0eEndReservation\x12!.quorate.v1.EndReservationRequest\x1a\".quorate.v1.EndReservationResponse\"\x04\xe8\xe0\x18\x05B\x95\x01\n" +
 	"\rio.quorate.v1B\tNameProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -1583,6 +1583,7 @@ func file_quorate_v1_name_proto_init() {
 	}
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_name_proto_msgTypes[2].OneofWrappers = []any{}
 	file_quorate_v1_name_proto_msgTypes[4].OneofWrappers = []any{}
 	file_quorate_v1_name_proto_msgTypes[11].OneofWrappers = []any{

@@ -1124,7 +1124,7 @@ var File_quorate_v1_quorum_proto protoreflect.FileDescriptor
 const file_quorate_v1_quorum_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/quorum.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\"\xcd\x02\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xcd\x02\n" +
 	"\x06Quorum\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12+\n" +
@@ -1203,15 +1203,15 @@ const file_quorate_v1_quorum_proto_rawDesc = "" +
 	"\tVoterMode\x12\x1a\n" +
 	"\x16VOTER_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fVOTER_MODE_AUTO\x10\x01\x12\x15\n" +
-	"\x11VOTER_MODE_PINNED\x10\x022\xf4\x03\n" +
-	"\rQuorumService\x12H\n" +
-	"\tGetQuorum\x12\x1c.quorate.v1.GetQuorumRequest\x1a\x1d.quorate.v1.GetQuorumResponse\x12P\n" +
-	"\vWatchQuorum\x12\x1e.quorate.v1.WatchQuorumRequest\x1a\x1f.quorate.v1.WatchQuorumResponse0\x01\x12K\n" +
+	"\x11VOTER_MODE_PINNED\x10\x022\x98\x04\n" +
+	"\rQuorumService\x12N\n" +
+	"\tGetQuorum\x12\x1c.quorate.v1.GetQuorumRequest\x1a\x1d.quorate.v1.GetQuorumResponse\"\x04\xe8\xe0\x18\x01\x12V\n" +
+	"\vWatchQuorum\x12\x1e.quorate.v1.WatchQuorumRequest\x1a\x1f.quorate.v1.WatchQuorumResponse\"\x04\xe8\xe0\x18\x010\x01\x12Q\n" +
 	"\n" +
-	"ListVoters\x12\x1d.quorate.v1.ListVotersRequest\x1a\x1e.quorate.v1.ListVotersResponse\x12H\n" +
-	"\tSetVoters\x12\x1c.quorate.v1.SetVotersRequest\x1a\x1d.quorate.v1.SetVotersResponse\x12T\n" +
-	"\rExplainQuorum\x12 .quorate.v1.ExplainQuorumRequest\x1a!.quorate.v1.ExplainQuorumResponse\x12Z\n" +
-	"\x0fForceNewCluster\x12\".quorate.v1.ForceNewClusterRequest\x1a#.quorate.v1.ForceNewClusterResponseB\x97\x01\n" +
+	"ListVoters\x12\x1d.quorate.v1.ListVotersRequest\x1a\x1e.quorate.v1.ListVotersResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
+	"\tSetVoters\x12\x1c.quorate.v1.SetVotersRequest\x1a\x1d.quorate.v1.SetVotersResponse\"\x04\xe8\xe0\x18\x05\x12Z\n" +
+	"\rExplainQuorum\x12 .quorate.v1.ExplainQuorumRequest\x1a!.quorate.v1.ExplainQuorumResponse\"\x04\xe8\xe0\x18\x03\x12`\n" +
+	"\x0fForceNewCluster\x12\".quorate.v1.ForceNewClusterRequest\x1a#.quorate.v1.ForceNewClusterResponse\"\x04\xe8\xe0\x18\bB\x97\x01\n" +
 	"\rio.quorate.v1B\vQuorumProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -1295,6 +1295,7 @@ func file_quorate_v1_quorum_proto_init() {
 	}
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_quorum_proto_msgTypes[4].OneofWrappers = []any{
 		(*WatchQuorumResponse_Quorum)(nil),
 		(*WatchQuorumResponse_Bookmark)(nil),

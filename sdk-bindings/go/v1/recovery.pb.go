@@ -5185,7 +5185,7 @@ var File_quorate_v1_recovery_proto protoreflect.FileDescriptor
 const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\n" +
 	"\x19quorate/v1/recovery.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\"\xc4\t\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xc4\t\n" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12/\n" +
@@ -5559,17 +5559,17 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"LatePolicy\x12\x1b\n" +
 	"\x17LATE_POLICY_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13LATE_POLICY_ISOLATE\x10\x01\x12\x14\n" +
-	"\x10LATE_POLICY_WAIT\x10\x022\xaf\x06\n" +
-	"\x0fRecoveryService\x12T\n" +
-	"\rApplyServices\x12 .quorate.v1.ApplyServicesRequest\x1a!.quorate.v1.ApplyServicesResponse\x12Q\n" +
-	"\fListServices\x12\x1f.quorate.v1.ListServicesRequest\x1a .quorate.v1.ListServicesResponse\x12W\n" +
-	"\x0eControlService\x12!.quorate.v1.ControlServiceRequest\x1a\".quorate.v1.ControlServiceResponse\x12N\n" +
-	"\vGetRecovery\x12\x1e.quorate.v1.GetRecoveryRequest\x1a\x1f.quorate.v1.GetRecoveryResponse\x12V\n" +
-	"\rWatchRecovery\x12 .quorate.v1.WatchRecoveryRequest\x1a!.quorate.v1.WatchRecoveryResponse0\x01\x12Z\n" +
-	"\x0fExplainRecovery\x12\".quorate.v1.ExplainRecoveryRequest\x1a#.quorate.v1.ExplainRecoveryResponse\x12`\n" +
-	"\x11ReadServiceOutput\x12$.quorate.v1.ReadServiceOutputRequest\x1a%.quorate.v1.ReadServiceOutputResponse\x12`\n" +
-	"\x11ListServiceAgents\x12$.quorate.v1.ListServiceAgentsRequest\x1a%.quorate.v1.ListServiceAgentsResponse\x12R\n" +
-	"\vParticipate\x12\x1e.quorate.v1.ParticipateRequest\x1a\x1f.quorate.v1.ParticipateResponse(\x010\x01B\x99\x01\n" +
+	"\x10LATE_POLICY_WAIT\x10\x022\xe5\x06\n" +
+	"\x0fRecoveryService\x12Z\n" +
+	"\rApplyServices\x12 .quorate.v1.ApplyServicesRequest\x1a!.quorate.v1.ApplyServicesResponse\"\x04\xe8\xe0\x18\a\x12W\n" +
+	"\fListServices\x12\x1f.quorate.v1.ListServicesRequest\x1a .quorate.v1.ListServicesResponse\"\x04\xe8\xe0\x18\x03\x12]\n" +
+	"\x0eControlService\x12!.quorate.v1.ControlServiceRequest\x1a\".quorate.v1.ControlServiceResponse\"\x04\xe8\xe0\x18\x06\x12T\n" +
+	"\vGetRecovery\x12\x1e.quorate.v1.GetRecoveryRequest\x1a\x1f.quorate.v1.GetRecoveryResponse\"\x04\xe8\xe0\x18\x03\x12\\\n" +
+	"\rWatchRecovery\x12 .quorate.v1.WatchRecoveryRequest\x1a!.quorate.v1.WatchRecoveryResponse\"\x04\xe8\xe0\x18\x030\x01\x12`\n" +
+	"\x0fExplainRecovery\x12\".quorate.v1.ExplainRecoveryRequest\x1a#.quorate.v1.ExplainRecoveryResponse\"\x04\xe8\xe0\x18\x03\x12f\n" +
+	"\x11ReadServiceOutput\x12$.quorate.v1.ReadServiceOutputRequest\x1a%.quorate.v1.ReadServiceOutputResponse\"\x04\xe8\xe0\x18\x03\x12f\n" +
+	"\x11ListServiceAgents\x12$.quorate.v1.ListServiceAgentsRequest\x1a%.quorate.v1.ListServiceAgentsResponse\"\x04\xe8\xe0\x18\x03\x12X\n" +
+	"\vParticipate\x12\x1e.quorate.v1.ParticipateRequest\x1a\x1f.quorate.v1.ParticipateResponse\"\x04\xe8\xe0\x18\x04(\x010\x01B\x99\x01\n" +
 	"\rio.quorate.v1B\rRecoveryProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -5793,6 +5793,7 @@ func file_quorate_v1_recovery_proto_init() {
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
 	file_quorate_v1_name_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_recovery_proto_msgTypes[0].OneofWrappers = []any{
 		(*Service_Program)(nil),
 		(*Service_Task)(nil),

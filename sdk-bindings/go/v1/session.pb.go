@@ -48,8 +48,10 @@ type Session struct {
 	PathCount uint32 `protobuf:"varint,9,opt,name=path_count,json=pathCount,proto3" json:"path_count,omitempty"`
 	// Number of barriers that the session has entered.
 	BarrierPathCount uint32 `protobuf:"varint,10,opt,name=barrier_path_count,json=barrierPathCount,proto3" json:"barrier_path_count,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The account that opened the session; empty for the sessions of agents.
+	Account       string `protobuf:"bytes,11,opt,name=account,proto3" json:"account,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
@@ -150,6 +152,13 @@ func (x *Session) GetBarrierPathCount() uint32 {
 		return x.BarrierPathCount
 	}
 	return 0
+}
+
+func (x *Session) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
 }
 
 // Request message for OpenSession.
@@ -839,7 +848,7 @@ var File_quorate_v1_session_proto protoreflect.FileDescriptor
 const file_quorate_v1_session_proto_rawDesc = "" +
 	"\n" +
 	"\x18quorate/v1/session.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\"\xd5\x02\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\xef\x02\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\tR\tsessionId\x12\x14\n" +
@@ -853,7 +862,8 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\n" +
 	"path_count\x18\t \x01(\rR\tpathCount\x12,\n" +
 	"\x12barrier_path_count\x18\n" +
-	" \x01(\rR\x10barrierPathCount\"\xab\x01\n" +
+	" \x01(\rR\x10barrierPathCount\x12\x18\n" +
+	"\aaccount\x18\v \x01(\tR\aaccount\"\xab\x01\n" +
 	"\x12OpenSessionRequest\x12+\n" +
 	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
@@ -899,16 +909,16 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\vrelease_now\x18\x02 \x01(\bR\n" +
 	"releaseNow\"H\n" +
 	"\x12EndSessionResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header2\xee\x03\n" +
-	"\x0eSessionService\x12N\n" +
-	"\vOpenSession\x12\x1e.quorate.v1.OpenSessionRequest\x1a\x1f.quorate.v1.OpenSessionResponse\x12L\n" +
-	"\tKeepAlive\x12\x1c.quorate.v1.KeepAliveRequest\x1a\x1d.quorate.v1.KeepAliveResponse(\x010\x01\x12K\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header2\x92\x04\n" +
+	"\x0eSessionService\x12T\n" +
+	"\vOpenSession\x12\x1e.quorate.v1.OpenSessionRequest\x1a\x1f.quorate.v1.OpenSessionResponse\"\x04\xe8\xe0\x18\x04\x12R\n" +
+	"\tKeepAlive\x12\x1c.quorate.v1.KeepAliveRequest\x1a\x1d.quorate.v1.KeepAliveResponse\"\x04\xe8\xe0\x18\x02(\x010\x01\x12Q\n" +
 	"\n" +
-	"GetSession\x12\x1d.quorate.v1.GetSessionRequest\x1a\x1e.quorate.v1.GetSessionResponse\x12Q\n" +
-	"\fListSessions\x12\x1f.quorate.v1.ListSessionsRequest\x1a .quorate.v1.ListSessionsResponse\x12Q\n" +
-	"\fCloseSession\x12\x1f.quorate.v1.CloseSessionRequest\x1a .quorate.v1.CloseSessionResponse\x12K\n" +
+	"GetSession\x12\x1d.quorate.v1.GetSessionRequest\x1a\x1e.quorate.v1.GetSessionResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
+	"\fListSessions\x12\x1f.quorate.v1.ListSessionsRequest\x1a .quorate.v1.ListSessionsResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
+	"\fCloseSession\x12\x1f.quorate.v1.CloseSessionRequest\x1a .quorate.v1.CloseSessionResponse\"\x04\xe8\xe0\x18\x02\x12Q\n" +
 	"\n" +
-	"EndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponseB\x98\x01\n" +
+	"EndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponse\"\x04\xe8\xe0\x18\x05B\x98\x01\n" +
 	"\rio.quorate.v1B\fSessionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
@@ -982,6 +992,7 @@ func file_quorate_v1_session_proto_init() {
 		return
 	}
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_rights_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

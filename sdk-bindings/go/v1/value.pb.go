@@ -1268,7 +1268,7 @@ var File_quorate_v1_value_proto protoreflect.FileDescriptor
 const file_quorate_v1_value_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/value.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\"\xca\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xca\x01\n" +
 	"\x05Value\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12)\n" +
@@ -1355,15 +1355,15 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"\x04more\x18\x03 \x01(\bR\x04more\">\n" +
 	"\fValueDeleted\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision2\xde\x03\n" +
-	"\fValueService\x12E\n" +
-	"\bGetValue\x12\x1b.quorate.v1.GetValueRequest\x1a\x1c.quorate.v1.GetValueResponse\x12E\n" +
-	"\bPutValue\x12\x1b.quorate.v1.PutValueRequest\x1a\x1c.quorate.v1.PutValueResponse\x12N\n" +
-	"\vDeleteValue\x12\x1e.quorate.v1.DeleteValueRequest\x1a\x1f.quorate.v1.DeleteValueResponse\x12Q\n" +
-	"\fChangeValues\x12\x1f.quorate.v1.ChangeValuesRequest\x1a .quorate.v1.ChangeValuesResponse\x12K\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision2\x82\x04\n" +
+	"\fValueService\x12K\n" +
+	"\bGetValue\x12\x1b.quorate.v1.GetValueRequest\x1a\x1c.quorate.v1.GetValueResponse\"\x04\xe8\xe0\x18\x03\x12K\n" +
+	"\bPutValue\x12\x1b.quorate.v1.PutValueRequest\x1a\x1c.quorate.v1.PutValueResponse\"\x04\xe8\xe0\x18\x04\x12T\n" +
+	"\vDeleteValue\x12\x1e.quorate.v1.DeleteValueRequest\x1a\x1f.quorate.v1.DeleteValueResponse\"\x04\xe8\xe0\x18\x04\x12W\n" +
+	"\fChangeValues\x12\x1f.quorate.v1.ChangeValuesRequest\x1a .quorate.v1.ChangeValuesResponse\"\x04\xe8\xe0\x18\x04\x12Q\n" +
 	"\n" +
-	"ListValues\x12\x1d.quorate.v1.ListValuesRequest\x1a\x1e.quorate.v1.ListValuesResponse\x12P\n" +
-	"\vWatchValues\x12\x1e.quorate.v1.WatchValuesRequest\x1a\x1f.quorate.v1.WatchValuesResponse0\x01B\x96\x01\n" +
+	"ListValues\x12\x1d.quorate.v1.ListValuesRequest\x1a\x1e.quorate.v1.ListValuesResponse\"\x04\xe8\xe0\x18\x03\x12V\n" +
+	"\vWatchValues\x12\x1e.quorate.v1.WatchValuesRequest\x1a\x1f.quorate.v1.WatchValuesResponse\"\x04\xe8\xe0\x18\x030\x01B\x96\x01\n" +
 	"\rio.quorate.v1B\n" +
 	"ValueProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
@@ -1459,6 +1459,7 @@ func file_quorate_v1_value_proto_init() {
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
 	file_quorate_v1_name_proto_init()
+	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_value_proto_msgTypes[1].OneofWrappers = []any{
 		(*ValueCondition_ModifiedRevision)(nil),
 		(*ValueCondition_OlderThan)(nil),

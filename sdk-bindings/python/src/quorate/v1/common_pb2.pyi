@@ -200,6 +200,7 @@ class ResponseHeader(_message.Message):
     VIEW_ID_FIELD_NUMBER: _builtins.int
     EPOCH_FIELD_NUMBER: _builtins.int
     REVISION_FIELD_NUMBER: _builtins.int
+    FILTERED_FIELD_NUMBER: _builtins.int
     cluster_id: _builtins.str
     """Name of the cluster to which the answering node belongs."""
     node_name: _builtins.str
@@ -210,6 +211,10 @@ class ResponseHeader(_message.Message):
     """Revision of the data that the response shows. Sessions, names, locks, elections and barriers share one revision.
     Durable values have their own, and so has the cluster database (settings, services, history). 0 if the response
     shows none of these.
+    """
+    filtered: _builtins.bool
+    """Set in lists and watches when access rules hide some of the requested paths from the caller. It does not say
+    whether anything exists at these paths.
     """
     @_builtins.property
     def view_id(self) -> Global___ViewId:
@@ -223,10 +228,11 @@ class ResponseHeader(_message.Message):
         view_id: Global___ViewId | None = ...,
         epoch: _builtins.int = ...,
         revision: _builtins.int = ...,
+        filtered: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["view_id", b"view_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_id", b"cluster_id", "epoch", b"epoch", "node_name", b"node_name", "revision", b"revision", "view_id", b"view_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_id", b"cluster_id", "epoch", b"epoch", "filtered", b"filtered", "node_name", b"node_name", "revision", b"revision", "view_id", b"view_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -679,3 +685,37 @@ class Channel(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___Channel: _TypeAlias = Channel  # noqa: Y015
+
+@_typing.final
+class Caller(_message.Message):
+    """Who made a call."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: _builtins.int
+    CREDENTIAL_FIELD_NUMBER: _builtins.int
+    ADDRESS_FIELD_NUMBER: _builtins.int
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    account: _builtins.str
+    """Its account; "anonymous" if it has none."""
+    credential: _builtins.str
+    """The credential that identified it, such as "os:alice" or "key:3f9a01c2d4e5"; empty if it showed none."""
+    address: _builtins.str
+    """The IP address that it called from, or "socket" for a Unix socket."""
+    node_name: _builtins.str
+    """The agent that it called."""
+    def __init__(
+        self,
+        *,
+        account: _builtins.str = ...,
+        credential: _builtins.str = ...,
+        address: _builtins.str = ...,
+        node_name: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["account", b"account", "address", b"address", "credential", b"credential", "node_name", b"node_name"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Caller: _TypeAlias = Caller  # noqa: Y015

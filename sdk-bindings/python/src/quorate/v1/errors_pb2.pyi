@@ -152,6 +152,14 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     recently. The metadata "path" names the value, and "modified_revision" has its revision, or 0 if it does not exist.
     Nothing was changed. Read the value and retry.
     """
+    ERROR_REASON_ACCESS_DENIED: _ErrorReason.ValueType  # 36
+    """PERMISSION_DENIED: the access rules do not allow the call. The metadata "account" names the caller, and "lacks"
+    what it needs. Do not retry: show another credential, or change the rules.
+    """
+    ERROR_REASON_BAD_KEY: _ErrorReason.ValueType  # 37
+    """UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
+    retry: use another key.
+    """
 
 class ErrorReason(_ErrorReason, metaclass=_ErrorReasonEnumTypeWrapper):
     """Reason why a call failed. Every error has a canonical gRPC status code and one google.rpc.ErrorInfo in its details.
@@ -289,5 +297,13 @@ ERROR_REASON_VALUE_CHANGED: ErrorReason.ValueType  # 35
 """ABORTED: a condition on a durable value does not hold: the value was last changed at another revision, or more
 recently. The metadata "path" names the value, and "modified_revision" has its revision, or 0 if it does not exist.
 Nothing was changed. Read the value and retry.
+"""
+ERROR_REASON_ACCESS_DENIED: ErrorReason.ValueType  # 36
+"""PERMISSION_DENIED: the access rules do not allow the call. The metadata "account" names the caller, and "lacks"
+what it needs. Do not retry: show another credential, or change the rules.
+"""
+ERROR_REASON_BAD_KEY: ErrorReason.ValueType  # 37
+"""UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
+retry: use another key.
 """
 Global___ErrorReason: _TypeAlias = ErrorReason  # noqa: Y015

@@ -52,6 +52,10 @@ class _EventKindEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_EventKind.V
     """The state of a barrier changed."""
     EVENT_KIND_RECOVERY: _EventKind.ValueType  # 8
     """Service or recovery status changed."""
+    EVENT_KIND_REFUSAL: _EventKind.ValueType  # 9
+    """The answering agent refused calls. Sent only on request, and requires the right `root`. A cursor does not resume
+    these events: ListHistory has those of all agents.
+    """
 
 class EventKind(_EventKind, metaclass=_EventKindEnumTypeWrapper):
     """Kind of an event."""
@@ -74,6 +78,10 @@ EVENT_KIND_BARRIER: EventKind.ValueType  # 7
 """The state of a barrier changed."""
 EVENT_KIND_RECOVERY: EventKind.ValueType  # 8
 """Service or recovery status changed."""
+EVENT_KIND_REFUSAL: EventKind.ValueType  # 9
+"""The answering agent refused calls. Sent only on request, and requires the right `root`. A cursor does not resume
+these events: ListHistory has those of all agents.
+"""
 Global___EventKind: _TypeAlias = EventKind  # noqa: Y015
 
 class _BarrierStepKind:
@@ -140,6 +148,12 @@ class _HistoryKindEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_HistoryKi
     """A backup was restored."""
     HISTORY_KIND_FORCED: _HistoryKind.ValueType  # 6
     """An operator formed a new cluster with ForceNewCluster."""
+    HISTORY_KIND_ACTION: _HistoryKind.ValueType  # 7
+    """A change of access rules, or an action of an operator that has no other record."""
+    HISTORY_KIND_REFUSAL: _HistoryKind.ValueType  # 8
+    """Refused calls. They have a history of their own, with its own numbers and the last 1,024 records. Request this
+    kind alone; it requires the right `root`.
+    """
 
 class HistoryKind(_HistoryKind, metaclass=_HistoryKindEnumTypeWrapper):
     """Kind of a record in the history of the cluster database."""
@@ -158,6 +172,12 @@ HISTORY_KIND_RESTORE: HistoryKind.ValueType  # 5
 """A backup was restored."""
 HISTORY_KIND_FORCED: HistoryKind.ValueType  # 6
 """An operator formed a new cluster with ForceNewCluster."""
+HISTORY_KIND_ACTION: HistoryKind.ValueType  # 7
+"""A change of access rules, or an action of an operator that has no other record."""
+HISTORY_KIND_REFUSAL: HistoryKind.ValueType  # 8
+"""Refused calls. They have a history of their own, with its own numbers and the last 1,024 records. Request this
+kind alone; it requires the right `root`.
+"""
 Global___HistoryKind: _TypeAlias = HistoryKind  # noqa: Y015
 
 @_typing.final
@@ -176,6 +196,7 @@ class Event(_message.Message):
     NAME_FIELD_NUMBER: _builtins.int
     BARRIER_FIELD_NUMBER: _builtins.int
     RECOVERY_FIELD_NUMBER: _builtins.int
+    REFUSAL_FIELD_NUMBER: _builtins.int
     cursor: _builtins.str
     """Position of this event. Pass it to any agent of the cluster to resume a stream after this event."""
     @_builtins.property
@@ -216,6 +237,10 @@ class Event(_message.Message):
     def recovery(self) -> Global___RecoveryChange:
         """Service or recovery status changed."""
 
+    @_builtins.property
+    def refusal(self) -> Global___Refusal:
+        """The answering agent refused calls."""
+
     def __init__(
         self,
         *,
@@ -229,12 +254,13 @@ class Event(_message.Message):
         name: Global___NameChange | None = ...,
         barrier: Global___BarrierStep | None = ...,
         recovery: Global___RecoveryChange | None = ...,
+        refusal: Global___Refusal | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "kind", b"kind", "name", b"name", "observed_time", b"observed_time", "quorum", b"quorum", "recovery", b"recovery", "session", b"session", "transition_started", b"transition_started", "view", b"view", "view_stable", b"view_stable"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "kind", b"kind", "name", b"name", "observed_time", b"observed_time", "quorum", b"quorum", "recovery", b"recovery", "refusal", b"refusal", "session", b"session", "transition_started", b"transition_started", "view", b"view", "view_stable", b"view_stable"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "cursor", b"cursor", "kind", b"kind", "name", b"name", "observed_time", b"observed_time", "quorum", b"quorum", "recovery", b"recovery", "session", b"session", "transition_started", b"transition_started", "view", b"view", "view_stable", b"view_stable"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "cursor", b"cursor", "kind", b"kind", "name", b"name", "observed_time", b"observed_time", "quorum", b"quorum", "recovery", b"recovery", "refusal", b"refusal", "session", b"session", "transition_started", b"transition_started", "view", b"view", "view_stable", b"view_stable"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["view", "transition_started", "view_stable", "quorum", "session", "name", "barrier", "recovery"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["view", "transition_started", "view_stable", "quorum", "session", "name", "barrier", "recovery", "refusal"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -499,7 +525,9 @@ class WatchEventsRequest(_message.Message):
     """Sends only names and barriers whose paths begin with this prefix: at most 1,024 bytes. Empty means all."""
     @_builtins.property
     def kinds(self) -> _containers.RepeatedScalarFieldContainer[Global___EventKind.ValueType]:
-        """Kinds of events to send; empty means all. Any cursor can resume a stream, whatever its filter was. But if a stream
+        """Kinds of events to send; empty means all but refusals.
+
+        Any cursor can resume a stream, whatever its filter was. But if a stream
         had no sessions, names or barriers, its cursors have no position for them, and a resumed stream that has them
         starts with a new CoordinationSnapshot.
         """
@@ -788,6 +816,9 @@ class HistoryRecord(_message.Message):
     EVICTION_FIELD_NUMBER: _builtins.int
     RESTORE_FIELD_NUMBER: _builtins.int
     FORCED_FIELD_NUMBER: _builtins.int
+    ACTION_FIELD_NUMBER: _builtins.int
+    REFUSAL_FIELD_NUMBER: _builtins.int
+    CALLER_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """Number of the record. It rises by one with each record."""
     epoch: _builtins.int
@@ -820,6 +851,18 @@ class HistoryRecord(_message.Message):
     def forced(self) -> Global___HistoryForced:
         """An operator formed a new cluster with ForceNewCluster."""
 
+    @_builtins.property
+    def action(self) -> Global___HistoryAction:
+        """A change of access rules, or an action of an operator."""
+
+    @_builtins.property
+    def refusal(self) -> Global___Refusal:
+        """Refused calls."""
+
+    @_builtins.property
+    def caller(self) -> _common_pb2.Caller:
+        """The caller that asked for it; unset for what the cluster did by itself."""
+
     def __init__(
         self,
         *,
@@ -832,12 +875,15 @@ class HistoryRecord(_message.Message):
         eviction: Global___HistoryEviction | None = ...,
         restore: Global___HistoryRestore | None = ...,
         forced: Global___HistoryForced | None = ...,
+        action: Global___HistoryAction | None = ...,
+        refusal: Global___Refusal | None = ...,
+        caller: _common_pb2.Caller | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["eviction", b"eviction", "forced", b"forced", "grant", b"grant", "kind", b"kind", "restore", b"restore", "setting", b"setting", "time", b"time", "view", b"view"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "caller", b"caller", "eviction", b"eviction", "forced", b"forced", "grant", b"grant", "kind", b"kind", "refusal", b"refusal", "restore", b"restore", "setting", b"setting", "time", b"time", "view", b"view"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["epoch", b"epoch", "eviction", b"eviction", "forced", b"forced", "grant", b"grant", "kind", b"kind", "number", b"number", "restore", b"restore", "setting", b"setting", "time", b"time", "view", b"view"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "caller", b"caller", "epoch", b"epoch", "eviction", b"eviction", "forced", b"forced", "grant", b"grant", "kind", b"kind", "number", b"number", "refusal", b"refusal", "restore", b"restore", "setting", b"setting", "time", b"time", "view", b"view"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["view", "grant", "setting", "eviction", "restore", "forced"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["view", "grant", "setting", "eviction", "restore", "forced", "action", "refusal"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -1048,7 +1094,7 @@ class ListHistoryRequest(_message.Message):
 
     @_builtins.property
     def kinds(self) -> _containers.RepeatedScalarFieldContainer[Global___HistoryKind.ValueType]:
-        """Kinds of records to list; empty means all."""
+        """Kinds of records to list; empty means all but refusals."""
 
     def __init__(
         self,
@@ -1104,3 +1150,57 @@ class ListHistoryResponse(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___ListHistoryResponse: _TypeAlias = ListHistoryResponse  # noqa: Y015
+
+@_typing.final
+class HistoryAction(_message.Message):
+    """A change of access rules, or an action of an operator."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    TEXT_FIELD_NUMBER: _builtins.int
+    text: _builtins.str
+    """What was done. It may name paths, so it is empty for a caller from whom a space is hidden."""
+    def __init__(
+        self,
+        *,
+        text: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["text", b"text"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___HistoryAction: _TypeAlias = HistoryAction  # noqa: Y015
+
+@_typing.final
+class Refusal(_message.Message):
+    """Refused calls of one caller. An agent reports the first ones at once, and later ones once a minute."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    CALLER_FIELD_NUMBER: _builtins.int
+    TEXT_FIELD_NUMBER: _builtins.int
+    COUNT_FIELD_NUMBER: _builtins.int
+    text: _builtins.str
+    """The method, and what the caller lacked."""
+    count: _builtins.int
+    """The number of calls."""
+    @_builtins.property
+    def caller(self) -> _common_pb2.Caller:
+        """The caller; unset in a summary of many callers."""
+
+    def __init__(
+        self,
+        *,
+        caller: _common_pb2.Caller | None = ...,
+        text: _builtins.str = ...,
+        count: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["caller", b"caller"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["caller", b"caller", "count", b"count", "text", b"text"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Refusal: _TypeAlias = Refusal  # noqa: Y015

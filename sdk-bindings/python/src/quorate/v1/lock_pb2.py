@@ -25,9 +25,10 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb2
 from quorate.v1 import common_pb2 as quorate_dot_v1_dot_common__pb2
 from quorate.v1 import name_pb2 as quorate_dot_v1_dot_name__pb2
+from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15quorate/v1/lock.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x15quorate/v1/name.proto\"\xbf\x01\n\tLockClaim\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12(\n\x04mode\x18\x02 \x01(\x0e\x32\x14.quorate.v1.NameModeR\x04mode\x12\x14\n\x05limit\x18\x03 \x01(\rR\x05limit\x12\x14\n\x05value\x18\x04 \x01(\x0cR\x05value\x12/\n\x05\x64\x65lay\x18\x05 \x01(\x0b\x32\x19.google.protobuf.DurationR\x05\x64\x65lay\x12\x17\n\x07no_wait\x18\x06 \x01(\x08R\x06noWait\"z\n\x12\x41\x63quireLockRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12+\n\x05\x63laim\x18\x02 \x01(\x0b\x32\x15.quorate.v1.LockClaimR\x05\x63laim\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"r\n\x13\x41\x63quireLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05token\x18\x02 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\"\x8a\x01\n\x12ReleaseLockRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\'\n\x05token\x18\x03 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\"I\n\x13ReleaseLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x9b\x01\n\x0fHoldLockRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12+\n\x05\x63laim\x18\x02 \x01(\x0b\x32\x15.quorate.v1.LockClaimR\x05\x63laim\x12+\n\x03ttl\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05label\x18\x04 \x01(\tR\x05label\"\x93\x02\n\x10HoldLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n\x04held\x18\x02 \x01(\x0b\x32\x14.quorate.v1.LockHeldH\x00R\x04held\x12\x36\n\x08\x65xtended\x18\x03 \x01(\x0b\x32\x18.quorate.v1.LockExtendedH\x00R\x08\x65xtended\x12*\n\x04lost\x18\x04 \x01(\x0b\x32\x14.quorate.v1.LockLostH\x00R\x04lost\x12\x30\n\x06queued\x18\x05 \x01(\x0b\x32\x16.quorate.v1.LockQueuedH\x00R\x06queuedB\t\n\x07message\"j\n\nLockQueued\x12\x14\n\x05\x61head\x18\x01 \x01(\rR\x05\x61head\x12,\n\x12holder_session_ids\x18\x02 \x03(\tR\x10holderSessionIds\x12\x18\n\x07\x64\x65layed\x18\x03 \x01(\x08R\x07\x64\x65layed\"\x8a\x01\n\x08LockHeld\x12\'\n\x05token\x18\x01 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12\x1d\n\nsession_id\x18\x02 \x01(\tR\tsessionId\x12\x36\n\tvalid_for\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08validFor\"F\n\x0cLockExtended\x12\x36\n\tvalid_for\x18\x01 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08validFor\"M\n\x08LockLost\x12-\n\x06reason\x18\x01 \x01(\x0e\x32\x15.quorate.v1.EndReasonR\x06reason\x12\x12\n\x04text\x18\x02 \x01(\tR\x04text\"_\n\x0eGetLockRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\"\xcf\x02\n\x0fGetLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x07holders\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x07holders\x12\x18\n\x07waiting\x18\x03 \x01(\rR\x07waiting\x12.\n\x13waiting_session_ids\x18\x04 \x03(\tR\x11waitingSessionIds\x12\x18\n\x07\x64\x65layed\x18\x05 \x01(\x08R\x07\x64\x65layed\x12!\n\x0cholder_count\x18\x06 \x01(\rR\x0bholderCount\x12\x14\n\x05limit\x18\x07 \x01(\rR\x05limit\x12<\n\x0creserved_for\x18\x08 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0breservedFor2\xba\x02\n\x0bLockService\x12N\n\x0b\x41\x63quireLock\x12\x1e.quorate.v1.AcquireLockRequest\x1a\x1f.quorate.v1.AcquireLockResponse\x12N\n\x0bReleaseLock\x12\x1e.quorate.v1.ReleaseLockRequest\x1a\x1f.quorate.v1.ReleaseLockResponse\x12G\n\x08HoldLock\x12\x1b.quorate.v1.HoldLockRequest\x1a\x1c.quorate.v1.HoldLockResponse0\x01\x12\x42\n\x07GetLock\x12\x1a.quorate.v1.GetLockRequest\x1a\x1b.quorate.v1.GetLockResponseB\x95\x01\n\rio.quorate.v1B\tLockProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15quorate/v1/lock.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xbf\x01\n\tLockClaim\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12(\n\x04mode\x18\x02 \x01(\x0e\x32\x14.quorate.v1.NameModeR\x04mode\x12\x14\n\x05limit\x18\x03 \x01(\rR\x05limit\x12\x14\n\x05value\x18\x04 \x01(\x0cR\x05value\x12/\n\x05\x64\x65lay\x18\x05 \x01(\x0b\x32\x19.google.protobuf.DurationR\x05\x64\x65lay\x12\x17\n\x07no_wait\x18\x06 \x01(\x08R\x06noWait\"z\n\x12\x41\x63quireLockRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12+\n\x05\x63laim\x18\x02 \x01(\x0b\x32\x15.quorate.v1.LockClaimR\x05\x63laim\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"r\n\x13\x41\x63quireLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05token\x18\x02 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\"\x8a\x01\n\x12ReleaseLockRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\'\n\x05token\x18\x03 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\"I\n\x13ReleaseLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x9b\x01\n\x0fHoldLockRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12+\n\x05\x63laim\x18\x02 \x01(\x0b\x32\x15.quorate.v1.LockClaimR\x05\x63laim\x12+\n\x03ttl\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05label\x18\x04 \x01(\tR\x05label\"\x93\x02\n\x10HoldLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n\x04held\x18\x02 \x01(\x0b\x32\x14.quorate.v1.LockHeldH\x00R\x04held\x12\x36\n\x08\x65xtended\x18\x03 \x01(\x0b\x32\x18.quorate.v1.LockExtendedH\x00R\x08\x65xtended\x12*\n\x04lost\x18\x04 \x01(\x0b\x32\x14.quorate.v1.LockLostH\x00R\x04lost\x12\x30\n\x06queued\x18\x05 \x01(\x0b\x32\x16.quorate.v1.LockQueuedH\x00R\x06queuedB\t\n\x07message\"j\n\nLockQueued\x12\x14\n\x05\x61head\x18\x01 \x01(\rR\x05\x61head\x12,\n\x12holder_session_ids\x18\x02 \x03(\tR\x10holderSessionIds\x12\x18\n\x07\x64\x65layed\x18\x03 \x01(\x08R\x07\x64\x65layed\"\x8a\x01\n\x08LockHeld\x12\'\n\x05token\x18\x01 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12\x1d\n\nsession_id\x18\x02 \x01(\tR\tsessionId\x12\x36\n\tvalid_for\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08validFor\"F\n\x0cLockExtended\x12\x36\n\tvalid_for\x18\x01 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08validFor\"M\n\x08LockLost\x12-\n\x06reason\x18\x01 \x01(\x0e\x32\x15.quorate.v1.EndReasonR\x06reason\x12\x12\n\x04text\x18\x02 \x01(\tR\x04text\"_\n\x0eGetLockRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\"\xcf\x02\n\x0fGetLockResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x07holders\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x07holders\x12\x18\n\x07waiting\x18\x03 \x01(\rR\x07waiting\x12.\n\x13waiting_session_ids\x18\x04 \x03(\tR\x11waitingSessionIds\x12\x18\n\x07\x64\x65layed\x18\x05 \x01(\x08R\x07\x64\x65layed\x12!\n\x0cholder_count\x18\x06 \x01(\rR\x0bholderCount\x12\x14\n\x05limit\x18\x07 \x01(\rR\x05limit\x12<\n\x0creserved_for\x18\x08 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0breservedFor2\xd2\x02\n\x0bLockService\x12T\n\x0b\x41\x63quireLock\x12\x1e.quorate.v1.AcquireLockRequest\x1a\x1f.quorate.v1.AcquireLockResponse\"\x04\xe8\xe0\x18\x04\x12T\n\x0bReleaseLock\x12\x1e.quorate.v1.ReleaseLockRequest\x1a\x1f.quorate.v1.ReleaseLockResponse\"\x04\xe8\xe0\x18\x02\x12M\n\x08HoldLock\x12\x1b.quorate.v1.HoldLockRequest\x1a\x1c.quorate.v1.HoldLockResponse\"\x04\xe8\xe0\x18\x04\x30\x01\x12H\n\x07GetLock\x12\x1a.quorate.v1.GetLockRequest\x1a\x1b.quorate.v1.GetLockResponse\"\x04\xe8\xe0\x18\x03\x42\x95\x01\n\rio.quorate.v1B\tLockProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,32 +36,40 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'quorate.v1.lock_pb2', _glob
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\tLockProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QXX\252\002\nQuorate.V1\312\002\nQuorate\\V1\342\002\026Quorate\\V1\\GPBMetadata\352\002\013Quorate::V1'
-  _globals['_LOCKCLAIM']._serialized_start=118
-  _globals['_LOCKCLAIM']._serialized_end=309
-  _globals['_ACQUIRELOCKREQUEST']._serialized_start=311
-  _globals['_ACQUIRELOCKREQUEST']._serialized_end=433
-  _globals['_ACQUIRELOCKRESPONSE']._serialized_start=435
-  _globals['_ACQUIRELOCKRESPONSE']._serialized_end=549
-  _globals['_RELEASELOCKREQUEST']._serialized_start=552
-  _globals['_RELEASELOCKREQUEST']._serialized_end=690
-  _globals['_RELEASELOCKRESPONSE']._serialized_start=692
-  _globals['_RELEASELOCKRESPONSE']._serialized_end=765
-  _globals['_HOLDLOCKREQUEST']._serialized_start=768
-  _globals['_HOLDLOCKREQUEST']._serialized_end=923
-  _globals['_HOLDLOCKRESPONSE']._serialized_start=926
-  _globals['_HOLDLOCKRESPONSE']._serialized_end=1201
-  _globals['_LOCKQUEUED']._serialized_start=1203
-  _globals['_LOCKQUEUED']._serialized_end=1309
-  _globals['_LOCKHELD']._serialized_start=1312
-  _globals['_LOCKHELD']._serialized_end=1450
-  _globals['_LOCKEXTENDED']._serialized_start=1452
-  _globals['_LOCKEXTENDED']._serialized_end=1522
-  _globals['_LOCKLOST']._serialized_start=1524
-  _globals['_LOCKLOST']._serialized_end=1601
-  _globals['_GETLOCKREQUEST']._serialized_start=1603
-  _globals['_GETLOCKREQUEST']._serialized_end=1698
-  _globals['_GETLOCKRESPONSE']._serialized_start=1701
-  _globals['_GETLOCKRESPONSE']._serialized_end=2036
-  _globals['_LOCKSERVICE']._serialized_start=2039
-  _globals['_LOCKSERVICE']._serialized_end=2353
+  _globals['_LOCKSERVICE'].methods_by_name['AcquireLock']._loaded_options = None
+  _globals['_LOCKSERVICE'].methods_by_name['AcquireLock']._serialized_options = b'\350\340\030\004'
+  _globals['_LOCKSERVICE'].methods_by_name['ReleaseLock']._loaded_options = None
+  _globals['_LOCKSERVICE'].methods_by_name['ReleaseLock']._serialized_options = b'\350\340\030\002'
+  _globals['_LOCKSERVICE'].methods_by_name['HoldLock']._loaded_options = None
+  _globals['_LOCKSERVICE'].methods_by_name['HoldLock']._serialized_options = b'\350\340\030\004'
+  _globals['_LOCKSERVICE'].methods_by_name['GetLock']._loaded_options = None
+  _globals['_LOCKSERVICE'].methods_by_name['GetLock']._serialized_options = b'\350\340\030\003'
+  _globals['_LOCKCLAIM']._serialized_start=143
+  _globals['_LOCKCLAIM']._serialized_end=334
+  _globals['_ACQUIRELOCKREQUEST']._serialized_start=336
+  _globals['_ACQUIRELOCKREQUEST']._serialized_end=458
+  _globals['_ACQUIRELOCKRESPONSE']._serialized_start=460
+  _globals['_ACQUIRELOCKRESPONSE']._serialized_end=574
+  _globals['_RELEASELOCKREQUEST']._serialized_start=577
+  _globals['_RELEASELOCKREQUEST']._serialized_end=715
+  _globals['_RELEASELOCKRESPONSE']._serialized_start=717
+  _globals['_RELEASELOCKRESPONSE']._serialized_end=790
+  _globals['_HOLDLOCKREQUEST']._serialized_start=793
+  _globals['_HOLDLOCKREQUEST']._serialized_end=948
+  _globals['_HOLDLOCKRESPONSE']._serialized_start=951
+  _globals['_HOLDLOCKRESPONSE']._serialized_end=1226
+  _globals['_LOCKQUEUED']._serialized_start=1228
+  _globals['_LOCKQUEUED']._serialized_end=1334
+  _globals['_LOCKHELD']._serialized_start=1337
+  _globals['_LOCKHELD']._serialized_end=1475
+  _globals['_LOCKEXTENDED']._serialized_start=1477
+  _globals['_LOCKEXTENDED']._serialized_end=1547
+  _globals['_LOCKLOST']._serialized_start=1549
+  _globals['_LOCKLOST']._serialized_end=1626
+  _globals['_GETLOCKREQUEST']._serialized_start=1628
+  _globals['_GETLOCKREQUEST']._serialized_end=1723
+  _globals['_GETLOCKRESPONSE']._serialized_start=1726
+  _globals['_GETLOCKRESPONSE']._serialized_end=2061
+  _globals['_LOCKSERVICE']._serialized_start=2064
+  _globals['_LOCKSERVICE']._serialized_end=2402
 # @@protoc_insertion_point(module_scope)

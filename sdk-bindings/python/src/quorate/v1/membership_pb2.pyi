@@ -41,6 +41,8 @@ class _SnapshotReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Snapsh
     """The cursor is older than the stored history, unknown to this agent, or from before a new cluster was formed. The
     stream continues from this snapshot.
     """
+    SNAPSHOT_REASON_ACCESS_CHANGED: _SnapshotReason.ValueType  # 5
+    """The access rules changed which paths the caller may see. Replace your state with this snapshot."""
 
 class SnapshotReason(_SnapshotReason, metaclass=_SnapshotReasonEnumTypeWrapper):
     """Reason for sending a snapshot."""
@@ -59,6 +61,8 @@ SNAPSHOT_REASON_HISTORY_DROPPED: SnapshotReason.ValueType  # 4
 """The cursor is older than the stored history, unknown to this agent, or from before a new cluster was formed. The
 stream continues from this snapshot.
 """
+SNAPSHOT_REASON_ACCESS_CHANGED: SnapshotReason.ValueType  # 5
+"""The access rules changed which paths the caller may see. Replace your state with this snapshot."""
 Global___SnapshotReason: _TypeAlias = SnapshotReason  # noqa: Y015
 
 @_typing.final

@@ -36,6 +36,7 @@ class Session(_message.Message):
     BARRIER_PATHS_FIELD_NUMBER: _builtins.int
     PATH_COUNT_FIELD_NUMBER: _builtins.int
     BARRIER_PATH_COUNT_FIELD_NUMBER: _builtins.int
+    ACCOUNT_FIELD_NUMBER: _builtins.int
     session_id: _builtins.str
     """Public id of the session, such as "7-42". It is not a secret."""
     label: _builtins.str
@@ -48,6 +49,8 @@ class Session(_message.Message):
     """Number of names, locks and elections that the session holds or waits for."""
     barrier_path_count: _builtins.int
     """Number of barriers that the session has entered."""
+    account: _builtins.str
+    """The account that opened the session; empty for the sessions of agents."""
     @_builtins.property
     def ttl(self) -> _duration_pb2.Duration:
         """Time to live: the session expires when no keep-alive arrives for this long."""
@@ -79,10 +82,11 @@ class Session(_message.Message):
         barrier_paths: _abc.Iterable[_builtins.str] | None = ...,
         path_count: _builtins.int = ...,
         barrier_path_count: _builtins.int = ...,
+        account: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["left", b"left", "ttl", b"ttl"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier_path_count", b"barrier_path_count", "barrier_paths", b"barrier_paths", "group", b"group", "label", b"label", "left", b"left", "node_name", b"node_name", "path_count", b"path_count", "paths", b"paths", "session_id", b"session_id", "ttl", b"ttl"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["account", b"account", "barrier_path_count", b"barrier_path_count", "barrier_paths", b"barrier_paths", "group", b"group", "label", b"label", "left", b"left", "node_name", b"node_name", "path_count", b"path_count", "paths", b"paths", "session_id", b"session_id", "ttl", b"ttl"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

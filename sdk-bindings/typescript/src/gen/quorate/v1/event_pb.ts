@@ -8,7 +8,7 @@ import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Barrier } from "./barrier_pb.js";
 import { file_quorate_v1_barrier } from "./barrier_pb.js";
-import type { ResponseHeader, View, ViewId, ViewState } from "./common_pb.js";
+import type { Caller, ResponseHeader, View, ViewId, ViewState } from "./common_pb.js";
 import { file_quorate_v1_common } from "./common_pb.js";
 import type { Bookmark, SnapshotReason, TransitionStarted, ViewStable } from "./membership_pb.js";
 import { file_quorate_v1_membership } from "./membership_pb.js";
@@ -18,6 +18,7 @@ import type { Quorum } from "./quorum_pb.js";
 import { file_quorate_v1_quorum } from "./quorum_pb.js";
 import type { BlockedService, NoRecovery, Recovery, RecoveryStage, ServiceInstance, UnplacedInstance } from "./recovery_pb.js";
 import { file_quorate_v1_recovery } from "./recovery_pb.js";
+import { file_quorate_v1_rights } from "./rights_pb.js";
 import type { Session } from "./session_pb.js";
 import { file_quorate_v1_session } from "./session_pb.js";
 import type { Message } from "@bufbuild/protobuf";
@@ -26,7 +27,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/event.proto.
  */
 export const file_quorate_v1_event: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL2V2ZW50LnByb3RvEgpxdW9yYXRlLnYxIrgDCgVFdmVudBIOCgZjdXJzb3IYASABKAkSMQoNb2JzZXJ2ZWRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASIAoEdmlldxgDIAEoCzIQLnF1b3JhdGUudjEuVmlld0gAEjsKEnRyYW5zaXRpb25fc3RhcnRlZBgEIAEoCzIdLnF1b3JhdGUudjEuVHJhbnNpdGlvblN0YXJ0ZWRIABItCgt2aWV3X3N0YWJsZRgFIAEoCzIWLnF1b3JhdGUudjEuVmlld1N0YWJsZUgAEiQKBnF1b3J1bRgGIAEoCzISLnF1b3JhdGUudjEuUXVvcnVtSAASLAoHc2Vzc2lvbhgHIAEoCzIZLnF1b3JhdGUudjEuU2Vzc2lvbkNoYW5nZUgAEiYKBG5hbWUYCCABKAsyFi5xdW9yYXRlLnYxLk5hbWVDaGFuZ2VIABIqCgdiYXJyaWVyGAkgASgLMhcucXVvcmF0ZS52MS5CYXJyaWVyU3RlcEgAEi4KCHJlY292ZXJ5GAogASgLMhoucXVvcmF0ZS52MS5SZWNvdmVyeUNoYW5nZUgAQgYKBGtpbmQifQoNU2Vzc2lvbkNoYW5nZRIQCghyZXZpc2lvbhgBIAEoBBIlCgZvcGVuZWQYAiABKAsyEy5xdW9yYXRlLnYxLlNlc3Npb25IABIpCgVlbmRlZBgDIAEoCzIYLnF1b3JhdGUudjEuU2Vzc2lvbkVuZGVkSABCCAoGY2hhbmdlIlgKDFNlc3Npb25FbmRlZBISCgpzZXNzaW9uX2lkGAEgASgJEg0KBWxhYmVsGAIgASgJEiUKBnJlYXNvbhgDIAEoDjIVLnF1b3JhdGUudjEuRW5kUmVhc29uInoKCk5hbWVDaGFuZ2USEAoIcmV2aXNpb24YASABKAQSJAoFYm91bmQYAiABKAsyEy5xdW9yYXRlLnYxLkJpbmRpbmdIABIqCgd1bmJvdW5kGAMgASgLMhcucXVvcmF0ZS52MS5OYW1lVW5ib3VuZEgAQggKBmNoYW5nZSKQAQoLQmFycmllclN0ZXASEAoIcmV2aXNpb24YASABKAQSDAoEcGF0aBgCIAEoCRISCgpnZW5lcmF0aW9uGAMgASgEEikKBGtpbmQYBCABKA4yGy5xdW9yYXRlLnYxLkJhcnJpZXJTdGVwS2luZBISCgpzZXNzaW9uX2lkGAUgASgJEg4KBmJyb2tlbhgGIAEoCSLBAgoOUmVjb3ZlcnlDaGFuZ2USDQoFZXBvY2gYASABKAQSKAoEc3RlcBgCIAEoCzIYLnF1b3JhdGUudjEuUmVjb3ZlcnlTdGVwSAASLwoIaW5zdGFuY2UYAyABKAsyGy5xdW9yYXRlLnYxLlNlcnZpY2VJbnN0YW5jZUgAEisKBGdvbmUYBCABKAsyGy5xdW9yYXRlLnYxLlNlcnZpY2VJbnN0YW5jZUgAEjAKCHVucGxhY2VkGAUgASgLMhwucXVvcmF0ZS52MS5VbnBsYWNlZEluc3RhbmNlSAASLQoHYmxvY2tlZBgGIAEoCzIaLnF1b3JhdGUudjEuQmxvY2tlZFNlcnZpY2VIABItCgtub19yZWNvdmVyeRgHIAEoCzIWLnF1b3JhdGUudjEuTm9SZWNvdmVyeUgAQggKBmNoYW5nZSKBAQoMUmVjb3ZlcnlTdGVwEigKBXN0YWdlGAEgASgOMhkucXVvcmF0ZS52MS5SZWNvdmVyeVN0YWdlEg0KBWxldmVsGAIgASgNEg4KBmxlYWRlchgDIAEoCRIoCgVzaW5jZRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJfChJXYXRjaEV2ZW50c1JlcXVlc3QSDgoGY3Vyc29yGAEgASgJEiQKBWtpbmRzGAIgAygOMhUucXVvcmF0ZS52MS5FdmVudEtpbmQSEwoLcGF0aF9wcmVmaXgYAyABKAkixQIKE1dhdGNoRXZlbnRzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIOCgZjdXJzb3IYAiABKAkSLQoIc25hcHNob3QYAyABKAsyGS5xdW9yYXRlLnYxLkV2ZW50U25hcHNob3RIABIiCgVldmVudBgEIAEoCzIRLnF1b3JhdGUudjEuRXZlbnRIABIoCghib29rbWFyaxgFIAEoCzIULnF1b3JhdGUudjEuQm9va21hcmtIABI4Cgxjb29yZGluYXRpb24YBiABKAsyIC5xdW9yYXRlLnYxLkNvb3JkaW5hdGlvblNuYXBzaG90SAASMAoIcmVjb3ZlcnkYByABKAsyHC5xdW9yYXRlLnYxLlJlY292ZXJ5U25hcHNob3RIAEIJCgdtZXNzYWdlIjoKEFJlY292ZXJ5U25hcHNob3QSJgoIcmVjb3ZlcnkYASABKAsyFC5xdW9yYXRlLnYxLlJlY292ZXJ5ItcBChRDb29yZGluYXRpb25TbmFwc2hvdBIqCgZyZWFzb24YASABKA4yGi5xdW9yYXRlLnYxLlNuYXBzaG90UmVhc29uEhAKCHJldmlzaW9uGAIgASgEEiUKCHNlc3Npb25zGAMgAygLMhMucXVvcmF0ZS52MS5TZXNzaW9uEiUKCGJpbmRpbmdzGAQgAygLMhMucXVvcmF0ZS52MS5CaW5kaW5nEiUKCGJhcnJpZXJzGAUgAygLMhMucXVvcmF0ZS52MS5CYXJyaWVyEgwKBG1vcmUYBiABKAgipQEKDUV2ZW50U25hcHNob3QSKgoGcmVhc29uGAEgASgOMhoucXVvcmF0ZS52MS5TbmFwc2hvdFJlYXNvbhIeCgR2aWV3GAIgASgLMhAucXVvcmF0ZS52MS5WaWV3EiQKBXN0YXRlGAMgASgOMhUucXVvcmF0ZS52MS5WaWV3U3RhdGUSIgoGcXVvcnVtGAQgASgLMhIucXVvcmF0ZS52MS5RdW9ydW0iegoRTGlzdEV2ZW50c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgNEhIKCnBhZ2VfdG9rZW4YAiABKAkSDgoGY3Vyc29yGAMgASgJEi4KCnNpbmNlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIpUBChJMaXN0RXZlbnRzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIhCgZldmVudHMYAiADKAsyES5xdW9yYXRlLnYxLkV2ZW50EhcKD25leHRfcGFnZV90b2tlbhgDIAEoCRIXCg9oaXN0b3J5X2Ryb3BwZWQYBCABKAgi8AIKDUhpc3RvcnlSZWNvcmQSDgoGbnVtYmVyGAEgASgEEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVwb2NoGAMgASgEEicKBHZpZXcYBCABKAsyFy5xdW9yYXRlLnYxLkhpc3RvcnlWaWV3SAASKQoFZ3JhbnQYBSABKAsyGC5xdW9yYXRlLnYxLkhpc3RvcnlHcmFudEgAEi0KB3NldHRpbmcYBiABKAsyGi5xdW9yYXRlLnYxLkhpc3RvcnlTZXR0aW5nSAASLwoIZXZpY3Rpb24YByABKAsyGy5xdW9yYXRlLnYxLkhpc3RvcnlFdmljdGlvbkgAEi0KB3Jlc3RvcmUYCCABKAsyGi5xdW9yYXRlLnYxLkhpc3RvcnlSZXN0b3JlSAASKwoGZm9yY2VkGAkgASgLMhkucXVvcmF0ZS52MS5IaXN0b3J5Rm9yY2VkSABCBgoEa2luZCJ0CgtIaXN0b3J5VmlldxIjCgd2aWV3X2lkGAEgASgLMhIucXVvcmF0ZS52MS5WaWV3SWQSFAoMbWVtYmVyX2NvdW50GAIgASgNEgwKBGNhbWUYAyADKAkSDAoEd2VudBgEIAMoCRIOCgZjYXVzZXMYBSADKAkiQwoMSGlzdG9yeUdyYW50EiMKB3ZpZXdfaWQYASABKAsyEi5xdW9yYXRlLnYxLlZpZXdJZBIOCgZob2xkZXIYAiABKAkiLQoOSGlzdG9yeVNldHRpbmcSDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoCSJFCg9IaXN0b3J5RXZpY3Rpb24SEQoJbm9kZV9uYW1lGAEgASgJEg8KB2V2aWN0ZWQYAiABKAgSDgoGcmVhc29uGAMgASgJIlUKDkhpc3RvcnlSZXN0b3JlEi0KCW1hZGVfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFAoMYmFja3VwX2Vwb2NoGAIgASgEIiIKDUhpc3RvcnlGb3JjZWQSEQoJbm9kZV9uYW1lGAEgASgJIsMBChJMaXN0SGlzdG9yeVJlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgNEhIKCnBhZ2VfdG9rZW4YAiABKAkSLgoKc2luY2VfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLgoKdW50aWxfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJgoFa2luZHMYBSADKA4yFy5xdW9yYXRlLnYxLkhpc3RvcnlLaW5kIp8BChNMaXN0SGlzdG9yeVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISKgoHcmVjb3JkcxgCIAMoCzIZLnF1b3JhdGUudjEuSGlzdG9yeVJlY29yZBIXCg9uZXh0X3BhZ2VfdG9rZW4YAyABKAkSFwoPaGlzdG9yeV9kcm9wcGVkGAQgASgIKvABCglFdmVudEtpbmQSGgoWRVZFTlRfS0lORF9VTlNQRUNJRklFRBAAEhMKD0VWRU5UX0tJTkRfVklFVxABEiEKHUVWRU5UX0tJTkRfVFJBTlNJVElPTl9TVEFSVEVEEAISGgoWRVZFTlRfS0lORF9WSUVXX1NUQUJMRRADEhUKEUVWRU5UX0tJTkRfUVVPUlVNEAQSFgoSRVZFTlRfS0lORF9TRVNTSU9OEAUSEwoPRVZFTlRfS0lORF9OQU1FEAYSFgoSRVZFTlRfS0lORF9CQVJSSUVSEAcSFwoTRVZFTlRfS0lORF9SRUNPVkVSWRAIKogCCg9CYXJyaWVyU3RlcEtpbmQSIQodQkFSUklFUl9TVEVQX0tJTkRfVU5TUEVDSUZJRUQQABIdChlCQVJSSUVSX1NURVBfS0lORF9BUlJJVkVEEAESGgoWQkFSUklFUl9TVEVQX0tJTkRfR09ORRACEh4KGkJBUlJJRVJfU1RFUF9LSU5EX1JFTEVBU0VEEAMSGgoWQkFSUklFUl9TVEVQX0tJTkRfTEVGVBAEEh8KG0JBUlJJRVJfU1RFUF9LSU5EX0NPTVBMRVRFRBAFEhwKGEJBUlJJRVJfU1RFUF9LSU5EX0JST0tFThAGEhwKGEJBUlJJRVJfU1RFUF9LSU5EX0NMT1NFRBAHKsIBCgtIaXN0b3J5S2luZBIcChhISVNUT1JZX0tJTkRfVU5TUEVDSUZJRUQQABIVChFISVNUT1JZX0tJTkRfVklFVxABEhYKEkhJU1RPUllfS0lORF9HUkFOVBACEhgKFEhJU1RPUllfS0lORF9TRVRUSU5HEAMSGQoVSElTVE9SWV9LSU5EX0VWSUNUSU9OEAQSGAoUSElTVE9SWV9LSU5EX1JFU1RPUkUQBRIXChNISVNUT1JZX0tJTkRfRk9SQ0VEEAYy/QEKDEV2ZW50U2VydmljZRJQCgtXYXRjaEV2ZW50cxIeLnF1b3JhdGUudjEuV2F0Y2hFdmVudHNSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5XYXRjaEV2ZW50c1Jlc3BvbnNlMAESSwoKTGlzdEV2ZW50cxIdLnF1b3JhdGUudjEuTGlzdEV2ZW50c1JlcXVlc3QaHi5xdW9yYXRlLnYxLkxpc3RFdmVudHNSZXNwb25zZRJOCgtMaXN0SGlzdG9yeRIeLnF1b3JhdGUudjEuTGlzdEhpc3RvcnlSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5MaXN0SGlzdG9yeVJlc3BvbnNlQpYBCg1pby5xdW9yYXRlLnYxQgpFdmVudFByb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FYWKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx4gIWUXVvcmF0ZVxWMVxHUEJNZXRhZGF0YeoCC1F1b3JhdGU6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_barrier, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_quorum, file_quorate_v1_recovery, file_quorate_v1_session]);
+  fileDesc("ChZxdW9yYXRlL3YxL2V2ZW50LnByb3RvEgpxdW9yYXRlLnYxIuADCgVFdmVudBIOCgZjdXJzb3IYASABKAkSMQoNb2JzZXJ2ZWRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASIAoEdmlldxgDIAEoCzIQLnF1b3JhdGUudjEuVmlld0gAEjsKEnRyYW5zaXRpb25fc3RhcnRlZBgEIAEoCzIdLnF1b3JhdGUudjEuVHJhbnNpdGlvblN0YXJ0ZWRIABItCgt2aWV3X3N0YWJsZRgFIAEoCzIWLnF1b3JhdGUudjEuVmlld1N0YWJsZUgAEiQKBnF1b3J1bRgGIAEoCzISLnF1b3JhdGUudjEuUXVvcnVtSAASLAoHc2Vzc2lvbhgHIAEoCzIZLnF1b3JhdGUudjEuU2Vzc2lvbkNoYW5nZUgAEiYKBG5hbWUYCCABKAsyFi5xdW9yYXRlLnYxLk5hbWVDaGFuZ2VIABIqCgdiYXJyaWVyGAkgASgLMhcucXVvcmF0ZS52MS5CYXJyaWVyU3RlcEgAEi4KCHJlY292ZXJ5GAogASgLMhoucXVvcmF0ZS52MS5SZWNvdmVyeUNoYW5nZUgAEiYKB3JlZnVzYWwYCyABKAsyEy5xdW9yYXRlLnYxLlJlZnVzYWxIAEIGCgRraW5kIn0KDVNlc3Npb25DaGFuZ2USEAoIcmV2aXNpb24YASABKAQSJQoGb3BlbmVkGAIgASgLMhMucXVvcmF0ZS52MS5TZXNzaW9uSAASKQoFZW5kZWQYAyABKAsyGC5xdW9yYXRlLnYxLlNlc3Npb25FbmRlZEgAQggKBmNoYW5nZSJYCgxTZXNzaW9uRW5kZWQSEgoKc2Vzc2lvbl9pZBgBIAEoCRINCgVsYWJlbBgCIAEoCRIlCgZyZWFzb24YAyABKA4yFS5xdW9yYXRlLnYxLkVuZFJlYXNvbiJ6CgpOYW1lQ2hhbmdlEhAKCHJldmlzaW9uGAEgASgEEiQKBWJvdW5kGAIgASgLMhMucXVvcmF0ZS52MS5CaW5kaW5nSAASKgoHdW5ib3VuZBgDIAEoCzIXLnF1b3JhdGUudjEuTmFtZVVuYm91bmRIAEIICgZjaGFuZ2UikAEKC0JhcnJpZXJTdGVwEhAKCHJldmlzaW9uGAEgASgEEgwKBHBhdGgYAiABKAkSEgoKZ2VuZXJhdGlvbhgDIAEoBBIpCgRraW5kGAQgASgOMhsucXVvcmF0ZS52MS5CYXJyaWVyU3RlcEtpbmQSEgoKc2Vzc2lvbl9pZBgFIAEoCRIOCgZicm9rZW4YBiABKAkiwQIKDlJlY292ZXJ5Q2hhbmdlEg0KBWVwb2NoGAEgASgEEigKBHN0ZXAYAiABKAsyGC5xdW9yYXRlLnYxLlJlY292ZXJ5U3RlcEgAEi8KCGluc3RhbmNlGAMgASgLMhsucXVvcmF0ZS52MS5TZXJ2aWNlSW5zdGFuY2VIABIrCgRnb25lGAQgASgLMhsucXVvcmF0ZS52MS5TZXJ2aWNlSW5zdGFuY2VIABIwCgh1bnBsYWNlZBgFIAEoCzIcLnF1b3JhdGUudjEuVW5wbGFjZWRJbnN0YW5jZUgAEi0KB2Jsb2NrZWQYBiABKAsyGi5xdW9yYXRlLnYxLkJsb2NrZWRTZXJ2aWNlSAASLQoLbm9fcmVjb3ZlcnkYByABKAsyFi5xdW9yYXRlLnYxLk5vUmVjb3ZlcnlIAEIICgZjaGFuZ2UigQEKDFJlY292ZXJ5U3RlcBIoCgVzdGFnZRgBIAEoDjIZLnF1b3JhdGUudjEuUmVjb3ZlcnlTdGFnZRINCgVsZXZlbBgCIAEoDRIOCgZsZWFkZXIYAyABKAkSKAoFc2luY2UYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iXwoSV2F0Y2hFdmVudHNSZXF1ZXN0Eg4KBmN1cnNvchgBIAEoCRIkCgVraW5kcxgCIAMoDjIVLnF1b3JhdGUudjEuRXZlbnRLaW5kEhMKC3BhdGhfcHJlZml4GAMgASgJIsUCChNXYXRjaEV2ZW50c1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISDgoGY3Vyc29yGAIgASgJEi0KCHNuYXBzaG90GAMgASgLMhkucXVvcmF0ZS52MS5FdmVudFNuYXBzaG90SAASIgoFZXZlbnQYBCABKAsyES5xdW9yYXRlLnYxLkV2ZW50SAASKAoIYm9va21hcmsYBSABKAsyFC5xdW9yYXRlLnYxLkJvb2ttYXJrSAASOAoMY29vcmRpbmF0aW9uGAYgASgLMiAucXVvcmF0ZS52MS5Db29yZGluYXRpb25TbmFwc2hvdEgAEjAKCHJlY292ZXJ5GAcgASgLMhwucXVvcmF0ZS52MS5SZWNvdmVyeVNuYXBzaG90SABCCQoHbWVzc2FnZSI6ChBSZWNvdmVyeVNuYXBzaG90EiYKCHJlY292ZXJ5GAEgASgLMhQucXVvcmF0ZS52MS5SZWNvdmVyeSLXAQoUQ29vcmRpbmF0aW9uU25hcHNob3QSKgoGcmVhc29uGAEgASgOMhoucXVvcmF0ZS52MS5TbmFwc2hvdFJlYXNvbhIQCghyZXZpc2lvbhgCIAEoBBIlCghzZXNzaW9ucxgDIAMoCzITLnF1b3JhdGUudjEuU2Vzc2lvbhIlCghiaW5kaW5ncxgEIAMoCzITLnF1b3JhdGUudjEuQmluZGluZxIlCghiYXJyaWVycxgFIAMoCzITLnF1b3JhdGUudjEuQmFycmllchIMCgRtb3JlGAYgASgIIqUBCg1FdmVudFNuYXBzaG90EioKBnJlYXNvbhgBIAEoDjIaLnF1b3JhdGUudjEuU25hcHNob3RSZWFzb24SHgoEdmlldxgCIAEoCzIQLnF1b3JhdGUudjEuVmlldxIkCgVzdGF0ZRgDIAEoDjIVLnF1b3JhdGUudjEuVmlld1N0YXRlEiIKBnF1b3J1bRgEIAEoCzISLnF1b3JhdGUudjEuUXVvcnVtInoKEUxpc3RFdmVudHNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoDRISCgpwYWdlX3Rva2VuGAIgASgJEg4KBmN1cnNvchgDIAEoCRIuCgpzaW5jZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKVAQoSTGlzdEV2ZW50c1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIQoGZXZlbnRzGAIgAygLMhEucXVvcmF0ZS52MS5FdmVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAyABKAkSFwoPaGlzdG9yeV9kcm9wcGVkGAQgASgIIukDCg1IaXN0b3J5UmVjb3JkEg4KBm51bWJlchgBIAEoBBIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVlcG9jaBgDIAEoBBInCgR2aWV3GAQgASgLMhcucXVvcmF0ZS52MS5IaXN0b3J5Vmlld0gAEikKBWdyYW50GAUgASgLMhgucXVvcmF0ZS52MS5IaXN0b3J5R3JhbnRIABItCgdzZXR0aW5nGAYgASgLMhoucXVvcmF0ZS52MS5IaXN0b3J5U2V0dGluZ0gAEi8KCGV2aWN0aW9uGAcgASgLMhsucXVvcmF0ZS52MS5IaXN0b3J5RXZpY3Rpb25IABItCgdyZXN0b3JlGAggASgLMhoucXVvcmF0ZS52MS5IaXN0b3J5UmVzdG9yZUgAEisKBmZvcmNlZBgJIAEoCzIZLnF1b3JhdGUudjEuSGlzdG9yeUZvcmNlZEgAEisKBmFjdGlvbhgKIAEoCzIZLnF1b3JhdGUudjEuSGlzdG9yeUFjdGlvbkgAEiYKB3JlZnVzYWwYCyABKAsyEy5xdW9yYXRlLnYxLlJlZnVzYWxIABIiCgZjYWxsZXIYDCABKAsyEi5xdW9yYXRlLnYxLkNhbGxlckIGCgRraW5kInQKC0hpc3RvcnlWaWV3EiMKB3ZpZXdfaWQYASABKAsyEi5xdW9yYXRlLnYxLlZpZXdJZBIUCgxtZW1iZXJfY291bnQYAiABKA0SDAoEY2FtZRgDIAMoCRIMCgR3ZW50GAQgAygJEg4KBmNhdXNlcxgFIAMoCSJDCgxIaXN0b3J5R3JhbnQSIwoHdmlld19pZBgBIAEoCzISLnF1b3JhdGUudjEuVmlld0lkEg4KBmhvbGRlchgCIAEoCSItCg5IaXN0b3J5U2V0dGluZxIMCgRuYW1lGAEgASgJEg0KBXZhbHVlGAIgASgJIkUKD0hpc3RvcnlFdmljdGlvbhIRCglub2RlX25hbWUYASABKAkSDwoHZXZpY3RlZBgCIAEoCBIOCgZyZWFzb24YAyABKAkiVQoOSGlzdG9yeVJlc3RvcmUSLQoJbWFkZV90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIUCgxiYWNrdXBfZXBvY2gYAiABKAQiIgoNSGlzdG9yeUZvcmNlZBIRCglub2RlX25hbWUYASABKAkiwwEKEkxpc3RIaXN0b3J5UmVxdWVzdBIRCglwYWdlX3NpemUYASABKA0SEgoKcGFnZV90b2tlbhgCIAEoCRIuCgpzaW5jZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIuCgp1bnRpbF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBImCgVraW5kcxgFIAMoDjIXLnF1b3JhdGUudjEuSGlzdG9yeUtpbmQinwEKE0xpc3RIaXN0b3J5UmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIqCgdyZWNvcmRzGAIgAygLMhkucXVvcmF0ZS52MS5IaXN0b3J5UmVjb3JkEhcKD25leHRfcGFnZV90b2tlbhgDIAEoCRIXCg9oaXN0b3J5X2Ryb3BwZWQYBCABKAgiHQoNSGlzdG9yeUFjdGlvbhIMCgR0ZXh0GAEgASgJIkoKB1JlZnVzYWwSIgoGY2FsbGVyGAEgASgLMhIucXVvcmF0ZS52MS5DYWxsZXISDAoEdGV4dBgCIAEoCRINCgVjb3VudBgDIAEoBCqIAgoJRXZlbnRLaW5kEhoKFkVWRU5UX0tJTkRfVU5TUEVDSUZJRUQQABITCg9FVkVOVF9LSU5EX1ZJRVcQARIhCh1FVkVOVF9LSU5EX1RSQU5TSVRJT05fU1RBUlRFRBACEhoKFkVWRU5UX0tJTkRfVklFV19TVEFCTEUQAxIVChFFVkVOVF9LSU5EX1FVT1JVTRAEEhYKEkVWRU5UX0tJTkRfU0VTU0lPThAFEhMKD0VWRU5UX0tJTkRfTkFNRRAGEhYKEkVWRU5UX0tJTkRfQkFSUklFUhAHEhcKE0VWRU5UX0tJTkRfUkVDT1ZFUlkQCBIWChJFVkVOVF9LSU5EX1JFRlVTQUwQCSqIAgoPQmFycmllclN0ZXBLaW5kEiEKHUJBUlJJRVJfU1RFUF9LSU5EX1VOU1BFQ0lGSUVEEAASHQoZQkFSUklFUl9TVEVQX0tJTkRfQVJSSVZFRBABEhoKFkJBUlJJRVJfU1RFUF9LSU5EX0dPTkUQAhIeChpCQVJSSUVSX1NURVBfS0lORF9SRUxFQVNFRBADEhoKFkJBUlJJRVJfU1RFUF9LSU5EX0xFRlQQBBIfChtCQVJSSUVSX1NURVBfS0lORF9DT01QTEVURUQQBRIcChhCQVJSSUVSX1NURVBfS0lORF9CUk9LRU4QBhIcChhCQVJSSUVSX1NURVBfS0lORF9DTE9TRUQQByr1AQoLSGlzdG9yeUtpbmQSHAoYSElTVE9SWV9LSU5EX1VOU1BFQ0lGSUVEEAASFQoRSElTVE9SWV9LSU5EX1ZJRVcQARIWChJISVNUT1JZX0tJTkRfR1JBTlQQAhIYChRISVNUT1JZX0tJTkRfU0VUVElORxADEhkKFUhJU1RPUllfS0lORF9FVklDVElPThAEEhgKFEhJU1RPUllfS0lORF9SRVNUT1JFEAUSFwoTSElTVE9SWV9LSU5EX0ZPUkNFRBAGEhcKE0hJU1RPUllfS0lORF9BQ1RJT04QBxIYChRISVNUT1JZX0tJTkRfUkVGVVNBTBAIMo8CCgxFdmVudFNlcnZpY2USVgoLV2F0Y2hFdmVudHMSHi5xdW9yYXRlLnYxLldhdGNoRXZlbnRzUmVxdWVzdBofLnF1b3JhdGUudjEuV2F0Y2hFdmVudHNSZXNwb25zZSIE6OAYAzABElEKCkxpc3RFdmVudHMSHS5xdW9yYXRlLnYxLkxpc3RFdmVudHNSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5MaXN0RXZlbnRzUmVzcG9uc2UiBOjgGAMSVAoLTGlzdEhpc3RvcnkSHi5xdW9yYXRlLnYxLkxpc3RIaXN0b3J5UmVxdWVzdBofLnF1b3JhdGUudjEuTGlzdEhpc3RvcnlSZXNwb25zZSIE6OAYA0KWAQoNaW8ucXVvcmF0ZS52MUIKRXZlbnRQcm90b1ABWjBnaXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9zZGstYmluZGluZ3MvZ28vdjE7djGiAgNRWFiqAgpRdW9yYXRlLlYxygIKUXVvcmF0ZVxWMeICFlF1b3JhdGVcVjFcR1BCTWV0YWRhdGHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_barrier, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_quorum, file_quorate_v1_recovery, file_quorate_v1_rights, file_quorate_v1_session]);
 
 /**
  * An event.
@@ -118,6 +119,14 @@ export type Event = Message<"quorate.v1.Event"> & {
      */
     value: RecoveryChange;
     case: "recovery";
+  } | {
+    /**
+     * The answering agent refused calls.
+     *
+     * @generated from field: quorate.v1.Refusal refusal = 11;
+     */
+    value: Refusal;
+    case: "refusal";
   } | { case: undefined; value?: undefined };
 };
 
@@ -441,7 +450,9 @@ export type WatchEventsRequest = Message<"quorate.v1.WatchEventsRequest"> & {
   cursor: string;
 
   /**
-   * Kinds of events to send; empty means all. Any cursor can resume a stream, whatever its filter was. But if a stream
+   * Kinds of events to send; empty means all but refusals.
+   *
+   * Any cursor can resume a stream, whatever its filter was. But if a stream
    * had no sessions, names or barriers, its cursors have no position for them, and a resumed stream that has them
    * starts with a new CoordinationSnapshot.
    *
@@ -827,7 +838,30 @@ export type HistoryRecord = Message<"quorate.v1.HistoryRecord"> & {
      */
     value: HistoryForced;
     case: "forced";
+  } | {
+    /**
+     * A change of access rules, or an action of an operator.
+     *
+     * @generated from field: quorate.v1.HistoryAction action = 10;
+     */
+    value: HistoryAction;
+    case: "action";
+  } | {
+    /**
+     * Refused calls.
+     *
+     * @generated from field: quorate.v1.Refusal refusal = 11;
+     */
+    value: Refusal;
+    case: "refusal";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * The caller that asked for it; unset for what the cluster did by itself.
+   *
+   * @generated from field: quorate.v1.Caller caller = 12;
+   */
+  caller?: Caller | undefined;
 };
 
 /**
@@ -1061,7 +1095,7 @@ export type ListHistoryRequest = Message<"quorate.v1.ListHistoryRequest"> & {
   untilTime?: Timestamp | undefined;
 
   /**
-   * Kinds of records to list; empty means all.
+   * Kinds of records to list; empty means all but refusals.
    *
    * @generated from field: repeated quorate.v1.HistoryKind kinds = 5;
    */
@@ -1116,6 +1150,62 @@ export type ListHistoryResponse = Message<"quorate.v1.ListHistoryResponse"> & {
  */
 export const ListHistoryResponseSchema: GenMessage<ListHistoryResponse> = /*@__PURE__*/
   messageDesc(file_quorate_v1_event, 22);
+
+/**
+ * A change of access rules, or an action of an operator.
+ *
+ * @generated from message quorate.v1.HistoryAction
+ */
+export type HistoryAction = Message<"quorate.v1.HistoryAction"> & {
+  /**
+   * What was done. It may name paths, so it is empty for a caller from whom a space is hidden.
+   *
+   * @generated from field: string text = 1;
+   */
+  text: string;
+};
+
+/**
+ * Describes the message quorate.v1.HistoryAction.
+ * Use `create(HistoryActionSchema)` to create a new message.
+ */
+export const HistoryActionSchema: GenMessage<HistoryAction> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_event, 23);
+
+/**
+ * Refused calls of one caller. An agent reports the first ones at once, and later ones once a minute.
+ *
+ * @generated from message quorate.v1.Refusal
+ */
+export type Refusal = Message<"quorate.v1.Refusal"> & {
+  /**
+   * The caller; unset in a summary of many callers.
+   *
+   * @generated from field: quorate.v1.Caller caller = 1;
+   */
+  caller?: Caller | undefined;
+
+  /**
+   * The method, and what the caller lacked.
+   *
+   * @generated from field: string text = 2;
+   */
+  text: string;
+
+  /**
+   * The number of calls.
+   *
+   * @generated from field: uint64 count = 3;
+   */
+  count: bigint;
+};
+
+/**
+ * Describes the message quorate.v1.Refusal.
+ * Use `create(RefusalSchema)` to create a new message.
+ */
+export const RefusalSchema: GenMessage<Refusal> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_event, 24);
 
 /**
  * Kind of an event.
@@ -1185,6 +1275,14 @@ export enum EventKind {
    * @generated from enum value: EVENT_KIND_RECOVERY = 8;
    */
   RECOVERY = 8,
+
+  /**
+   * The answering agent refused calls. Sent only on request, and requires the right `root`. A cursor does not resume
+   * these events: ListHistory has those of all agents.
+   *
+   * @generated from enum value: EVENT_KIND_REFUSAL = 9;
+   */
+  REFUSAL = 9,
 }
 
 /**
@@ -1316,6 +1414,21 @@ export enum HistoryKind {
    * @generated from enum value: HISTORY_KIND_FORCED = 6;
    */
   FORCED = 6,
+
+  /**
+   * A change of access rules, or an action of an operator that has no other record.
+   *
+   * @generated from enum value: HISTORY_KIND_ACTION = 7;
+   */
+  ACTION = 7,
+
+  /**
+   * Refused calls. They have a history of their own, with its own numbers and the last 1,024 records. Request this
+   * kind alone; it requires the right `root`.
+   *
+   * @generated from enum value: HISTORY_KIND_REFUSAL = 8;
+   */
+  REFUSAL = 8,
 }
 
 /**
