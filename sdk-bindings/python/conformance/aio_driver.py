@@ -43,7 +43,7 @@ class Driver:
         return await step(args)
 
     async def do_connect(self, args: Args) -> Result:
-        options = {key: args[key] for key in ("call_timeout", "attempt_timeout", "rounds", "at") if key in args}
+        options = {key: args[key] for key in ("call_timeout", "attempt_timeout", "rounds", "at", "key") if key in args}
         self.clients[args["client"]] = Client(ClientOptions(args["endpoints"], **options))
         return {}
 
@@ -54,6 +54,10 @@ class Driver:
     async def do_agent(self, args: Args) -> Result:
         answer = await self.client(args).agent()
         return {"node": answer.header.node_name}
+
+    async def do_caller(self, args: Args) -> Result:
+        answer = await self.client(args).caller()
+        return {"account": answer.caller.account, "may": list(answer.may)}
 
     async def do_view(self, args: Args) -> Result:
         answer = await self.client(args).membership.view()

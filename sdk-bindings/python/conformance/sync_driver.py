@@ -55,7 +55,7 @@ class Driver:
         return step(args)
 
     def do_connect(self, args: Args) -> Result:
-        options = {key: args[key] for key in ("call_timeout", "attempt_timeout", "rounds", "at") if key in args}
+        options = {key: args[key] for key in ("call_timeout", "attempt_timeout", "rounds", "at", "key") if key in args}
         self.clients[args["client"]] = Client(ClientOptions(args["endpoints"], **options))
         return {}
 
@@ -66,6 +66,10 @@ class Driver:
     def do_agent(self, args: Args) -> Result:
         answer = self.client(args).agent()
         return {"node": answer.header.node_name}
+
+    def do_caller(self, args: Args) -> Result:
+        answer = self.client(args).caller()
+        return {"account": answer.caller.account, "may": list(answer.may)}
 
     def do_view(self, args: Args) -> Result:
         answer = self.client(args).membership.view()

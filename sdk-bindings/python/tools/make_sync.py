@@ -28,6 +28,7 @@ REPLACEMENTS = {
     **{
         f"{service}ServiceAsyncStub": f"{service}ServiceStub"
         for service in (
+            "Access",
             "Admin",
             "Barrier",
             "Election",
@@ -54,6 +55,7 @@ def made() -> dict[Path, str]:
     targets[tests / "test_silent_aio.py"] = tests / "test_silent_sync.py"
     units = ROOT / "tests" / "unit"
     targets[units / "test_participation_aio.py"] = units / "test_participation_sync.py"
+    targets[units / "test_access_aio.py"] = units / "test_access_sync.py"
     targets[units / "test_silence_aio.py"] = units / "test_silence_sync.py"
     targets[units / "test_local_queue_aio.py"] = units / "test_local_queue_sync.py"
     targets[drivers / "aio_driver.py"] = drivers / "sync_driver.py"

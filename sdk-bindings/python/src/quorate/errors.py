@@ -299,6 +299,17 @@ class ValueChanged(Refused):
     """
 
 
+class AccessDenied(Refused):
+    """The access rules do not allow the call. Do not retry: show another credential, or change the rules.
+
+    The metadata ``account`` names the caller, and ``lacks`` what it needs.
+    """
+
+
+class BadKey(Refused):
+    """The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry."""
+
+
 REASONS: Mapping[str, type[Refused]] = {
     "BAD_REQUEST": BadRequest,
     "NODE_NOT_FOUND": NodeNotFound,
@@ -335,5 +346,7 @@ REASONS: Mapping[str, type[Refused]] = {
     "CANNOT_MOVE": CannotMove,
     "HOST_NOT_ALLOWED": HostNotAllowed,
     "VALUE_CHANGED": ValueChanged,
+    "ACCESS_DENIED": AccessDenied,
+    "BAD_KEY": BadKey,
 }
 """The class for each documented reason."""

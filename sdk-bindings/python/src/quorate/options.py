@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
@@ -41,12 +41,12 @@ class ClientOptions:
     """
 
     endpoints: Sequence[str]
-    """API addresses of 1 to 64 agents, as ``host:port`` or ``[v6]:port``.
+    """API addresses of 1 to 64 agents, as ``host:port``, ``[v6]:port`` or ``unix:/path``.
 
     The client uses the first one that answers. When that one fails, it uses the next one.
     """
     tls: TlsOptions | None = None
-    """Certificates, to use TLS with all endpoints. Default: plain text."""
+    """Certificates, to use TLS with all endpoints but Unix sockets. Default: plain text."""
     connect_timeout: float = 1.0
     """Maximum time for one attempt to connect: 0.01 to 60."""
     call_timeout: float = 5.0
@@ -74,6 +74,13 @@ class ClientOptions:
 
     The agents pass the calls on. Default: their own cluster.
     """
+    key: str | None = field(default=None, repr=False)
+    """Access key, which is sent with every call. Not allowed with ``key_file``."""
+    key_file: str | Path | None = None
+    """File with the access key. It is read when the client is made.
+
+    Default without ``key``: the file in the variable ``QUORATE_KEY_FILE``, unless it is missing or may not be read.
+    """
 
     def __post_init__(self) -> None:
         endpoints = some_texts("endpoints", self.endpoints)
@@ -84,6 +91,10 @@ class ClientOptions:
             raise OptionsError(f"at is {self.at!r}, allowed is {allowed}")
         if self.tls is not None and not isinstance(self.tls, TlsOptions):
             raise TypeError(f"tls is {self.tls!r}, of type {type(self.tls).__name__}: expected TlsOptions")
+        if self.key is not None and not isinstance(self.key, str):
+            raise TypeError(f"key is of type {type(self.key).__name__}: expected str")
+        if self.key is not None and self.key_file is not None:
+            raise OptionsError("set key or key_file, not both")
         _seconds(self, "connect_timeout", 0.01, 60)
         _seconds(self, "call_timeout", 0.01, _HOUR)
         if self.attempt_timeout is not None:
@@ -151,6 +162,11 @@ def _endpoint(text: str) -> str:
     def bad(why: str) -> OptionsError:
         return OptionsError(f"{text!r} is no endpoint: {why}")
 
+    # "unix:7401" is a host with a port.
+    if socket := re.fullmatch(r"unix:(?![0-9]+$)(?://)?(.*)", text.strip()):
+        if not socket[1].startswith("/"):
+            raise bad("the path of a socket must be absolute, as in unix:/path")
+        return f"unix:/{socket[1].lstrip('/')}"
     scheme, separator, rest = text.strip().partition("://")
     if separator:
         hint = f"an endpoint is host:port, as in {rest.strip('/') or 'n1:7401'}; to speak TLS, set tls=TlsOptions(...)"

@@ -5,7 +5,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, NoReturn, TypeAlias
+from typing import Any, NoReturn, Self, TypeAlias
+from urllib.parse import quote
 
 import grpc
 from google.protobuf import any_pb2
@@ -99,12 +100,28 @@ class Mute(grpc.GenericRpcHandler):
             )
         return grpc.stream_stream_rpc_method_handler(lambda _, context: hang(context))
 
-    def __enter__(self) -> Mute:
+    def __enter__(self) -> Self:
         self._server.start()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._server.stop(0).wait()
+
+
+class Refusing(Mute):
+    """An agent that refuses every call by its headers. It also listens at a Unix socket, if it gets a path."""
+
+    def __init__(self, code: grpc.StatusCode, reason: str, socket: str = "") -> None:
+        super().__init__()
+        self.shown: list[str | bytes | None] = []
+        """The metadata `authorization` of each call."""
+        self._refusal = (code, reason)
+        if socket:
+            self._server.add_insecure_port(f"unix:{quote(socket)}")
+
+    def service(self, handler_call_details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[Any, Any]:
+        self.shown.append(dict(handler_call_details.invocation_metadata).get("authorization"))
+        return grpc.stream_stream_rpc_method_handler(lambda _, context: refuse(context, *self._refusal))
 
 
 def hang(context: grpc.ServicerContext) -> Iterator[bytes]:

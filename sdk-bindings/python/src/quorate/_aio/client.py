@@ -72,6 +72,17 @@ class Client:
         request = v1.GetAgentRequest()
         return await self._pool.ask(lambda stubs, timeout: stubs.admin.GetAgent(request, timeout=timeout))
 
+    async def caller(self) -> v1.GetCallerResponse:
+        """Returns the account, groups and rights of this client, and the access mode. Needs no right."""
+        request = v1.GetCallerRequest()
+        return await self._pool.ask(lambda stubs, timeout: stubs.access.GetCaller(request, timeout=timeout))
+
+    async def is_filtered(self, prefix: str = "") -> bool:
+        """Returns whether access rules hide paths with this prefix, so that listings may be incomplete."""
+        request = v1.ListNamesRequest(prefix=a_text("prefix", prefix), consistency=v1.CONSISTENCY_LOCAL, page_size=1)
+        answer = await self._pool.ask(lambda stubs, timeout: stubs.names.ListNames(request, timeout=timeout))
+        return answer.header.filtered
+
     async def open_session(self, *, ttl: Span = 10.0, label: str = "", group: str = "", process_id: int = 0) -> Session:
         """Opens a session, and keeps it alive. If an attempt is repeated, the session is still opened once.
 

@@ -9,7 +9,7 @@ from quorate._aio.waiting import GRACE, Ask
 from quorate._core.checks import some_bytes
 from quorate._core.messages import Token, request_id
 from quorate._core.span import Span, timeout_of
-from quorate.errors import NotGranted
+from quorate.errors import AccessDenied, NotGranted
 
 
 class Election(Grant):
@@ -57,7 +57,13 @@ class Election(Grant):
 
     async def _is_led_by_another(self) -> bool:
         request = v1.GetLeaderRequest(path=self._path, consistency=v1.CONSISTENCY_LATEST)
-        answer = await self._session._pool.ask(lambda stubs, timeout: stubs.elections.GetLeader(request, timeout=timeout))
+        try:
+            answer = await self._session._pool.ask(
+                lambda stubs, timeout: stubs.elections.GetLeader(request, timeout=timeout)
+            )
+        except AccessDenied:
+            # Without the right `see`, only a short campaign can tell.
+            return False
         return answer.HasField("leader") and answer.leader.session_id != self._session.id
 
     async def proclaim(self, value: bytes) -> None:

@@ -14,7 +14,7 @@ from quorate._aio.pool import Stubs
 from quorate._aio.waiting import GRACE, Ask, Withdrawal, wait_for_others
 from quorate._core.failure import is_answer, refusal
 from quorate._core.messages import Token
-from quorate.errors import DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
+from quorate.errors import AccessDenied, BadKey, DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
 
 G = TypeVar("G", bound="Grant")
 Q = TypeVar("Q")
@@ -216,7 +216,7 @@ class Grant:
         if not await given_up.wait(limit):
             self._given_up = given_up
             raise DeadlineExceeded(limit, ())
-        if isinstance(given_up.refused, SessionError):
+        if isinstance(given_up.refused, SessionError | AccessDenied | BadKey):
             raise given_up.refused
 
     async def _take(self) -> object:

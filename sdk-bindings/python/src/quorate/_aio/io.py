@@ -13,7 +13,7 @@ import grpc
 import grpc.aio
 
 from quorate._core.clock import now
-from quorate._core.transport import channel_arguments, credentials, name_level
+from quorate._core.transport import Metadata, add_metadata, channel_arguments, credentials, is_socket, target
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest, KeepAliveResponse
 
@@ -32,16 +32,16 @@ Abandoned = (Exception, asyncio.CancelledError)
 """The exceptions that end a call early: errors, and the cancellation of the task."""
 
 
-def open_channel(endpoint: str, options: ClientOptions) -> Channel:
+def open_channel(endpoint: str, options: ClientOptions, metadata: Metadata = ()) -> Channel:
     """Makes the channel to an endpoint, which connects when it is first used."""
-    arguments = channel_arguments(options)
+    arguments = channel_arguments(endpoint, options)
     interceptors = options.interceptors
-    if options.tls is None:
-        channel = grpc.aio.insecure_channel(endpoint, arguments, interceptors=interceptors)
+    if options.tls is None or is_socket(endpoint):
+        channel = grpc.aio.insecure_channel(target(endpoint), arguments, interceptors=interceptors)
     else:
         channel = grpc.aio.secure_channel(endpoint, credentials(options.tls), arguments, interceptors=interceptors)
-    if options.at is not None:
-        name_level(channel, options.at)
+    if metadata:
+        add_metadata(channel, metadata)
     return channel
 
 

@@ -12,8 +12,10 @@ from quorate._aio import io
 from quorate._core.failure import Failure
 from quorate._core.log import LOG
 from quorate._core.plan import Plan
+from quorate._core.transport import call_metadata
 from quorate.errors import ClientClosed, DeadlineExceeded
 from quorate.options import ClientOptions
+from quorate.v1 import access_pb2_grpc as access
 from quorate.v1 import admin_pb2_grpc as admin
 from quorate.v1 import barrier_pb2_grpc as barrier
 from quorate.v1 import election_pb2_grpc as election
@@ -28,6 +30,7 @@ from quorate.v1 import session_pb2_grpc as session
 from quorate.v1 import value_pb2_grpc as value
 
 if TYPE_CHECKING:
+    from quorate.v1.access_pb2_grpc import AccessServiceAsyncStub
     from quorate.v1.admin_pb2_grpc import AdminServiceAsyncStub
     from quorate.v1.barrier_pb2_grpc import BarrierServiceAsyncStub
     from quorate.v1.election_pb2_grpc import ElectionServiceAsyncStub
@@ -52,6 +55,7 @@ class Stubs:
     def __init__(self, endpoint: str, channel: io.Channel) -> None:
         self.endpoint = endpoint
         self.channel = channel
+        self.access: AccessServiceAsyncStub = access.AccessServiceStub(channel)
         self.admin: AdminServiceAsyncStub = admin.AdminServiceStub(channel)
         self.barriers: BarrierServiceAsyncStub = barrier.BarrierServiceStub(channel)
         self.elections: ElectionServiceAsyncStub = election.ElectionServiceStub(channel)
@@ -75,7 +79,8 @@ class Pool:
         """The endpoint that answered last."""
         self.closed = False
         """Whether the client is closed."""
-        self.stubs = [Stubs(endpoint, io.open_channel(endpoint, options)) for endpoint in options.endpoints]
+        metadata = call_metadata(options)
+        self.stubs = [Stubs(endpoint, io.open_channel(endpoint, options, metadata)) for endpoint in options.endpoints]
 
     async def call(
         self,

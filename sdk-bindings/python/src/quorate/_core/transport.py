@@ -3,19 +3,33 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import grpc
 
+from quorate._core.key import load_key
 from quorate.errors import OptionsError
 from quorate.options import ClientOptions, TlsOptions
 
 VERSION = "0.1.0"
 
 
-def channel_arguments(options: ClientOptions) -> list[tuple[str, str | int]]:
+Metadata = tuple[tuple[str, str], ...]
+
+
+def is_socket(endpoint: str) -> bool:
+    """Whether a checked endpoint is a Unix socket."""
+    return endpoint.startswith("unix:/")
+
+
+def target(endpoint: str) -> str:
+    """The name of an endpoint for gRPC, which reads that of a socket as a URI."""
+    return quote(endpoint, safe=":/") if is_socket(endpoint) else endpoint
+
+
+def channel_arguments(endpoint: str, options: ClientOptions) -> list[tuple[str, str | int]]:
     """The options of gRPC for a channel."""
     arguments: list[tuple[str, str | int]] = [
         ("grpc.primary_user_agent", f"quorate-python/{VERSION}"),
@@ -33,7 +47,10 @@ def channel_arguments(options: ClientOptions) -> list[tuple[str, str | int]]:
         # Each client has its own connections, which end with it.
         ("grpc.use_local_subchannel_pool", 1),
     ]
-    if options.tls and options.tls.server_name:
+    if is_socket(endpoint):
+        # The default is the escaped path, which agents refuse as an authority.
+        arguments.append(("grpc.default_authority", "localhost"))
+    elif options.tls and options.tls.server_name:
         arguments.append(("grpc.ssl_target_name_override", options.tls.server_name))
     return arguments
 
@@ -42,24 +59,42 @@ def _ms(seconds: float) -> int:
     return round(seconds * 1000)
 
 
-def name_level(channel: Any, level: str) -> None:
-    """Names the level in all calls of a channel, of :mod:`grpc` or :mod:`grpc.aio`."""
+def call_metadata(options: ClientOptions) -> Metadata:
+    """The metadata of all calls of a client: its level and its key.
+
+    Raises:
+        OptionsError: The key file cannot be read, or the key is malformed.
+    """
+    key = load_key(options.key, options.key_file)
+    pairs = (("quorate-at", options.at), ("authorization", key and f"Bearer {key}"))
+    return tuple((name, value) for name, value in pairs if value)
+
+
+def add_metadata(channel: Any, metadata: Metadata) -> None:
+    """Adds metadata to all calls of a channel, of :mod:`grpc` or :mod:`grpc.aio`."""
     for kind in ("unary_unary", "unary_stream", "stream_unary", "stream_stream"):
-        setattr(channel, kind, partial(_Named, getattr(channel, kind), level))
+        setattr(channel, kind, _with_metadata(getattr(channel, kind), metadata))
 
 
-class _Named:
-    """A method of a channel whose calls name their level."""
+def _with_metadata(make: Callable[..., Any], metadata: Metadata) -> Callable[..., _Method]:
+    return lambda *method, **named: _Method(make(*method, **named), metadata)
 
-    def __init__(self, make: Callable[..., Any], level: str, *method: Any, **named: Any) -> None:
-        self._call = make(*method, **named)
-        self._level = ("quorate-at", level)
+
+class _Method:
+    """A method of a channel that adds metadata to its calls."""
+
+    def __init__(self, call: Any, metadata: Metadata) -> None:
+        self._call = call
+        self._metadata = metadata
 
     def __call__(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call(*request, metadata=(*(metadata or ()), self._level), **options)
+        return self._call(*request, metadata=(*(metadata or ()), *self._metadata), **options)
 
     def future(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call.future(*request, metadata=(*(metadata or ()), self._level), **options)
+        return self._call.future(*request, metadata=(*(metadata or ()), *self._metadata), **options)
+
+    def with_call(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
+        return self._call.with_call(*request, metadata=(*(metadata or ()), *self._metadata), **options)
 
 
 def credentials(tls: TlsOptions) -> grpc.ChannelCredentials:

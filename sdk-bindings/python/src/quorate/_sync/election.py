@@ -10,7 +10,7 @@ from quorate._core.span import Span, timeout_of
 from quorate._sync.grant import Grant
 from quorate._sync.owner import Owner
 from quorate._sync.waiting import GRACE, Ask
-from quorate.errors import NotGranted
+from quorate.errors import AccessDenied, NotGranted
 
 
 class Election(Grant):
@@ -58,7 +58,11 @@ class Election(Grant):
 
     def _is_led_by_another(self) -> bool:
         request = v1.GetLeaderRequest(path=self._path, consistency=v1.CONSISTENCY_LATEST)
-        answer = self._session._pool.ask(lambda stubs, timeout: stubs.elections.GetLeader(request, timeout=timeout))
+        try:
+            answer = self._session._pool.ask(lambda stubs, timeout: stubs.elections.GetLeader(request, timeout=timeout))
+        except AccessDenied:
+            # Without the right `see`, only a short campaign can tell.
+            return False
         return answer.HasField("leader") and answer.leader.session_id != self._session.id
 
     def proclaim(self, value: bytes) -> None:

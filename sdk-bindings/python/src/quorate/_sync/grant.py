@@ -15,7 +15,7 @@ from quorate._sync.local_queue import Hold
 from quorate._sync.owner import Owner
 from quorate._sync.pool import Stubs
 from quorate._sync.waiting import GRACE, Ask, Withdrawal, wait_for_others
-from quorate.errors import DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
+from quorate.errors import AccessDenied, BadKey, DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
 
 G = TypeVar("G", bound="Grant")
 Q = TypeVar("Q")
@@ -217,7 +217,7 @@ class Grant:
         if not given_up.wait(limit):
             self._given_up = given_up
             raise DeadlineExceeded(limit, ())
-        if isinstance(given_up.refused, SessionError):
+        if isinstance(given_up.refused, SessionError | AccessDenied | BadKey):
             raise given_up.refused
 
     def _take(self) -> object:

@@ -12,7 +12,7 @@ from typing import Any, Generic, TypeVar
 import grpc
 
 from quorate._core.clock import now
-from quorate._core.transport import channel_arguments, credentials, name_level
+from quorate._core.transport import Metadata, add_metadata, channel_arguments, credentials, is_socket, target
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest, KeepAliveResponse
 
@@ -30,16 +30,16 @@ Abandoned = BaseException
 """The exceptions that end a call early: errors, and what a signal handler raises, such as `KeyboardInterrupt`."""
 
 
-def open_channel(endpoint: str, options: ClientOptions) -> Channel:
+def open_channel(endpoint: str, options: ClientOptions, metadata: Metadata = ()) -> Channel:
     """Makes the channel to an endpoint, which connects when it is first used."""
-    arguments = channel_arguments(options)
-    if options.tls is None:
-        channel = grpc.insecure_channel(endpoint, arguments)
+    arguments = channel_arguments(endpoint, options)
+    if options.tls is None or is_socket(endpoint):
+        channel = grpc.insecure_channel(target(endpoint), arguments)
     else:
         channel = grpc.secure_channel(endpoint, credentials(options.tls), arguments)
     channel = grpc.intercept_channel(channel, *options.interceptors)
-    if options.at is not None:
-        name_level(channel, options.at)
+    if metadata:
+        add_metadata(channel, metadata)
     _make_cancellable(channel)
     return channel
 
