@@ -80,6 +80,21 @@ func (c *Client) Agent(ctx context.Context) (*v1.GetAgentResponse, error) {
 	})
 }
 
+// Caller returns the account, groups and rights of this client, and the access mode. It needs no right.
+func (c *Client) Caller(ctx context.Context) (*v1.GetCallerResponse, error) {
+	return ask(ctx, c.pool, func(ctx context.Context, stubs *Stubs) (*v1.GetCallerResponse, error) {
+		return stubs.Access.GetCaller(ctx, &v1.GetCallerRequest{})
+	})
+}
+
+// IsFiltered tells whether access rules hide paths with this prefix, so that listings may be incomplete.
+func (c *Client) IsFiltered(ctx context.Context, prefix string) (bool, error) {
+	answer, err := ask(ctx, c.pool, func(ctx context.Context, stubs *Stubs) (*v1.ListNamesResponse, error) {
+		return stubs.Names.ListNames(ctx, &v1.ListNamesRequest{Prefix: prefix, Consistency: Local, PageSize: 1})
+	})
+	return answer.GetHeader().GetFiltered(), err
+}
+
 // EndSession ends the session of another program, given its [Session.ID]. This is for operators, when a program hangs.
 // The call is safe to repeat.
 //

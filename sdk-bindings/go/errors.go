@@ -117,6 +117,11 @@ const (
 	// ErrValueChanged: a condition on a durable value does not hold. Nothing was changed. Read the value and retry. The
 	// metadata path names the value, and modified_revision has its revision, or 0 if the value does not exist.
 	ErrValueChanged Reason = "VALUE_CHANGED"
+	// ErrAccessDenied: the access rules do not allow the call. The metadata account names the caller, and lacks what it
+	// needs. Do not retry: show another credential, or change the rules.
+	ErrAccessDenied Reason = "ACCESS_DENIED"
+	// ErrBadKey: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry.
+	ErrBadKey Reason = "BAD_KEY"
 )
 
 // Error returns the reason as it is documented.

@@ -17,13 +17,13 @@ import (
 
 // Options are the options of a client. A field that is zero has its default.
 type Options struct {
-	// Endpoints are the API addresses of 1 to 64 agents, as host:port or [v6]:port. The client uses the first one that
-	// answers. When that one fails, it uses the next one.
+	// Endpoints are the API addresses of 1 to 64 agents, as host:port, [v6]:port or unix:/path. The client uses the
+	// first one that answers. When that one fails, it uses the next one.
 	Endpoints []string
 	// At names the cluster of clusters in which all calls are made, when the agents' own cluster is a member of one. The
 	// agents pass the calls on. Default: their own cluster.
 	At string
-	// TLS has the certificates, to use TLS with all endpoints. Default: plain text.
+	// TLS has the certificates, to use TLS with all endpoints but Unix sockets. Default: plain text.
 	TLS *TLS
 	// ConnectTimeout is the maximum time for one attempt to connect: 10 ms to 1 min. Default: 1 s.
 	ConnectTimeout time.Duration
@@ -49,6 +49,11 @@ type Options struct {
 	// DialOptions are further options for each gRPC connection, such as interceptors, or the stats handler of an
 	// instrumentation. They take precedence over those of this package.
 	DialOptions []grpc.DialOption
+	// Key is the access key, which is sent with every call. Not allowed with KeyFile.
+	Key Key
+	// KeyFile is the file with the access key. It is read when the client is made. Default without Key: the file in the
+	// variable QUORATE_KEY_FILE, unless it is missing or may not be read.
+	KeyFile string
 }
 
 // TLS has the certificates for TLS. All files are in PEM format.
@@ -68,6 +73,7 @@ const maxEndpoints = 64
 
 var (
 	hostName    = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
+	digits      = regexp.MustCompile(`^[0-9]+$`)
 	clusterName = regexp.MustCompile(`^[a-z0-9.-]{1,63}$`)
 )
 
@@ -141,6 +147,13 @@ func outOfRange(name string, value, least, most any) error {
 // parseEndpoint returns an endpoint in its usual form, or why the text is not an endpoint.
 func parseEndpoint(text string) (endpoint, why string) {
 	trimmed := strings.TrimSpace(text)
+	// "unix:7401" is a host with a port.
+	if path, ok := strings.CutPrefix(trimmed, "unix:"); ok && !digits.MatchString(path) {
+		if !strings.HasPrefix(strings.TrimPrefix(path, "//"), "/") {
+			return "", "the path of a socket must be absolute, as in unix:/path"
+		}
+		return "unix:/" + strings.TrimLeft(path, "/"), ""
+	}
 	if strings.Contains(trimmed, "://") {
 		return "", "it must be host:port, as in 127.0.0.1:7401, without a scheme; for TLS set Options.TLS"
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +30,7 @@ type Stubs struct {
 	// Conn is the connection, for services that have no generated client here.
 	Conn *grpc.ClientConn
 
+	Access     v1.AccessServiceClient
 	Admin      v1.AdminServiceClient
 	Barriers   v1.BarrierServiceClient
 	Elections  v1.ElectionServiceClient
@@ -61,6 +64,10 @@ func newPool(options Options) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
+	key, err := options.loadKey()
+	if err != nil {
+		return nil, err
+	}
 	transport := insecure.NewCredentials()
 	if options.TLS != nil {
 		config, err := options.TLS.config()
@@ -72,7 +79,7 @@ func newPool(options Options) (*pool, error) {
 	p := &pool{options: options, panics: panics}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	for _, endpoint := range options.Endpoints {
-		conn, err := grpc.NewClient(endpoint, dialOptions(&options, transport)...)
+		conn, err := dial(endpoint, &options, transport, key)
 		if err != nil {
 			p.close()
 			return nil, &OptionsError{err.Error()}
@@ -80,6 +87,7 @@ func newPool(options Options) (*pool, error) {
 		p.stubs = append(p.stubs, &Stubs{
 			Endpoint:   endpoint,
 			Conn:       conn,
+			Access:     v1.NewAccessServiceClient(conn),
 			Admin:      v1.NewAdminServiceClient(conn),
 			Barriers:   v1.NewBarrierServiceClient(conn),
 			Elections:  v1.NewElectionServiceClient(conn),
@@ -97,7 +105,16 @@ func newPool(options Options) (*pool, error) {
 	return p, nil
 }
 
-func dialOptions(options *Options, transport credentials.TransportCredentials) []grpc.DialOption {
+// dial makes the connection to an endpoint, which connects when it is first used.
+func dial(target string, options *Options, transport credentials.TransportCredentials, key Key) (*grpc.ClientConn, error) {
+	if path, ok := strings.CutPrefix(target, "unix:/"); ok {
+		target = (&url.URL{Scheme: "unix", Path: "/" + path}).String()
+		transport = insecure.NewCredentials()
+	}
+	return grpc.NewClient(target, dialOptions(options, transport, key)...)
+}
+
+func dialOptions(options *Options, transport credentials.TransportCredentials, key Key) []grpc.DialOption {
 	ours := []grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
 		grpc.WithUserAgent("quorate-go/" + Version),
@@ -116,6 +133,9 @@ func dialOptions(options *Options, transport credentials.TransportCredentials) [
 		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
+	}
+	if key != "" {
+		ours = append(ours, grpc.WithPerRPCCredentials(bearer{key}))
 	}
 	if options.At != "" {
 		ours = append(ours, atLevel(options.At)...)

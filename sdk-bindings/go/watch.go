@@ -32,7 +32,8 @@ type WatchOptions struct {
 //
 // When the stream breaks, ends or is silent for 15 s, the watch continues after its last message, at the next endpoint.
 // The agent then sends a snapshot with a reason: RESUMED means that there is no gap. LAGGED and HISTORY_DROPPED mean
-// that changes are missing, and that the snapshot replaces them. The watch returns all of these messages.
+// that changes are missing, and that the snapshot replaces them. ACCESS_CHANGED replaces the state, too: the client
+// may now see other paths. The watch returns all of these messages.
 //
 // The watch ends with an error only if every agent would answer the same, such as [ErrBadCursor], or with
 // [ErrUnavailable] if [WatchOptions.GiveUpAfter] is set. A slow reader is held back by flow control, and gets a LAGGED

@@ -24,28 +24,28 @@ import (
 
 // step is an operation with its arguments. Missing arguments are zero.
 type step struct {
-	ID                                                                      uint64
-	Op                                                                      string
-	Client, Session, Path, Watch, Kind, Cursor, Token, Label, Group, Prefix string
-	Value, Reason, Mode, Departure, Participant, Late, Error, Lock, Who, At string
-	Endpoints, Requires, Delete                                             []string
-	Try, Shared, Double                                                     bool
-	Size                                                                    int
-	Rounds                                                                  int
-	Limit, Least, Level                                                     uint32
-	Generation                                                              uint64
-	Count                                                                   *uint32
-	Revision                                                                *uint64
-	Members, Put                                                            map[string]string
-	Revisions                                                               map[string]uint64
-	TTL, Timeout, Margin, Delay, Deadline, Idle, Period                     seconds
-	CallTimeout                                                             seconds `json:"call_timeout"`
-	AttemptTimeout                                                          seconds `json:"attempt_timeout"`
-	ExpectedRevision                                                        *uint64 `json:"expected_revision"`
-	SessionID                                                               string  `json:"session_id"`
-	KeepPlace                                                               bool    `json:"keep_place"`
-	StaysOpen                                                               bool    `json:"stays_open"`
-	ReleaseNow                                                              bool    `json:"release_now"`
+	ID                                                                           uint64
+	Op                                                                           string
+	Client, Session, Path, Watch, Kind, Cursor, Token, Label, Group, Prefix      string
+	Value, Reason, Mode, Departure, Participant, Late, Error, Lock, Who, At, Key string
+	Endpoints, Requires, Delete                                                  []string
+	Try, Shared, Double                                                          bool
+	Size                                                                         int
+	Rounds                                                                       int
+	Limit, Least, Level                                                          uint32
+	Generation                                                                   uint64
+	Count                                                                        *uint32
+	Revision                                                                     *uint64
+	Members, Put                                                                 map[string]string
+	Revisions                                                                    map[string]uint64
+	TTL, Timeout, Margin, Delay, Deadline, Idle, Period                          seconds
+	CallTimeout                                                                  seconds `json:"call_timeout"`
+	AttemptTimeout                                                               seconds `json:"attempt_timeout"`
+	ExpectedRevision                                                             *uint64 `json:"expected_revision"`
+	SessionID                                                                    string  `json:"session_id"`
+	KeepPlace                                                                    bool    `json:"keep_place"`
+	StaysOpen                                                                    bool    `json:"stays_open"`
+	ReleaseNow                                                                   bool    `json:"release_now"`
 }
 
 type seconds float64
@@ -190,7 +190,7 @@ func (d *driver) do(s step) (result, error) {
 	case "connect":
 		made, err := quorate.Connect(quorate.Options{
 			Endpoints: s.Endpoints, CallTimeout: s.CallTimeout.span(), AttemptTimeout: s.AttemptTimeout.span(), Rounds: s.Rounds,
-			At: s.At,
+			At: s.At, Key: quorate.Key(s.Key),
 		})
 		put(d, d.clients, s.Client, made)
 		return result{}, err
@@ -200,6 +200,9 @@ func (d *driver) do(s step) (result, error) {
 	case "agent":
 		answer, err := client.Agent(ctx)
 		return result{"node": answer.GetHeader().GetNodeName()}, err
+	case "caller":
+		answer, err := client.Caller(ctx)
+		return result{"account": answer.GetCaller().GetAccount(), "may": append([]string{}, answer.GetMay()...)}, err
 	case "view":
 		answer, err := client.Membership.View(ctx)
 		members := []string{}
