@@ -25,6 +25,7 @@ import io.quorate.WatchOptions;
 import io.quorate.v1.Binding;
 import io.quorate.v1.ChangeValuesResponse;
 import io.quorate.v1.DeparturePolicy;
+import io.quorate.v1.GetCallerResponse;
 import io.quorate.v1.GetLockResponse;
 import io.quorate.v1.GetQuorumResponse;
 import io.quorate.v1.GetViewResponse;
@@ -79,6 +80,7 @@ final class Driver {
             case "connect" -> connect(args);
             case "close_client" -> closeClient(args);
             case "agent" -> Map.of("node", client(args).agent().getHeader().getNodeName());
+            case "caller" -> caller(args);
             case "view" -> view(args);
             case "nodes" ->
                 Map.of(
@@ -169,12 +171,18 @@ final class Driver {
         given(args, "attempt_timeout").map(Driver::seconds).ifPresent(options::attemptTimeout);
         given(args, "rounds").map(JsonElement::getAsInt).ifPresent(options::rounds);
         given(args, "at").map(JsonElement::getAsString).ifPresent(options::at);
+        given(args, "key").map(JsonElement::getAsString).ifPresent(options::key);
         clients.put(text(args, "client"), new Client(options.build()));
         return NOTHING;
     }
 
     private Map<String, Object> closeClient(JsonObject args) {
         return done(() -> clients.remove(text(args, "client")).close());
+    }
+
+    private Map<String, Object> caller(JsonObject args) {
+        GetCallerResponse answer = client(args).caller();
+        return Map.of("account", answer.getCaller().getAccount(), "may", List.copyOf(answer.getMayList()));
     }
 
     private Map<String, Object> view(JsonObject args) {

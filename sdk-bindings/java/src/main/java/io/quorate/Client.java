@@ -3,11 +3,15 @@ package io.quorate;
 import com.google.common.util.concurrent.ListenableFuture;
 import io.grpc.CallOptions;
 import io.grpc.stub.ClientCalls;
+import io.quorate.v1.Consistency;
 import io.quorate.v1.EndReservationRequest;
 import io.quorate.v1.EndSessionRequest;
 import io.quorate.v1.GetAgentRequest;
 import io.quorate.v1.GetAgentResponse;
+import io.quorate.v1.GetCallerRequest;
+import io.quorate.v1.GetCallerResponse;
 import io.quorate.v1.KeepAliveRequest;
+import io.quorate.v1.ListNamesRequest;
 import io.quorate.v1.OpenSessionRequest;
 import io.quorate.v1.SessionServiceGrpc;
 import java.time.Duration;
@@ -46,7 +50,7 @@ public final class Client implements AutoCloseable {
     /**
      * Makes a client with the default options. Sends nothing before the first call.
      *
-     * @param endpoints 1 to 64 of {@code host:port} or {@code [v6]:port}
+     * @param endpoints 1 to 64 of {@code host:port}, {@code [v6]:port} or {@code unix:/path}
      * @throws QuorateException.BadOptions an endpoint is not valid
      */
     public Client(List<String> endpoints) {
@@ -57,7 +61,8 @@ public final class Client implements AutoCloseable {
      * Makes a client. Sends nothing before the first call.
      *
      * @param options the options of the client
-     * @throws QuorateException.BadOptions a file for TLS cannot be used, or protobuf-java on the class path is too old
+     * @throws QuorateException.BadOptions the key file or a file for TLS cannot be used, or protobuf-java on the class
+     *     path is too old
      */
     public Client(ClientOptions options) {
         Protobuf.check();
@@ -148,6 +153,46 @@ public final class Client implements AutoCloseable {
     public CompletableFuture<GetAgentResponse> agentAsync() {
         GetAgentRequest request = GetAgentRequest.getDefaultInstance();
         return Futures.outward(pool.ask(stubs -> stubs.admin().getAgent(request)), answer -> answer);
+    }
+
+    /** {@return the account, groups and rights of this client, and the access mode; needs no right} */
+    public GetCallerResponse caller() {
+        return Futures.await(callerAsync());
+    }
+
+    /**
+     * As {@link #caller}, without blocking.
+     *
+     * @return completes with the account and its rights
+     */
+    public CompletableFuture<GetCallerResponse> callerAsync() {
+        GetCallerRequest request = GetCallerRequest.getDefaultInstance();
+        return Futures.outward(pool.ask(stubs -> stubs.access().getCaller(request)), answer -> answer);
+    }
+
+    /**
+     * {@return whether access rules hide paths with a prefix, so that listings may be incomplete}
+     *
+     * @param prefix the prefix; empty for all paths
+     */
+    public boolean isFiltered(String prefix) {
+        return Futures.await(isFilteredAsync(prefix));
+    }
+
+    /**
+     * As {@link #isFiltered}, without blocking.
+     *
+     * @param prefix the prefix; empty for all paths
+     * @return completes with whether paths are hidden
+     */
+    public CompletableFuture<Boolean> isFilteredAsync(String prefix) {
+        ListNamesRequest request = ListNamesRequest.newBuilder()
+                .setPrefix(prefix)
+                .setConsistency(Consistency.CONSISTENCY_LOCAL)
+                .setPageSize(1)
+                .build();
+        return Futures.outward(pool.ask(stubs -> stubs.names().listNames(request)), answer -> answer.getHeader()
+                .getFiltered());
     }
 
     /**

@@ -4,6 +4,7 @@ import io.grpc.ClientInterceptor;
 import io.grpc.Metadata;
 import io.grpc.stub.MetadataUtils;
 import io.quorate.QuorateException.BadOptions;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -17,9 +18,9 @@ import java.util.regex.Pattern;
  * Options of a client. A value that is out of range makes {@link Builder#build} throw
  * {@link QuorateException.BadOptions}.
  *
- * @param endpoints API addresses of 1 to 64 agents, as {@code host:port} or {@code [v6]:port}; the client uses the
- *     first one that answers, and when that one fails, the next one
- * @param tls certificates, to use TLS with all endpoints; default: plain text
+ * @param endpoints API addresses of 1 to 64 agents, as {@code host:port}, {@code [v6]:port} or {@code unix:/path}; the
+ *     client uses the first one that answers, and when that one fails, the next one
+ * @param tls certificates, to use TLS with all endpoints but Unix sockets; default: plain text
  * @param connectTimeout maximum time for one attempt to connect: 10 ms to 60 s; default: 1 s
  * @param callTimeout maximum time for one call, with all its attempts: 10 ms to 1 h; default: 5 s
  * @param attemptTimeout maximum time for one attempt of a call, before the client tries the next endpoint: 10 ms to
@@ -35,6 +36,7 @@ import java.util.regex.Pattern;
  *     default: none
  * @param context returns an executor that runs a task in the context of the calling thread; default: calls are made in
  *     the client's thread, without the context of the caller
+ * @param key source of the access key, which is sent with every call; default: {@link KeySource#environment}
  */
 public record ClientOptions(
         List<String> endpoints,
@@ -47,7 +49,8 @@ public record ClientOptions(
         Duration keepAliveInterval,
         Duration keepAliveTimeout,
         List<ClientInterceptor> interceptors,
-        Supplier<Executor> context) {
+        Supplier<Executor> context,
+        KeySource key) {
     private static final Pattern HOST = Pattern.compile("[A-Za-z0-9._-]+");
     private static final Pattern CLUSTER = Pattern.compile("[a-z0-9.-]{1,63}");
     private static final Metadata.Key<String> AT = Metadata.Key.of("quorate-at", Metadata.ASCII_STRING_MARSHALLER);
@@ -96,6 +99,49 @@ public record ClientOptions(
     }
 
     /**
+     * Options with the default source of the key.
+     *
+     * @param endpoints see the component
+     * @param tls see the component
+     * @param connectTimeout see the component
+     * @param callTimeout see the component
+     * @param attemptTimeout see the component
+     * @param rounds see the component
+     * @param maxMessageSize see the component
+     * @param keepAliveInterval see the component
+     * @param keepAliveTimeout see the component
+     * @param interceptors see the component
+     * @param context see the component
+     * @throws QuorateException.BadOptions a value is not allowed
+     */
+    public ClientOptions(
+            List<String> endpoints,
+            Optional<TlsOptions> tls,
+            Duration connectTimeout,
+            Duration callTimeout,
+            Optional<Duration> attemptTimeout,
+            int rounds,
+            int maxMessageSize,
+            Duration keepAliveInterval,
+            Duration keepAliveTimeout,
+            List<ClientInterceptor> interceptors,
+            Supplier<Executor> context) {
+        this(
+                endpoints,
+                tls,
+                connectTimeout,
+                callTimeout,
+                attemptTimeout,
+                rounds,
+                maxMessageSize,
+                keepAliveInterval,
+                keepAliveTimeout,
+                interceptors,
+                context,
+                KeySource.environment());
+    }
+
+    /**
      * Checks all values.
      *
      * @param endpoints see the component
@@ -109,6 +155,7 @@ public record ClientOptions(
      * @param keepAliveTimeout see the component
      * @param interceptors see the component
      * @param context see the component
+     * @param key see the component
      * @throws QuorateException.BadOptions a value is not allowed
      */
     public ClientOptions {
@@ -124,12 +171,13 @@ public record ClientOptions(
         Spans.within("keepAliveTimeout", keepAliveTimeout, Duration.ofMillis(100), HOUR);
         interceptors = List.copyOf(interceptors);
         Objects.requireNonNull(context, "context must not be null");
+        Objects.requireNonNull(key, "key must not be null");
     }
 
     /**
      * Makes a builder with the endpoints, and defaults for everything else.
      *
-     * @param endpoints 1 to 64 of {@code host:port} or {@code [v6]:port}
+     * @param endpoints 1 to 64 of {@code host:port}, {@code [v6]:port} or {@code unix:/path}
      * @return a builder
      */
     public static Builder builder(List<String> endpoints) {
@@ -139,7 +187,7 @@ public record ClientOptions(
     /**
      * Makes a builder with the endpoints, and defaults for everything else.
      *
-     * @param endpoints 1 to 64 of {@code host:port} or {@code [v6]:port}
+     * @param endpoints 1 to 64 of {@code host:port}, {@code [v6]:port} or {@code unix:/path}
      * @return a builder
      */
     public static Builder builder(String... endpoints) {
@@ -161,6 +209,14 @@ public record ClientOptions(
     private static String endpoint(String text) {
         String trimmed =
                 Objects.requireNonNull(text, "an endpoint must not be null").strip();
+        // "unix:7401" is a host with a port.
+        if (trimmed.matches("unix:(?![0-9]+$)[^\\x00]*")) {
+            String path = trimmed.replaceFirst("unix:(//)?", "");
+            if (!path.startsWith("/")) {
+                throw bad(text, "the path of a socket must be absolute, as in unix:/path");
+            }
+            return "unix:" + path;
+        }
         if (trimmed.contains("://")) {
             throw bad(
                     text,
@@ -208,19 +264,44 @@ public record ClientOptions(
         private Duration keepAliveTimeout = Duration.ofSeconds(5);
         private final List<ClientInterceptor> interceptors = new ArrayList<>();
         private Supplier<Executor> context = NO_CONTEXT;
+        private Optional<KeySource> key = Optional.empty();
+        private Optional<KeySource> keyFile = Optional.empty();
 
         private Builder(List<String> endpoints) {
             this.endpoints = endpoints;
         }
 
         /**
-         * Uses TLS with all endpoints.
+         * Uses TLS with all endpoints but Unix sockets.
          *
          * @param options the certificates
          * @return this builder
          */
         public Builder tls(TlsOptions options) {
             tls = Optional.of(options);
+            return this;
+        }
+
+        /**
+         * Sends an access key with every call. Not allowed with {@link #keyFile}.
+         *
+         * @param text at most 512 printable ASCII characters without spaces
+         * @return this builder
+         * @throws QuorateException.BadOptions the key is malformed
+         */
+        public Builder key(String text) {
+            key = Optional.of(KeySource.text(text));
+            return this;
+        }
+
+        /**
+         * Sends the access key of a file with every call. Default without {@link #key}: {@link KeySource#environment}.
+         *
+         * @param file read when the client is made
+         * @return this builder
+         */
+        public Builder keyFile(Path file) {
+            keyFile = Optional.of(KeySource.file(file));
             return this;
         }
 
@@ -349,6 +430,9 @@ public record ClientOptions(
          * @throws QuorateException.BadOptions a value is not allowed
          */
         public ClientOptions build() {
+            if (key.isPresent() && keyFile.isPresent()) {
+                throw new BadOptions("set key or keyFile, not both");
+            }
             return new ClientOptions(
                     endpoints,
                     tls,
@@ -360,7 +444,8 @@ public record ClientOptions(
                     keepAliveInterval,
                     keepAliveTimeout,
                     interceptors,
-                    context);
+                    context,
+                    key.or(() -> keyFile).orElseGet(KeySource::environment));
         }
     }
 }

@@ -9,12 +9,15 @@ import io.grpc.TlsChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioDomainSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.quorate.QuorateException.BadOptions;
 import java.io.IOException;
+import java.net.UnixDomainSocketAddress;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
@@ -23,13 +26,18 @@ record Endpoint(String name, ManagedChannel channel) {
     private static final String VERSION = "0.1.0";
 
     static Endpoint open(
-            String name, ClientOptions options, ChannelCredentials credentials, EventLoopGroup loop, Executor lookups) {
+            String name,
+            ClientOptions options,
+            ChannelCredentials credentials,
+            Optional<ClientInterceptor> bearer,
+            EventLoopGroup loop,
+            Executor lookups) {
         try {
             NettyChannelBuilder builder = builder(name, options, credentials)
+                    .intercept(inOrder(options.interceptors(), bearer))
                     .eventLoopGroup(loop)
                     .executor(loop)
                     .offloadExecutor(lookups);
-            options.tls().flatMap(TlsOptions::serverName).ifPresent(builder::overrideAuthority);
             return new Endpoint(name, builder.build());
         } catch (IllegalArgumentException bad) {
             throw new BadOptions("TLS cannot be set up: " + bad.getMessage(), bad);
@@ -37,12 +45,10 @@ record Endpoint(String name, ManagedChannel channel) {
     }
 
     private static NettyChannelBuilder builder(String name, ClientOptions options, ChannelCredentials credentials) {
-        return NettyChannelBuilder.forTarget("dns:///" + name, credentials)
-                .channelType(NioSocketChannel.class)
+        return route(name, options, credentials)
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, (int)
                         options.connectTimeout().toMillis())
                 .userAgent("quorate-java/" + VERSION)
-                .intercept(inOrder(options.interceptors()))
                 .maxInboundMessageSize(options.maxMessageSize())
                 .keepAliveTime(Spans.nanos(options.keepAliveInterval()), TimeUnit.NANOSECONDS)
                 .keepAliveTimeout(Spans.nanos(options.keepAliveTimeout()), TimeUnit.NANOSECONDS)
@@ -52,9 +58,26 @@ record Endpoint(String name, ManagedChannel channel) {
                 .disableRetry();
     }
 
-    /** gRPC calls the last interceptor first. */
-    private static List<ClientInterceptor> inOrder(List<ClientInterceptor> interceptors) {
+    private static NettyChannelBuilder route(String name, ClientOptions options, ChannelCredentials credentials) {
+        if (name.startsWith("unix:/")) {
+            UnixDomainSocketAddress socket = UnixDomainSocketAddress.of(name.substring("unix:".length()));
+            return NettyChannelBuilder.forAddress(socket, InsecureChannelCredentials.create())
+                    .channelType(NioDomainSocketChannel.class, UnixDomainSocketAddress.class)
+                    // Unsets an option of TCP, about which Netty would warn.
+                    .withOption(ChannelOption.SO_KEEPALIVE, null)
+                    .overrideAuthority("localhost");
+        }
+        NettyChannelBuilder builder =
+                NettyChannelBuilder.forTarget("dns:///" + name, credentials).channelType(NioSocketChannel.class);
+        options.tls().flatMap(TlsOptions::serverName).ifPresent(builder::overrideAuthority);
+        return builder;
+    }
+
+    /** gRPC calls the last interceptor first. The key is added after the interceptors of the program. */
+    private static List<ClientInterceptor> inOrder(
+            List<ClientInterceptor> interceptors, Optional<ClientInterceptor> bearer) {
         List<ClientInterceptor> reversed = new ArrayList<>(interceptors);
+        bearer.ifPresent(reversed::add);
         Collections.reverse(reversed);
         return reversed;
     }

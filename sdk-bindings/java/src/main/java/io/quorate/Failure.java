@@ -115,7 +115,9 @@ final class Failure {
             if (each instanceof ConnectException
                     || each instanceof NoRouteToHostException
                     || each instanceof UnknownHostException
-                    || each instanceof SSLHandshakeException) {
+                    || each instanceof SSLHandshakeException
+                    // Netty's private class for other errors of connecting, such as a missing Unix socket.
+                    || each.getClass().getSimpleName().equals("AnnotatedSocketException")) {
                 return true;
             }
         }

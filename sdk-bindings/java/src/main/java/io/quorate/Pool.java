@@ -2,6 +2,7 @@ package io.quorate;
 
 import com.google.common.util.concurrent.ListenableFuture;
 import io.grpc.ChannelCredentials;
+import io.grpc.ClientInterceptor;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
 import io.quorate.QuorateException.BadOptions;
@@ -11,6 +12,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
@@ -56,8 +58,9 @@ final class Pool {
         this.options = options;
         try {
             ChannelCredentials credentials = Endpoint.credentials(options);
+            Optional<ClientInterceptor> bearer = options.key().bearer();
             for (String name : options.endpoints()) {
-                endpoints.add(Endpoint.open(name, options, credentials, loop, lookups));
+                endpoints.add(Endpoint.open(name, options, credentials, bearer, loop, lookups));
             }
         } catch (BadOptions bad) {
             close();

@@ -229,7 +229,9 @@ public class QuorateException extends RuntimeException {
                 Map.entry("SERVICE_NOT_FOUND", ServiceNotFound::new),
                 Map.entry("CANNOT_MOVE", CannotMove::new),
                 Map.entry("HOST_NOT_ALLOWED", HostNotAllowed::new),
-                Map.entry("VALUE_CHANGED", ValueChanged::new));
+                Map.entry("VALUE_CHANGED", ValueChanged::new),
+                Map.entry("ACCESS_DENIED", AccessDenied::new),
+                Map.entry("BAD_KEY", BadKey::new));
 
         /** The response of the agent. */
         private final Answer answer;
@@ -564,6 +566,23 @@ public class QuorateException extends RuntimeException {
      */
     public static final class ValueChanged extends Refused {
         private ValueChanged(Answer answer) {
+            super(answer);
+        }
+    }
+
+    /**
+     * The access rules do not allow the call. Do not retry: show another credential, or change the rules. The metadata
+     * {@code account} names the caller, and {@code lacks} what it needs.
+     */
+    public static final class AccessDenied extends Refused {
+        private AccessDenied(Answer answer) {
+            super(answer);
+        }
+    }
+
+    /** The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry. */
+    public static final class BadKey extends Refused {
+        private BadKey(Answer answer) {
             super(answer);
         }
     }

@@ -7,6 +7,8 @@ import io.grpc.ClientInterceptor;
 import io.grpc.ClientInterceptors;
 import io.grpc.Deadline;
 import io.grpc.MethodDescriptor;
+import io.quorate.v1.AccessServiceGrpc;
+import io.quorate.v1.AccessServiceGrpc.AccessServiceFutureStub;
 import io.quorate.v1.AdminServiceGrpc;
 import io.quorate.v1.AdminServiceGrpc.AdminServiceFutureStub;
 import io.quorate.v1.BarrierServiceGrpc;
@@ -56,6 +58,11 @@ public final class Stubs {
     /** {@return the channel, for services that have no stub here; calls over it have the deadline of the attempt} */
     public Channel channel() {
         return channel;
+    }
+
+    /** {@return the stub for accounts, rights and keys} */
+    public AccessServiceFutureStub access() {
+        return AccessServiceGrpc.newFutureStub(channel);
     }
 
     /** {@return agents and their settings} */

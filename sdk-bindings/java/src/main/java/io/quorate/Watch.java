@@ -28,8 +28,8 @@ import java.util.function.Function;
  *
  * <p>When the stream breaks, ends or is silent, the watch continues after its last message, at the next endpoint. The
  * agent then sends a snapshot with a {@code reason}: {@code RESUMED} means that there is no gap. {@code LAGGED} and
- * {@code HISTORY_DROPPED} mean that changes are missing, and that the snapshot replaces them. The watch returns all of
- * these messages.
+ * {@code HISTORY_DROPPED} mean that changes are missing, and that the snapshot replaces them. {@code ACCESS_CHANGED}
+ * replaces the state, too: the client may now see other paths. The watch returns all of these messages.
  *
  * <p>The watch throws an error only if every agent would answer the same, such as {@link QuorateException.BadCursor},
  * or {@link QuorateException.Unavailable} if the options say when to give up. A slow reader is held back by flow
