@@ -66,10 +66,10 @@ const OWN = new Set(["PipeWrap"]);
 
 const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
   connect(args) {
-    const { endpoints, rounds, at } = args;
+    const { endpoints, rounds, at, key } = args;
     const callTimeoutMs = ms(args.call_timeout);
     const attemptTimeoutMs = ms(args.attempt_timeout);
-    clients.put(new Client({ endpoints, callTimeoutMs, attemptTimeoutMs, rounds, at }), args.client);
+    clients.put(new Client({ endpoints, callTimeoutMs, attemptTimeoutMs, rounds, at, key }), args.client);
     return {};
   },
   async close_client(args) {
@@ -79,6 +79,10 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
   async agent(args) {
     const answer = await clients.get(args.client).agent();
     return { node: answer.header?.nodeName };
+  },
+  async caller(args) {
+    const { caller, may } = await clients.get(args.client).caller();
+    return { account: caller?.account, may };
   },
   async view(args) {
     const answer = await clients.get(args.client).membership.view();

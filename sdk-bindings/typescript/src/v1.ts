@@ -4,6 +4,7 @@
  * @module
  */
 
+export * from "./gen/quorate/v1/access_pb.js";
 export * from "./gen/quorate/v1/admin_pb.js";
 export * from "./gen/quorate/v1/barrier_pb.js";
 export * from "./gen/quorate/v1/common_pb.js";
@@ -16,5 +17,6 @@ export * from "./gen/quorate/v1/membership_pb.js";
 export * from "./gen/quorate/v1/name_pb.js";
 export * from "./gen/quorate/v1/quorum_pb.js";
 export * from "./gen/quorate/v1/recovery_pb.js";
+export * from "./gen/quorate/v1/rights_pb.js";
 export * from "./gen/quorate/v1/session_pb.js";
 export * from "./gen/quorate/v1/value_pb.js";

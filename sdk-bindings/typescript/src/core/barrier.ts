@@ -13,7 +13,7 @@ import { requestId } from "./messages.js";
 import type { Owner } from "./owner.js";
 import { type WaitOptions, waiting } from "./pool.js";
 import type { Invoke } from "./stubs.js";
-import { GRACE_MS, insist, soon } from "./withdrawal.js";
+import { GRACE_MS, insist, soon, waitedForOthers } from "./withdrawal.js";
 
 /** Options for entering a barrier. */
 export interface EnterOptions extends WaitOptions {
@@ -232,10 +232,11 @@ export class Barrier implements AsyncDisposable {
   }
 
   /** Returns whether the session is at the barrier; `false` if no agent answers soon. */
-  async #isThere(): Promise<boolean> {
-    const { pool, id } = this.#session;
-    const get = pool.call((stubs, how) => stubs.barriers.getBarrier({ path: this.path }, how), { limitMs: GRACE_MS });
-    return (await soon(get))?.barrier?.arrivedSessionIds.includes(id) ?? false;
+  #isThere(): Promise<boolean> {
+    return waitedForOthers(this.#session, async (stubs, how) => {
+      const { barrier } = await stubs.barriers.getBarrier({ path: this.path }, how);
+      return barrier?.arrivedSessionIds.includes(this.#session.id) ?? false;
+    });
   }
 
   #notPassed(timeoutMs = 0): NotGranted {

@@ -99,6 +99,18 @@ export abstract class ClientBase implements AsyncDisposable {
     return this.#pool.ask((stubs, how) => stubs.admin.getAgent({}, how));
   }
 
+  /** Returns the account, groups and rights of this client, and the access mode. Needs no right. */
+  caller(): Promise<v1.GetCallerResponse> {
+    return this.#pool.ask((stubs, how) => stubs.access.getCaller({}, how));
+  }
+
+  /** Returns whether access rules hide paths with this prefix, so that listings may be incomplete. */
+  async isFiltered(prefix = ""): Promise<boolean> {
+    const request = { prefix: text("prefix", prefix), consistency: v1.Consistency.LOCAL, pageSize: 1 };
+    const { header } = await this.#pool.ask((stubs, how) => stubs.names.listNames(request, how));
+    return header?.filtered ?? false;
+  }
+
   /**
    * Opens a session, and keeps it alive. If an attempt is repeated, the session is still opened once.
    *

@@ -283,6 +283,16 @@ export class HostNotAllowed extends Refused {}
  */
 export class ValueChanged extends Refused {}
 
+/**
+ * The access rules do not allow the call. Do not retry: show another credential, or change the rules.
+ *
+ * The metadata `account` names the caller, and `lacks` what it needs.
+ */
+export class AccessDenied extends Refused {}
+
+/** The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry. */
+export class BadKey extends Refused {}
+
 /** The class for each documented reason. */
 export const REASONS: ReadonlyMap<string, new (answer: Answer) => Refused> = new Map([
   ["BAD_REQUEST", BadRequest],
@@ -320,4 +330,6 @@ export const REASONS: ReadonlyMap<string, new (answer: Answer) => Refused> = new
   ["CANNOT_MOVE", CannotMove],
   ["HOST_NOT_ALLOWED", HostNotAllowed],
   ["VALUE_CHANGED", ValueChanged],
+  ["ACCESS_DENIED", AccessDenied],
+  ["BAD_KEY", BadKey],
 ]);

@@ -29,7 +29,7 @@ import { type WaitOptions, waiting } from "./pool.js";
 import type { Invoke } from "./stubs.js";
 import type { ValueCondition } from "./values.js";
 import { inTime, LATE } from "./wait.js";
-import { GRACE_MS, insist, soon } from "./withdrawal.js";
+import { insist, soon, waitedForOthers } from "./withdrawal.js";
 
 /** How long an agent gets for a request that it only has to receive, in milliseconds. */
 const KNOWN_MS = 300;
@@ -241,7 +241,7 @@ export class Grant {
    * agent answers soon.
    */
   async #stopWaiting(hold: Hold, take: Invoke<Granted>, error: unknown, keepPlace: boolean): Promise<boolean> {
-    const { queues, pool } = this.#session;
+    const { queues } = this.#session;
     const isRefused = error instanceof Refused || error instanceof ClientClosed;
     if (isRefused || keepPlace) queues.leave(hold);
     // After a refusal, the session is in no queue.
@@ -249,7 +249,7 @@ export class Grant {
     if (keepPlace) {
       this.#keepsPlace = true;
       if (!(error instanceof DeadlineExceeded)) return false;
-      return (await soon(pool.call(this.#asks.isTaken(), { limitMs: GRACE_MS }))) ?? false;
+      return waitedForOthers(this.#session, this.#asks.isTaken());
     }
     if (!queues.end(hold)) return true;
     return (await soon(this.#inBackground(hold, this.#leaveQueue(take)))) ?? false;

@@ -11,7 +11,7 @@ import { Barrier } from "./barrier.js";
 import { callable, milliseconds, object, revision, text } from "./checks.js";
 import { elapsed, type Moment, now } from "./clock.js";
 import { Election } from "./election.js";
-import { type QuorateError, SessionError } from "./errors.js";
+import { BadKey, type QuorateError, SessionError } from "./errors.js";
 import { Failure, refusal } from "./failure.js";
 import { keepAlive } from "./keep-alive.js";
 import { type Hold, LocalQueues } from "./local-queue.js";
@@ -278,7 +278,7 @@ export class Session implements AsyncDisposable {
       const client = this.pool.open(session.signal);
       return await work(client.signal).finally(() => client.close());
     } catch (error) {
-      this.#isEndKnown ||= error instanceof SessionError;
+      this.#isEndKnown ||= this.#isEnd(error);
       throw error;
     } finally {
       session.close();
@@ -323,11 +323,18 @@ export class Session implements AsyncDisposable {
     try {
       await giveUp();
     } catch (error) {
-      if (error instanceof SessionError && !isEndKnown) throw error;
+      if (this.#isEnd(error) && !isEndKnown) throw error;
       this.pool.settings.log.warn(
         `session ${this.id} has failed to give up something at the end of a block: ${thrown(error)}`,
       );
     }
+  }
+
+  /** Whether an error says that the session is over, or cannot be kept alive. */
+  #isEnd(error: unknown): boolean {
+    return (
+      error instanceof SessionError || error instanceof BadKey || (this.#ended !== undefined && error === this.#ended)
+    );
   }
 
   async #close(): Promise<void> {

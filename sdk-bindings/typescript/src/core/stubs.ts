@@ -21,6 +21,8 @@ export interface Channel {
 export class Stubs {
   /** The endpoint. */
   readonly endpoint: string;
+  /** Accounts, rights and keys. */
+  readonly access: Stub<typeof v1.AccessService>;
   /** The answering agent, and commands for operators. */
   readonly admin: Stub<typeof v1.AdminService>;
   /** Barriers. */
@@ -49,6 +51,7 @@ export class Stubs {
   /** @internal */
   constructor({ endpoint, transport, valueTransport }: Channel) {
     this.endpoint = endpoint;
+    this.access = createClient(v1.AccessService, transport);
     this.admin = createClient(v1.AdminService, transport);
     this.barriers = createClient(v1.BarrierService, transport);
     this.elections = createClient(v1.ElectionService, transport);

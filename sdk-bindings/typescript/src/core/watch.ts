@@ -45,7 +45,8 @@ interface Stream<M> {
  *
  * When the stream breaks, ends or is silent, the watch continues after its last message, at the next endpoint. The
  * agent then sends a snapshot with a `reason`: `RESUMED` means that there is no gap. `LAGGED` and `HISTORY_DROPPED`
- * mean that changes are missing, and that the snapshot replaces them. The watch returns all of these messages.
+ * mean that changes are missing, and that the snapshot replaces them. `ACCESS_CHANGED` replaces the state, too: the
+ * client may now see other paths. The watch returns all of these messages.
  *
  * The watch fails only if every agent would answer the same, such as {@link BadCursor}, when its signal is aborted,
  * when the client is closed ({@link ClientClosed}), or with {@link Unavailable} if `giveUpAfterMs` is set. A slow

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { NoAnswer } from "./errors.js";
+import { AccessDenied, NoAnswer } from "./errors.js";
 import type { Owner } from "./owner.js";
 import type { Invoke } from "./stubs.js";
 import { inTime, LATE, pause } from "./wait.js";
@@ -32,6 +32,19 @@ export function insist<T>(session: Owner, invoke: Invoke<T>): Promise<T> {
       await pause(PAUSE_MS, signal);
     }
   });
+}
+
+/**
+ * Returns whether a call timed out because of other sessions; `false` if no agent answers soon. `look` reads that from
+ * an agent. Without the right `see`, an agent with quorum counts as a yes.
+ */
+export async function waitedForOthers({ pool }: Owner, look: Invoke<boolean>): Promise<boolean> {
+  const how = { limitMs: GRACE_MS };
+  const looked = pool.call(look, how).catch(async (error: unknown) => {
+    if (!(error instanceof AccessDenied)) throw error;
+    return (await pool.call(({ quorum }, attempt) => quorum.getQuorum({}, attempt), how)).quorum?.granted;
+  });
+  return (await soon(looked)) ?? false;
 }
 
 /**

@@ -6,6 +6,7 @@
 
 import { readFileSync } from "node:fs";
 import type { ClientHttp2Stream, SecureClientSessionOptions } from "node:http2";
+import { connect } from "node:net";
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 import { OptionsError } from "../core/errors.js";
@@ -27,8 +28,8 @@ const MAX_SESSION_MEMORY = 1024;
 
 /** Makes the connection to an endpoint, which connects when it is first used. */
 export function openChannel(endpoint: string, options: Connecting): Channel {
-  const baseUrl = `${options.tls ? "https" : "http"}://${endpoint}`;
-  const connection = new Connection(baseUrl, options);
+  const [baseUrl, session] = route(endpoint, options.tls);
+  const connection = new Connection(baseUrl, { maxSessionMemory: MAX_SESSION_MEMORY, ...session }, options);
   const open = (writeMaxBytes: number) =>
     createGrpcTransport({
       baseUrl,
@@ -39,6 +40,14 @@ export function openChannel(endpoint: string, options: Connecting): Channel {
     });
   const [transport, valueTransport] = [open(MAX_REQUEST), open(MAX_VALUE_REQUEST)];
   return { endpoint, transport, valueTransport, close: () => connection.close() };
+}
+
+/** The URL of an endpoint, and how to connect to it. */
+function route(endpoint: string, tls: TlsOptions | undefined): [string, SecureClientSessionOptions] {
+  if (endpoint.startsWith("unix:/")) {
+    return ["http://localhost", { createConnection: () => connect({ path: endpoint.slice("unix:".length) }) }];
+  }
+  return tls ? [`https://${endpoint}`, credentials(tls)] : [`http://${endpoint}`, {}];
 }
 
 const nameAgent: Interceptor = (next) => (request) => {
@@ -53,11 +62,10 @@ class Connection implements Pick<Http2SessionManager, "authority" | "request" | 
   readonly #timeoutMs: number;
   #manager: Http2SessionManager;
 
-  constructor(url: string, options: Connecting) {
+  constructor(url: string, session: SecureClientSessionOptions, options: Connecting) {
     // Idle connections are not probed: Connect would also probe a connection that is gone, which ends the process. It
     // probes a connection that was idle before it uses it again.
     const pings = { pingIntervalMs: options.keepAliveIntervalMs, pingTimeoutMs: options.keepAliveTimeoutMs };
-    const session = { maxSessionMemory: MAX_SESSION_MEMORY, ...(options.tls && credentials(options.tls)) };
     this.#make = () => new Http2SessionManager(url, pings, session);
     this.#timeoutMs = options.connectTimeoutMs;
     this.#manager = this.#make();

@@ -42,7 +42,7 @@ export class Client extends ClientBase {
 
   /**
    * @param options - The options of the client, or only its endpoints.
-   * @throws OptionsError - A value is not allowed, or a file of the TLS options cannot be read.
+   * @throws OptionsError - A value is not allowed, or the key file or a file of the TLS options cannot be read.
    */
   constructor(options: readonly string[] | ClientOptions) {
     const pool = openPool(options);

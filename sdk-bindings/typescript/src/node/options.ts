@@ -9,6 +9,7 @@ import type { Interceptor } from "@connectrpc/connect";
 import { wrong } from "../core/checks.js";
 import { OptionsError } from "../core/errors.js";
 import { type CallTimes, type Hooks, intercepting, type Level, within } from "../core/options.js";
+import { loadKey } from "./key.js";
 
 /** Certificates for TLS. All files are in PEM format, and are read when the client is made. */
 export interface TlsOptions {
@@ -25,12 +26,19 @@ export interface TlsOptions {
 /** Options of a client. Times are in milliseconds. A value that is out of range throws {@link OptionsError}. */
 export interface ClientOptions extends Level, CallTimes, Hooks {
   /**
-   * API addresses of 1 to 64 agents, as `host:port` or `[v6]:port`. The client uses the first one that answers. When
-   * that one fails, it uses the next one.
+   * API addresses of 1 to 64 agents, as `host:port`, `[v6]:port` or `unix:/path`. The client uses the first one that
+   * answers. When that one fails, it uses the next one.
    */
   readonly endpoints: readonly string[];
-  /** Certificates, to use TLS with all endpoints. Default: plain text. */
+  /** Certificates, to use TLS with all endpoints but Unix sockets. Default: plain text. */
   readonly tls?: TlsOptions | undefined;
+  /** Access key, which is sent with every call. Not allowed with `keyFile`. */
+  readonly key?: string | undefined;
+  /**
+   * File with the access key. It is read when the client is made. Default without `key`: the file in the variable
+   * `QUORATE_KEY_FILE`, unless it is missing or may not be read.
+   */
+  readonly keyFile?: string | URL | undefined;
   /** Maximum time for one attempt to connect, or to probe an idle connection: 10 to 60,000. Default: 1,000. */
   readonly connectTimeoutMs?: number | undefined;
   /** Maximum size of a received message, in bytes: 64 KiB to 1 GiB. Default: 16 MiB. */
@@ -61,7 +69,7 @@ export function connecting(options: ClientOptions): Connecting {
     maxMessageSize: within("maxMessageSize", options.maxMessageSize ?? 16 << 20, 64 << 10, 1 << 30),
     keepAliveIntervalMs: within("keepAliveIntervalMs", options.keepAliveIntervalMs ?? 10_000, 1000, 3_600_000),
     keepAliveTimeoutMs: within("keepAliveTimeoutMs", options.keepAliveTimeoutMs ?? 5000, 100, 3_600_000),
-    interceptors: intercepting(options),
+    interceptors: [...intercepting(options), ...loadKey(options.key, options.keyFile)],
   };
 }
 
@@ -70,6 +78,10 @@ export function endpoint(text: string): string {
   if (typeof text !== "string") throw wrong("an endpoint", text, 'a text, such as "127.0.0.1:7401"');
   const bad = (why: string) => new OptionsError(`"${text}" is no endpoint: ${why}`);
   const trimmed = text.trim();
+  // "unix:7401" is a host with a port.
+  const path = /^unix:(?!\d+$)(?:\/\/)?(.*)$/.exec(trimmed)?.[1];
+  if (path?.startsWith("/")) return `unix:${path}`;
+  if (path !== undefined) throw bad("the path of a socket must be absolute, as in unix:/path");
   const url = /^\w+:\/\/([^/]*)/.exec(trimmed);
   if (url) throw bad(`write host:port, here "${url[1]}"; for TLS set the option "tls"`);
   const colon = trimmed.lastIndexOf(":");

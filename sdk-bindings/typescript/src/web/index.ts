@@ -10,6 +10,7 @@
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { ClientBase } from "../core/client.js";
 import { NotSupported, OptionsError } from "../core/errors.js";
+import { bearer } from "../core/key.js";
 import { type CallTimes, type Hooks, intercepting, type Level, settings } from "../core/options.js";
 import { Pool } from "../core/pool.js";
 import type { Session } from "../core/session.js";
@@ -24,6 +25,8 @@ export interface ClientOptions extends Level, CallTimes, Hooks {
    * that answers. When that one fails, it uses the next one. Default: the origin of the page.
    */
   readonly endpoints?: readonly string[] | undefined;
+  /** Access key, which is sent with every call. Default: none. */
+  readonly key?: string | undefined;
 }
 
 /** A client of one cluster, through any of its agents, with gRPC-Web. */
@@ -67,8 +70,11 @@ function openPool(options: ClientOptions): Pool {
   );
 }
 
-function openChannel(baseUrl: string, options: Level & Hooks): Channel {
-  const transport = createGrpcWebTransport({ baseUrl, interceptors: intercepting(options) });
+function openChannel(baseUrl: string, options: ClientOptions): Channel {
+  const transport = createGrpcWebTransport({
+    baseUrl,
+    interceptors: [...intercepting(options), ...bearer(options.key)],
+  });
   // Signals cancel calls, and the browser manages the connections.
   return { endpoint: baseUrl, transport, valueTransport: transport, close: () => {} };
 }
