@@ -39,9 +39,9 @@ export class Asking {
     setTimeout(() => this.#wake(), SOON_MS);
   }
 
-  /** Polls until the signal is aborted. Errors are ignored: the watches detect an agent that does not respond. */
+  /** Polls until the signal is aborted or the right to see is gone. Errors are left to the watches. */
   async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
+    while (!signal.aborted && this.#cluster.access.maySee) {
       const woken = new Promise<void>((resolve) => {
         this.#wake = resolve;
         setTimeout(resolve, EACH_MS);

@@ -36,6 +36,7 @@ function sessions(cluster: Cluster): Node {
   const rows = [...cluster.sessions.values()].map((session) => [
     session.label || "-",
     session.sessionId,
+    session.account,
     session.ttl ? `${durationMs(session.ttl) / 1000} s` : "",
     session.nodeName,
     [...cluster.bindings.values()]
@@ -43,7 +44,7 @@ function sessions(cluster: Cluster): Node {
       .map((binding) => binding.path)
       .join(", "),
   ]);
-  return table(["label", "session", "lives", "last at", "holds"], rows, "No session is open.");
+  return table(["label", "session", "account", "lives", "last at", "holds"], rows, "No session is open.");
 }
 
 function held(cluster: Cluster, bindings: readonly v1.Binding[]): Node {

@@ -12,7 +12,10 @@ import type { PicturedNode } from "./picture.js";
 import { age, idText } from "./words.js";
 
 /** The state of a node, its connections and its services. */
-export function nodeDetails({ name, tone, state, why, roles, running, node, isSelf }: PicturedNode): HTMLElement {
+export function nodeDetails(
+  { name, tone, state, why, roles, running, node, isSelf }: PicturedNode,
+  actions: readonly Node[],
+): HTMLElement {
   const rows: [string, Cell][] = [["state", [badge(state, tone), why]]];
   if (roles.length > 0) rows.push(["roles", roles.join(", ")]);
   if (node?.viewId) rows.push(["last view", idText(node.viewId)]);
@@ -23,6 +26,7 @@ export function nodeDetails({ name, tone, state, why, roles, running, node, isSe
     "div",
     [
       make("h3", [name]),
+      ...actions,
       facts(rows),
       ...(isSelf ? [] : [channels(node)]),
       table(["service", "state", "note"], instances, "No service runs on this node."),

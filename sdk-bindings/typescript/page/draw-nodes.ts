@@ -16,8 +16,13 @@ const STUB = 16;
 /** Maximum number of services that are named for a node. */
 const MOST_SERVICES = 4;
 
-/** Draws the nodes within a width, with details of the selected one. */
-export function drawNodes({ networks, nodes }: Picture, width: number, selected: string | undefined): Node[] {
+/** Draws the nodes within a width, with details and actions of the selected one. */
+export function drawNodes(
+  { networks, nodes }: Picture,
+  width: number,
+  selected: string | undefined,
+  actions: readonly Node[],
+): Node[] {
   if (nodes.length === 0) return [make("p", ["Waiting for the first answer of the agent."])];
   const names = nodes.map(({ name }) => name);
   const { columns, isCompact } = layout(width, names);
@@ -30,7 +35,7 @@ export function drawNodes({ networks, nodes }: Picture, width: number, selected:
       "data-key": `row ${index}`,
     });
     const open = row.find(({ name }) => name === selected);
-    return open ? [shown, nodeDetails(open)] : [shown];
+    return open ? [shown, nodeDetails(open, actions)] : [shown];
   });
 }
 

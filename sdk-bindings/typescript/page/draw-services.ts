@@ -7,6 +7,8 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "../src/v1.js";
 import { InstanceState, Phase, RecoveryStage } from "../src/v1.js";
+import type { Access } from "./access.js";
+import { serviceActions } from "./actions.js";
 import {
   badge,
   type Cell,
@@ -42,11 +44,11 @@ const MOST_INSTANCES = 12;
 const MOST_WAITS = 12;
 
 /** Draws recovery, services and participants. */
-export function drawServices(services: Services, now: Date): void {
+export function drawServices(services: Services, access: Access, now: Date): void {
   const standings = services.standings();
   put("stage", stageBadge(services));
   put("recovery", recovery(services, standings, now));
-  put("services", tree(services, standings));
+  put("services", tree(services, standings, access));
   put("programs", programs(services.recovery));
   for (const id of ["services", "programs"]) part(id).classList.toggle("past", services.isLed === false);
 }
@@ -114,12 +116,12 @@ function steps({ stage, level, nodes }: v1.Recovery, standings: readonly Standin
   return make("ol", shown, { class: "steps" });
 }
 
-function tree({ recovery, isLed }: Services, standings: readonly Standing[]): Node {
+function tree({ recovery, isLed }: Services, standings: readonly Standing[], access: Access): Node {
   if (standings.length === 0) return make("p", ["No service is defined."]);
   const kept = standings.length > MOST_ROWS ? foremost(standings) : standings;
   const levels = [...new Set(kept.map(({ level }) => level))];
   const bodies = levels.map((level) => {
-    const services = kept.filter((one) => one.level === level).map(row);
+    const services = kept.filter((one) => one.level === level).map((one) => row(one, serviceActions(access, one)));
     return make("tbody", [levelRow(level, isLed ? recovery : undefined), ...services]);
   });
   const shown = make("table", [head(["service", "state", "instances"]), ...bodies], { class: "stacks" });
@@ -140,7 +142,7 @@ function levelRow(level: number, recovery: v1.Recovery | undefined): Node {
   return make("tr", [named], isHere ? { class: "level", "aria-current": "step" } : { class: "level" });
 }
 
-function row(standing: Standing): Node {
+function row(standing: Standing, actions: readonly Node[]): Node {
   const { name, defined, wanted, ready } = standing;
   const state = stateOf(standing);
   const about = [defined?.service?.description, KIND[defined?.service?.kind.case ?? ""]].filter(Boolean).join(" - ");
@@ -149,7 +151,7 @@ function row(standing: Standing): Node {
   return make("tr", [
     make("th", [name, ...(about ? [make("small", [about])] : [])], { scope: "row" }),
     cell([badge(state, SERVICE[state] ?? "bad"), ...(count ? [make("small", [count])] : [])]),
-    cell(items.length > 0 ? make("ul", items, { class: "instances" }) : ""),
+    cell([...actions, items.length > 0 ? make("ul", items, { class: "instances" }) : ""]),
   ]);
 }
 

@@ -6,6 +6,7 @@
 
 import type * as v1 from "../src/v1.js";
 import { ViewState } from "../src/v1.js";
+import { nodeActions } from "./actions.js";
 import { drawCoordination } from "./draw-coordination.js";
 import { drawNodes } from "./draw-nodes.js";
 import { drawServices } from "./draw-services.js";
@@ -16,6 +17,7 @@ import { badge, make, part, put, type Tone } from "./elements.js";
 import type { Cluster } from "./model.js";
 import { picture } from "./picture.js";
 import { allIsWell, problems } from "./problems.js";
+import { drawAccess } from "./sign-in.js";
 import { idText, zone } from "./words.js";
 
 /** What the user has selected. */
@@ -26,6 +28,12 @@ export interface Choice extends Shown {
 
 /** Draws everything. */
 export function draw(cluster: Cluster, choice: Choice): void {
+  drawAccess(cluster.access);
+  if (!cluster.access.maySee) {
+    document.title = cluster.access.known?.header?.clusterId || "Quorate";
+    put("cluster", document.title);
+    return;
+  }
   const now = new Date();
   const drawn = picture(cluster);
   const wrong = problems(cluster, drawn);
@@ -43,8 +51,11 @@ export function draw(cluster: Cluster, choice: Choice): void {
     texts.push(make("li", [allIsWell(cluster)], { class: "sign good" }));
   put("problems", make("ul", texts));
   const nodes = part("nodes");
-  put("nodes", ...drawNodes(drawn, nodes.clientWidth, choice.node));
-  drawServices(cluster.services, now);
+  put(
+    "nodes",
+    ...drawNodes(drawn, nodes.clientWidth, choice.node, choice.node ? nodeActions(cluster, choice.node) : []),
+  );
+  drawServices(cluster.services, cluster.access, now);
   drawCoordination(cluster);
   drawValues(cluster.values);
   drawSites(cluster.sites, now);

@@ -9,11 +9,13 @@ import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { pages } from "../src/core/services.js";
 import type * as v1 from "../src/v1.js";
 import { EventKind } from "../src/v1.js";
-import { BarrierNotThere, Client } from "../src/web/index.js";
+import { AccessDenied, BadKey, BarrierNotThere, Client } from "../src/web/index.js";
+import { operate, type Verb } from "./actions.js";
 import { Asking } from "./ask.js";
 import { type Choice, draw, drawSilence } from "./draw.js";
 import { part } from "./elements.js";
 import { Cluster } from "./model.js";
+import { restoreKey, signIn, signOut } from "./sign-in.js";
 import type { Topic } from "./timeline.js";
 
 /** Interval at which the agent sends the figures of its links. They also show that the agent responds. */
@@ -38,8 +40,10 @@ const KINDS = [
   EventKind.BARRIER,
 ];
 
-const client = new Client();
 const cluster = new Cluster();
+const { access } = cluster;
+const accessKey = restoreKey(access);
+const client = new Client({ key: accessKey });
 /** The same agent, asked about the cluster of clusters. */
 let above: Client | undefined;
 const asking = new Asking(client, cluster, changed);
@@ -51,6 +55,7 @@ const choice: { -readonly [K in keyof Choice]: Choice[K] } = {
   node: undefined,
 };
 let heard = Date.now();
+let isWatching = true;
 let drawing = false;
 let drawn = 0;
 let listing = false;
@@ -75,9 +80,22 @@ function changed(): void {
   );
 }
 
+/** Reads the account and its rights once; `keep` repeats it. Signs out if the key is no longer accepted. */
+async function readCaller(): Promise<void> {
+  try {
+    access.known = await client.caller();
+    isWatching &&= access.maySee;
+    if (!isWatching) heard = Date.now();
+  } catch (error) {
+    if (error instanceof BadKey && access.isSignedIn) signOut({ isRefused: true });
+  }
+  changed();
+}
+
 async function watchMembers(signal: AbortSignal): Promise<void> {
   for await (const message of client.membership.watch({ figuresIntervalMs: FIGURES_MS, signal })) {
     heard = Date.now();
+    isWatching = true;
     cluster.hearMembership(message, new Date());
     changed();
   }
@@ -119,6 +137,7 @@ async function listServices(): Promise<void> {
     const found = pages((page) => client.call((stubs, how) => stubs.recovery.listServices(page, how)));
     for await (const page of found) listed.push(page);
     cluster.services.hearDefined(...listed);
+    asking.soon();
     changed();
   } catch {
     // There is no quorum, or no agent. The watch of recovery shows this.
@@ -147,7 +166,7 @@ async function listSites(signal: AbortSignal): Promise<void> {
     await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
     return;
   }
-  above ??= new Client({ at: level });
+  above ??= new Client({ at: level, key: accessKey });
   const listed = above.sites.list().catch(() => undefined);
   cluster.sites = { level, all: await listed };
   changed();
@@ -171,9 +190,13 @@ function timeOf(event: v1.Event): Date {
 
 /**
  * Runs a watch while the page is visible. A browser has only six connections to an agent, for all its pages, so hidden
- * pages must close theirs. If all agents refuse the watch, the page shows their error, and tries again.
+ * pages must close theirs. If all agents refuse the watch, the page shows their error, and tries again. It makes no
+ * calls without the right for them, because agents record refusals.
  */
-async function keep(watch: (signal: AbortSignal) => Promise<void>): Promise<void> {
+async function keep(
+  watch: (signal: AbortSignal) => Promise<void>,
+  isAllowed = (): boolean => access.maySee,
+): Promise<void> {
   for (;;) {
     const { signal } = looked;
     if (signal.aborted) {
@@ -181,10 +204,11 @@ async function keep(watch: (signal: AbortSignal) => Promise<void>): Promise<void
       continue;
     }
     try {
-      await watch(signal);
+      if (isAllowed()) await watch(signal);
     } catch (error) {
       if (signal.aborted) continue;
-      cluster.timeline.pass("view", `this page: ${error}`, new Date(), "bad");
+      if (error instanceof AccessDenied || error instanceof BadKey) await readCaller();
+      if (access.maySee) cluster.timeline.pass("view", `this page: ${error}`, new Date(), "bad");
       changed();
     }
     await new Promise((resolve) => setTimeout(resolve, SILENT_MS));
@@ -212,14 +236,17 @@ for (const box of document.querySelectorAll<HTMLInputElement>("input[data-topic]
 document.addEventListener("click", ({ target }) => {
   const button = target instanceof Element ? target.closest("button") : null;
   if (!button) return;
-  const { node, entry } = button.dataset;
+  const { node, entry, verb, target: subject } = button.dataset;
+  if (verb && subject) operate(client, cluster, verb as Verb, subject);
+  if (button.id === "sign-in") signIn();
+  if (button.id === "sign-out") signOut({ isRefused: false });
   if (node) choice.node = choice.node === node ? undefined : node;
   if (entry) choice.selected = choice.selected === entry ? undefined : entry;
   if (button.id === "older") choice.most += ENTRIES;
   draw(cluster, choice);
 });
 document.addEventListener("keydown", ({ key }) => {
-  if (key !== "Escape") return;
+  if (key !== "Escape" || document.querySelector("dialog")) return;
   choice.node = undefined;
   choice.selected = undefined;
   draw(cluster, choice);
@@ -233,8 +260,12 @@ part("timeline").addEventListener("scroll", ({ currentTarget }) => {
 new ResizeObserver(changed).observe(part("nodes"));
 setInterval(() => {
   const silent = Date.now() - heard;
-  drawSilence(cluster.teller, silent > SILENT_MS ? Math.round(silent / 1000) : undefined);
+  // Without watches, only the polls of the account are answered.
+  const limit = isWatching ? SILENT_MS : 3 * SILENT_MS;
+  drawSilence(cluster.teller, silent > limit ? Math.round(silent / 1000) : undefined);
 }, 500);
+await readCaller();
+void keep(readCaller, () => true);
 void keep(watchMembers);
 void keep(watchEvents);
 void keep(watchRecovery);

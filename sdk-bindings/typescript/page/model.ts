@@ -8,6 +8,7 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "../src/v1.js";
 import { CauseKind, ViewState } from "../src/v1.js";
+import { Access } from "./access.js";
 import { connectionChanges } from "./connections.js";
 import { Services } from "./services.js";
 import { Timeline } from "./timeline.js";
@@ -49,6 +50,7 @@ export class Cluster {
   values: Pick<v1.ListValuesResponse, "values" | "nextPageToken"> | undefined = { values: [], nextPageToken: "" };
   /** The sites; missing unless this cluster belongs to a cluster of clusters. */
   sites: Sites | undefined;
+  readonly access = new Access();
   readonly timeline = new Timeline();
 
   /** Whether more messages of a coordination snapshot follow. */
@@ -90,6 +92,7 @@ export class Cluster {
         this.quorum = message.value.quorum;
         break;
       case "coordination":
+        this.access.isFiltered = header?.filtered ?? false;
         this.#hearCoordination(message.value);
         break;
       case "event":

@@ -105,6 +105,18 @@ export class Services {
     for (const { nodeName, reason } of pages.at(-1)?.drained ?? []) this.drained.set(nodeName, reason);
   }
 
+  /** The wanted services that require a service or run with it, directly or through others. */
+  dependents(name: string): string[] {
+    const found = new Set([name]);
+    for (const needed of found) {
+      for (const { service, intent } of this.defined) {
+        const depends = service && (service.requires.includes(needed) || service.placement?.with === needed);
+        if (depends && intent === ServiceIntent.RUN) found.add(service.name);
+      }
+    }
+    return [...found].slice(1);
+  }
+
   /** The state of all services, by level and name. */
   standings(): Standing[] {
     const defined = new Map(this.defined.map((one) => [one.service?.name ?? "", one]));

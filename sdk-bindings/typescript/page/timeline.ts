@@ -115,14 +115,21 @@ export class Timeline {
 
   /** Adds records of the cluster database. Records that are already known have no effect. */
   hearHistory(records: readonly v1.HistoryRecord[]): void {
-    for (const { number, time, epoch, kind } of records) {
+    for (const { number, time, epoch, kind, caller } of records) {
       const at = time ? timestampDate(time) : new Date(0);
       if (kind.case === "view") {
         this.#hearChange(idText(kind.value.viewId), { at, record: kind.value });
       } else if (kind.case === "grant") {
         this.#hearGrant(epoch, idText(kind.value.viewId), kind.value.holder, at);
       } else {
-        this.#keep({ key: `record ${number}`, at, topic: "operator", tone: "plain", text: operatorText(kind) });
+        this.#keep({
+          key: `record ${number}`,
+          at,
+          topic: "operator",
+          tone: "plain",
+          text: operatorText(kind, caller?.account || "operator"),
+          ...(caller && { facts: callerFacts(caller) }),
+        });
       }
     }
   }
@@ -227,19 +234,30 @@ function recoveryText(
   return { text, tone: failed ? "bad" : end ? "good" : isOver ? "plain" : "busy" };
 }
 
-function operatorText(kind: v1.HistoryRecord["kind"]): string {
+function callerFacts({ account, credential, address, nodeName }: v1.Caller): [string, string][] {
+  return [
+    ["account", account],
+    ["credential", credential || "none"],
+    ["from", address],
+    ["at agent", nodeName],
+  ];
+}
+
+function operatorText(kind: v1.HistoryRecord["kind"], who: string): string {
   switch (kind.case) {
     case "setting":
-      return `operator changed ${kind.value.name}: ${kind.value.value || "setting removed"}`;
+      return `${who} changed ${kind.value.name}: ${kind.value.value || "setting removed"}`;
     case "eviction": {
       const { nodeName, evicted, reason } = kind.value;
-      return `operator ${evicted ? "evicted" : "readmitted"} ${nodeName}${reason ? `: ${reason}` : ""}`;
+      return `${who} ${evicted ? "evicted" : "readmitted"} ${nodeName}${reason ? `: ${reason}` : ""}`;
     }
+    case "action":
+      return `${who}: ${kind.value.text || "an action whose details are hidden from you"}`;
     case "restore":
-      return `operator restored a backup of epoch ${kind.value.backupEpoch}`;
+      return `${who} restored a backup of epoch ${kind.value.backupEpoch}`;
     case "forced":
-      return `operator formed a new cluster from the data of ${kind.value.nodeName}`;
+      return `${who} formed a new cluster from the data of ${kind.value.nodeName}`;
     default:
-      return "operator made a change that this page does not know";
+      return `${who} made a change that this page does not know`;
   }
 }

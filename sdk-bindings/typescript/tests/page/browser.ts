@@ -1,6 +1,7 @@
 /**
  * The page in a real browser, with the agents that QUORATE_ENDPOINTS names: it shows what the cluster has and runs, and what
  * happens to it. It drains the second agent and kills the third. With a file as its argument, a screenshot is left there.
+ * A second file gets one of a confirmation.
  *
  * The browser is CHROMIUM, or what `chromium` is. With QUORATE_PAGE, a folder, the files of the page are those there, and not
  * those that the agents were built with.
@@ -12,6 +13,7 @@ import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { chromium, type Page } from "playwright-core";
 import { Client, type v1 } from "quorate";
+import { checkAccess } from "./access.js";
 import { Program } from "./program.js";
 
 /** Generous: machines are busy. How long it took is printed. */
@@ -190,8 +192,10 @@ try {
     `The page showed the loss of a node ${lost.toFixed(2)} s after its kill -9, and recovery after ${recovered.toFixed(2)} s`,
   );
 
-  // An agent that stands still is said to.
   importer.leave();
+  await checkAccess(page, own, process.argv[3]);
+
+  // An agent that stands still is said to.
   process.kill(first.pid, "SIGSTOP");
   try {
     await page.getByRole("alert").getByText("No answer from n1").waitFor();
