@@ -6,6 +6,7 @@
 //!
 //! See `README.md` beside this file for what scenarios and drivers are.
 
+mod access;
 mod expect;
 mod play;
 mod program;

@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
+    access::Enforced,
     expect::{Kept, filled, fits},
     program::Program,
     proxy::Proxy,
@@ -38,6 +39,7 @@ struct Stage<'a> {
     proxies: BTreeMap<String, Proxy>,
     begun: BTreeMap<String, oneshot::Receiver<Answer>>,
     kept: Kept,
+    enforced: Option<Enforced>,
     /// The runner's own sessions, with what it has bound: they last as long as the scenario.
     filled: Vec<Session>,
 }
@@ -57,6 +59,7 @@ pub async fn play(scenario: &Scenario, command: &[String]) -> Result<()> {
         proxies: BTreeMap::new(),
         begun: BTreeMap::new(),
         kept: Kept::new(),
+        enforced: None,
         filled: Vec::new(),
     };
     for (number, step) in scenario.steps.iter().enumerate() {
@@ -82,6 +85,15 @@ impl Stage<'_> {
         }
         if let Some(prefix) = step.text("fill") {
             return self.fill(step, prefix).await;
+        }
+        if let Some(rules) = step.0.get("enforce") {
+            let enforced = Enforced::new(&self.endpoint(&json!(1)), serde_json::from_value(rules.clone())?).await?;
+            self.kept.extend(enforced.keys().map(|(account, key)| (account.to_owned(), key.into())));
+            self.enforced = Some(enforced);
+            return Ok(());
+        }
+        if let Some(account) = step.text("revoke") {
+            return self.enforced.as_mut().context("no rules are enforced")?.revoke(account).await;
         }
         if let Some(name) = step.text("proxy") {
             let agent = self.endpoint(step.0.get("to").context("a proxy goes to an agent")?);

@@ -79,6 +79,10 @@ impl Driver {
                 locked(&self.clients).remove(&text(args, "client"));
                 Ok(json!({}))
             }
+            "caller" => {
+                let answer = self.client(args)?.caller().await?;
+                Ok(json!({"account": answer.caller.unwrap_or_default().account, "may": answer.may}))
+            }
             "background" => {
                 // This step is a task itself.
                 let others = Handle::current().metrics().num_alive_tasks().saturating_sub(1);
@@ -122,6 +126,9 @@ impl Driver {
         }
         if let Some(rounds) = number(args, "rounds") {
             options = options.rounds(u32::try_from(rounds).unwrap_or(u32::MAX));
+        }
+        if args.contains_key("key") {
+            options = options.key(text(args, "key"));
         }
         if args.contains_key("at") {
             options = options.at(text(args, "at"));
