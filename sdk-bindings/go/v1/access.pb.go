@@ -202,7 +202,7 @@ type Account struct {
 	// has. A service is "service:NAME", and has `see` and `use` unless the rules list this account.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Credentials that identify it: "os:USER", "uri:URI", "dns:NAME", "sha256:FINGERPRINT", "service:NAME"; in a cluster
-	// of clusters also "site:SITE/ACCOUNT" and "account:ACCOUNT".
+	// of clusters instead "site:SITE/ACCOUNT", or "account:ACCOUNT" for that account of any site.
 	Shows []string `protobuf:"bytes,2,rep,name=shows,proto3" json:"shows,omitempty"`
 	// Its groups, for spaces.
 	Groups []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`

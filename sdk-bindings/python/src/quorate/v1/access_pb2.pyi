@@ -130,7 +130,7 @@ class Account(_message.Message):
     @_builtins.property
     def shows(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Credentials that identify it: "os:USER", "uri:URI", "dns:NAME", "sha256:FINGERPRINT", "service:NAME"; in a cluster
-        of clusters also "site:SITE/ACCOUNT" and "account:ACCOUNT".
+        of clusters instead "site:SITE/ACCOUNT", or "account:ACCOUNT" for that account of any site.
         """
 
     @_builtins.property

@@ -63,7 +63,7 @@ export type Account = Message<"quorate.v1.Account"> & {
 
   /**
    * Credentials that identify it: "os:USER", "uri:URI", "dns:NAME", "sha256:FINGERPRINT", "service:NAME"; in a cluster
-   * of clusters also "site:SITE/ACCOUNT" and "account:ACCOUNT".
+   * of clusters instead "site:SITE/ACCOUNT", or "account:ACCOUNT" for that account of any site.
    *
    * @generated from field: repeated string shows = 2;
    */
