@@ -15,7 +15,7 @@ import grpc.aio
 from quorate._core.clock import now
 from quorate._core.transport import Metadata, add_metadata, channel_arguments, credentials, is_socket, target
 from quorate.options import ClientOptions
-from quorate.v1 import KeepAliveRequest, KeepAliveResponse
+from quorate.v1 import KeepAliveRequest
 
 M = TypeVar("M")
 S = TypeVar("S")
@@ -309,19 +309,6 @@ async def long_call(
                 # Read its exception, or the event loop would report one that was never retrieved.
                 task.add_done_callback(lambda task: task.cancelled() or task.exception())
                 task.cancel()
-
-
-async def renew(method: Any, token: str, timeout: float | None) -> KeepAliveResponse:
-    """Sends one keepalive, and returns the answer."""
-    call = method(timeout=timeout)
-    try:
-        await call.write(KeepAliveRequest(session=token))
-        answer = await call.read()
-        if answer is grpc.aio.EOF:
-            await _fail(call)
-        return answer  # type: ignore[no-any-return]
-    finally:
-        call.cancel()
 
 
 async def keep_alive(

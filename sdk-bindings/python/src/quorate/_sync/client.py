@@ -125,7 +125,7 @@ class Client:
         """
         token = a_text("token", token)
         sent = now()
-        kept = self._pool.ask(lambda stubs, timeout: io.renew(stubs.sessions.KeepAlive, token, timeout))
+        kept = self._pool.ask(lambda stubs, timeout: _renew(stubs, token, timeout))
         span = seconds(kept.ttl)
         return Session(self._pool, token, kept.session_id, span, sent + span)
 
@@ -211,6 +211,14 @@ class Client:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def _renew(stubs: Stubs, token: str, timeout: float | None) -> v1.KeepAliveResponse:
+    """Sends one keepalive, as a unary call: grpc.aio loses the error of a stream that is refused during a write."""
+    method: io.Method[v1.KeepAliveRequest, v1.KeepAliveResponse] = stubs.channel.unary_unary(
+        "/quorate.v1.SessionService/KeepAlive", v1.KeepAliveRequest.SerializeToString, v1.KeepAliveResponse.FromString
+    )
+    return method(v1.KeepAliveRequest(session=token), timeout=timeout)
 
 
 class _Page(Protocol):

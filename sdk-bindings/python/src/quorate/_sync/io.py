@@ -14,7 +14,7 @@ import grpc
 from quorate._core.clock import now
 from quorate._core.transport import Metadata, add_metadata, channel_arguments, credentials, is_socket, target
 from quorate.options import ClientOptions
-from quorate.v1 import KeepAliveRequest, KeepAliveResponse
+from quorate.v1 import KeepAliveRequest
 
 M = TypeVar("M")
 S = TypeVar("S")
@@ -317,18 +317,6 @@ def long_call(method: Method[S, A], request: S, timeout: float | None, probe: Ca
                     if not call.done():
                         raise
     finally:
-        call.cancel()
-
-
-def renew(method: Any, token: str, timeout: float | None) -> KeepAliveResponse:
-    """Sends one keepalive, and returns the answer."""
-    signs = _Outgoing[KeepAliveRequest]()
-    signs.give(KeepAliveRequest(session=token))
-    call = method(signs, timeout=timeout)
-    try:
-        return next(call)  # type: ignore[no-any-return]
-    finally:
-        signs.end()
         call.cancel()
 
 
