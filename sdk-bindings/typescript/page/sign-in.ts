@@ -36,7 +36,9 @@ export function signIn(): void {
     verb: "Sign in",
     async act(value) {
       const client = new Client({ key: value("key") });
-      await client.caller().finally(() => client.close());
+      const { caller } = await client.caller().finally(() => client.close());
+      // Unless rules are enforced, agents ignore a token that does not look like a key.
+      if (!caller?.credential) throw new Error("This is not an access key");
       sessionStorage.setItem(KEY, value("key"));
       location.reload();
     },

@@ -127,7 +127,7 @@ export class Timeline {
           at,
           topic: "operator",
           tone: "plain",
-          text: operatorText(kind, caller?.account || "operator"),
+          text: operatorText(kind, caller ? callerName(caller) : "operator"),
           ...(caller && { facts: callerFacts(caller) }),
         });
       }
@@ -232,6 +232,11 @@ function recoveryText(
   const main = failed ?? asked ?? end ?? (recovery && !isOver ? { text: "recovery under way" } : steps.at(-1));
   const text = end && main !== end ? `${main?.text}; ${end.text}` : (main?.text ?? "");
   return { text, tone: failed ? "bad" : end ? "good" : isOver ? "plain" : "busy" };
+}
+
+/** The account of a caller, or its credential if it has no account. */
+function callerName({ account, credential }: v1.Caller): string {
+  return account === "anonymous" && credential ? credential : account;
 }
 
 function callerFacts({ account, credential, address, nodeName }: v1.Caller): [string, string][] {

@@ -44,6 +44,9 @@ export async function checkAccess(page: Page, client: Client, screenshot: string
   await shows("account", "anonymous");
   assert.equal(await page.locator("[data-verb]").count(), 0, "actions need a key, also in the mode open");
   await signIn("wrong");
+  await dialog.getByText("not an access key").waitFor();
+  await button("Cancel").click();
+  await signIn(alice.secret.slice(0, -1));
   await dialog.getByText("BAD_KEY").waitFor();
   await button("Cancel").click();
   await signIn(alice.secret);
