@@ -13,9 +13,9 @@ import grpc
 import grpc.aio
 
 from quorate._core.clock import now
-from quorate._core.transport import channel_arguments, credentials, name_level
+from quorate._core.transport import Metadata, add_metadata, channel_arguments, credentials, is_socket, target
 from quorate.options import ClientOptions
-from quorate.v1 import KeepAliveRequest, KeepAliveResponse
+from quorate.v1 import KeepAliveRequest
 
 M = TypeVar("M")
 S = TypeVar("S")
@@ -32,16 +32,16 @@ Abandoned = (Exception, asyncio.CancelledError)
 """The exceptions that end a call early: errors, and the cancellation of the task."""
 
 
-def open_channel(endpoint: str, options: ClientOptions) -> Channel:
+def open_channel(endpoint: str, options: ClientOptions, metadata: Metadata = ()) -> Channel:
     """Makes the channel to an endpoint, which connects when it is first used."""
-    arguments = channel_arguments(options)
+    arguments = channel_arguments(endpoint, options)
     interceptors = options.interceptors
-    if options.tls is None:
-        channel = grpc.aio.insecure_channel(endpoint, arguments, interceptors=interceptors)
+    if options.tls is None or is_socket(endpoint):
+        channel = grpc.aio.insecure_channel(target(endpoint), arguments, interceptors=interceptors)
     else:
         channel = grpc.aio.secure_channel(endpoint, credentials(options.tls), arguments, interceptors=interceptors)
-    if options.at is not None:
-        name_level(channel, options.at)
+    if metadata:
+        add_metadata(channel, metadata)
     return channel
 
 
@@ -309,19 +309,6 @@ async def long_call(
                 # Read its exception, or the event loop would report one that was never retrieved.
                 task.add_done_callback(lambda task: task.cancelled() or task.exception())
                 task.cancel()
-
-
-async def renew(method: Any, token: str, timeout: float | None) -> KeepAliveResponse:
-    """Sends one keepalive, and returns the answer."""
-    call = method(timeout=timeout)
-    try:
-        await call.write(KeepAliveRequest(session=token))
-        answer = await call.read()
-        if answer is grpc.aio.EOF:
-            await _fail(call)
-        return answer  # type: ignore[no-any-return]
-    finally:
-        call.cancel()
 
 
 async def keep_alive(
