@@ -25,6 +25,13 @@ use crate::{
     types::{Address, Epoch, NodeName, Now, Revision},
 };
 
+/// The number of a new seat, from that of the `last` one and the `epoch` of the site. The site stores it before the seat
+/// starts. The epoch alone is not enough: a primary that was frozen may take the seat again under the same grant.
+#[must_use]
+pub fn next_number(last: Epoch, epoch: Epoch) -> Epoch {
+    epoch.max(Epoch(last.0.saturating_add(1)))
+}
+
 /// What a site stores of its seat.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Kept {

@@ -65,8 +65,8 @@ pub struct Settings {
     pub history: usize,
     /// How many nodes may be known at once (2 to 10,000).
     pub max_nodes: usize,
-    /// Set for a seat, the node that represents a site in a cluster of sites: the epoch of the site's grant under which
-    /// it does. The next node of the site continues under a higher one, with the same identity and secret.
+    /// Set for a seat, the node that represents a site in a cluster of sites: its [number](crate::seat::next_number).
+    /// The next seat of the site continues under a higher one, with the same identity and secret.
     pub seat: Option<Epoch>,
 }
 

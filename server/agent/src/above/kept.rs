@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   identity, promises, halted, views, peers     one value each
+//!   number                                       the number of the last seat
 //!   log                                          the number of the present log
 //!   log/<number>/state/<piece>                   its state at the beginning
 //!   log/<number>/<revision>                      entries from this revision on
@@ -16,7 +17,7 @@ use quorate_core::{
     Durable,
     coordination::{LogChange, Record, SavedLog},
     integration::{SavedViews, ViewMark},
-    seat::{Change, Kept},
+    seat::{Change, Kept, next_number},
     types::{Address, Epoch, Incarnation, NodeName, Revision, ViewRecord},
     wire::Entry,
 };
@@ -63,6 +64,16 @@ impl Ledger {
             kept.log = Some(ledger.read_log(Revision(from.sure_revision))?);
         }
         Ok((ledger, kept))
+    }
+
+    /// Stores and returns the number of a seat that begins under this epoch of the cluster.
+    ///
+    /// # Errors
+    /// Those of the shelf.
+    pub fn number_seat(&self, epoch: Epoch) -> io::Result<Epoch> {
+        let number = next_number(Epoch(self.get("number")?.unwrap_or_default()), epoch);
+        self.put([(self.path("number"), Some(number.0.encode_to_vec().into()))])?;
+        Ok(number)
     }
 
     /// Makes changes, in order. After an error some of the first may be made.
@@ -315,6 +326,13 @@ mod tests {
             assert_eq!(open().1, known);
         }
         assert!(shelf.paths("seat/log/").unwrap().len() < 4, "earlier logs are removed");
+    }
+
+    #[test]
+    fn h9_each_seat_has_a_higher_number_also_under_the_same_epoch() {
+        let shelf = Memory::default();
+        let open = || Ledger::open(Arc::new(shelf.clone()), "seat".into()).unwrap().0;
+        assert_eq!([3, 3, 4, 9].map(|epoch| open().number_seat(Epoch(epoch)).unwrap().0), [3, 4, 5, 9]);
     }
 
     #[test]

@@ -59,6 +59,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let prefix = if config.rejoin == 0 { root.clone() } else { format!("{root}/{AGAIN}{}", config.rejoin) };
     let (shelf_too, prefix_too, site) = (shelf.clone(), prefix.clone(), below.handle.cluster());
     let departure = (shelf.clone(), format!("{prefix}/left"));
+    let epoch = reign.epoch;
     let opened = spawn_blocking(move || {
         forget_others(&*shelf_too, &root, &prefix_too)?;
         if shelf_too.get(&format!("{prefix_too}/left"))?.is_some() {
@@ -66,9 +67,9 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         }
         let known = identity(&*shelf_too, &prefix_too, NodeId(site.unwrap_or_default().0))?;
         let (ledger, kept) = Ledger::open(shelf_too, prefix_too)?;
-        Ok::<_, io::Error>((known, ledger, kept))
+        Ok::<_, io::Error>((known, ledger.number_seat(epoch)?, ledger, kept))
     });
-    let (known, ledger, kept) = opened.await.map_err(|died| died.to_string())?.map_err(in_words)?;
+    let (known, number, ledger, kept) = opened.await.map_err(|died| died.to_string())?.map_err(in_words)?;
     let (id, boot, secret) = known;
     let identity = Identity { name: config.node_name.clone(), id, boot };
     let volume = Volume::new(shelf, format!("{prefix}/disk"));
@@ -83,7 +84,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     );
     let council = council.await.map_err(|why| why.to_string())?;
 
-    let settings = quorate_core::Settings { seat: Some(reign.epoch), secret, ..config.settings(identity.clone()) };
+    let settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
     let outlet = Outlet::new(&kept);
     let seed = u64::from_be_bytes(*Uuid::new_v4().as_bytes().first_chunk().unwrap_or(&[0; 8]));
     let node = Node::resume(settings, kept, seed).map_err(|why| why.to_string())?;
