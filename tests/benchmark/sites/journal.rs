@@ -9,7 +9,8 @@ use std::{
 use quorate_tests::wait_for;
 use tempfile::TempDir;
 
-use super::LIMIT;
+use super::{Fault, LIMIT, What};
+use crate::run::CALM;
 
 const SERVICE: &str = include_str!("service.sh");
 
@@ -68,6 +69,21 @@ impl Journal {
             first.ok_or_else(|| format!("{:?}", lines.last()))
         })
         .await
+    }
+
+    /// Waits until the service runs in the `new` site after a fault at `moment`, and returns the times.
+    pub(super) async fn failover(
+        &self,
+        fault: Fault,
+        old: &str,
+        new: &str,
+        moment: f64,
+    ) -> Result<Vec<(What, f64)>, String> {
+        let first = self.runs_in(new, moment).await;
+        // What still runs in the old site shows by then.
+        tokio::time::sleep(CALM).await;
+        let gap = self.gap(old, &first, 0.0).ok_or("the service did not run before")?;
+        Ok(vec![(What::Lost(fault), first.time - moment), (What::Twice(fault), (-gap).max(0.0))])
     }
 
     /// The longest time without a line since that time.

@@ -4,10 +4,12 @@
 //!   mod --> round: one thing after the other happens to fresh sites
 //!             agents: Quorate, three agents in each site        journal: when the service ran, and where
 //!       --> pacemaker: two clusters of Pacemaker; their ticket is moved by hand, as booth moves it
-//!       --> report (Markdown, every value), with what follows from booth's documentation
+//!       --> booth: the same clusters with booth and its arbitrator
+//!       --> report (Markdown, every value)
 //! ```
 
 mod agents;
+mod booth;
 mod journal;
 mod pacemaker;
 mod report;
@@ -35,13 +37,14 @@ const MOST: usize = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum System {
     Quorate(Times),
+    Booth(Times),
     Pacemaker,
 }
 
-/// Settings of Quorate between sites.
+/// Settings between sites.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Times {
-    /// None but the defaults.
+    /// Quorate's defaults, and the same times for booth.
     Default,
     /// A site is given up after as long a silence as with the settings of booth's own tests.
     Long,
@@ -102,12 +105,16 @@ struct Findings {
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
     let start = Instant::now();
     let mut found = Findings::default();
-    found.notes.push("booth was not measured: its version in Debian 12 does not start on Linux 6.9 and later.".into());
     let all: &[Times] = if plan.quick { &[Times::Default] } else { &[Times::Default, Times::Long] };
     let faults: &[Fault] = if plan.quick { &[Fault::Killed] } else { &[Fault::Killed, Fault::Cut] };
     // Its clusters need half a minute to start.
     let pacemaker = plan.peers && !plan.quick && pacemaker_is_there(&mut found);
-    for number in 0..if plan.quick { 1 } else { plan.runs.min(MOST) } {
+    let booth = pacemaker && is_there("boothd");
+    if pacemaker && !booth {
+        found.notes.push("booth was not measured: there is no `boothd` in PATH.".into());
+    }
+    let rounds = if plan.quick { 1 } else { plan.runs.min(MOST) };
+    for number in 0..rounds {
         for &times in all {
             let system = System::Quorate(times);
             for &fault in faults {
@@ -115,6 +122,11 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
                 let whole = fault == Fault::Killed && times == Times::Default;
                 let values = guarded(round::run(times, fault, whole)).await.flatten();
                 found.note(start, system, &format!("round {number}, {fault}"), values);
+                if booth {
+                    let phase = (number as f64 + 0.5) / rounds as f64;
+                    let values = guarded(booth::run(times, fault, phase)).await.flatten();
+                    found.note(start, System::Booth(times), &format!("round {number}, {fault}"), values);
+                }
             }
         }
         if pacemaker {
@@ -175,7 +187,13 @@ impl Times {
 }
 
 impl System {
-    const ALL: [Self; 3] = [Self::Quorate(Times::Default), Self::Quorate(Times::Long), Self::Pacemaker];
+    const ALL: [Self; 5] = [
+        Self::Quorate(Times::Default),
+        Self::Booth(Times::Default),
+        Self::Quorate(Times::Long),
+        Self::Booth(Times::Long),
+        Self::Pacemaker,
+    ];
 }
 
 impl What {
@@ -199,6 +217,8 @@ impl fmt::Display for System {
         f.pad(match self {
             Self::Quorate(Times::Default) => "Quorate",
             Self::Quorate(Times::Long) => "Quorate (15 s)",
+            Self::Booth(Times::Default) => "booth (5 s + 5 s)",
+            Self::Booth(Times::Long) => "booth (30 s)",
             Self::Pacemaker => "Pacemaker, by hand",
         })
     }

@@ -1,11 +1,10 @@
 //! Pacemaker: two clusters of one node each, whose service needs a ticket. The ticket is moved with `crm_ticket`, which booth
-//! also calls. booth itself does not run.
+//! also calls. The rounds with booth use the same clusters.
 
 use std::{
     fs,
     path::Path,
     process::{Child, Command, Stdio},
-    time::Duration,
 };
 
 use quorate_tests::{Lab, wait_for};
@@ -19,10 +18,10 @@ const SCRIPT: &str = include_str!("pacemaker.sh");
 const PATIENCE: &str = "30";
 
 /// Running clusters; all end when this is dropped.
-struct Clusters {
-    lab: Lab,
-    journal: Journal,
-    children: Vec<Child>,
+pub(super) struct Clusters {
+    pub(super) lab: Lab,
+    pub(super) journal: Journal,
+    pub(super) children: Vec<Child>,
 }
 
 /// A round: the ticket is revoked in one site and granted to the other, at once.
@@ -45,11 +44,12 @@ pub(super) async fn run() -> Result<Vec<(What, f64)>, String> {
 }
 
 impl Clusters {
-    async fn start() -> Result<Self, String> {
+    /// Starts both, and leaves a third namespace for an arbitrator.
+    pub(super) async fn start() -> Result<Self, String> {
         let journal = Journal::new().map_err(|why| why.to_string())?;
         let script = journal.folder().join("pacemaker.sh");
         fs::write(&script, SCRIPT).map_err(|why| why.to_string())?;
-        let lab = Lab::new(SITES.len(), 1);
+        let lab = Lab::new(SITES.len() + 1, 1);
         delay(&lab, ROUND_TRIP);
         let mut clusters = Self { lab, journal, children: Vec::new() };
         for site in SITES {
@@ -84,22 +84,32 @@ impl Clusters {
 
     /// Runs a command among the processes and files of a site.
     async fn command(&self, site: &str, args: &[&str]) -> Result<(), String> {
-        let Some(&process) = self.lab.programs(node(site), "pacemakerd").last() else {
-            sleep(Duration::from_millis(100)).await;
-            return Err("Pacemaker does not run".to_owned());
-        };
-        let mut command = Command::new("nsenter");
-        command.args(["--target", &process.to_string(), "--mount", "--pid", "--net", "timeout", PATIENCE]).args(args);
-        let output = tokio::process::Command::from(command).output().await.map_err(|why| why.to_string())?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        if output.status.success() { Ok(()) } else { Err(format!("{args:?}: {}", said.trim())) }
+        let mut command = self.inside(site, "timeout")?;
+        command.arg(PATIENCE).args(args);
+        succeed(command).await
     }
+
+    /// A program that will run among the processes and files of a site.
+    pub(super) fn inside(&self, site: &str, program: &str) -> Result<Command, String> {
+        let process = self.lab.programs(node(site), "pacemakerd").pop().ok_or("Pacemaker does not run")?;
+        let mut command = Command::new("nsenter");
+        command.args(["--target", &process.to_string(), "--mount", "--pid", "--net", program]);
+        Ok(command)
+    }
+}
+
+/// Runs a command to its end.
+pub(super) async fn succeed(command: Command) -> Result<(), String> {
+    let shown = format!("{command:?}");
+    let output = tokio::process::Command::from(command).output().await.map_err(|why| why.to_string())?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() { Ok(()) } else { Err(format!("{shown}: {}", said.trim())) }
 }
 
 impl Drop for Clusters {
     /// All are gone before their namespaces are.
     fn drop(&mut self) {
-        SITES.iter().for_each(|site| self.lab.kill_all(node(site)));
+        (1..=self.lab.size()).for_each(|node| self.lab.kill_all(node));
         for child in &mut self.children {
             let _ = child.kill();
             let _ = child.wait();

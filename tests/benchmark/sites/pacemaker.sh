@@ -81,4 +81,6 @@ corosync -f -c "$own/corosync.conf" &
 # The configuration is accepted as soon as Pacemaker has formed its cluster.
 until cibadmin --modify --scope configuration --xml-file "$own/cib.xml" 2>/dev/null; do sleep 0.5; done &
 until corosync-cfgtool -s &>/dev/null; do sleep 0.1; done
-exec pacemakerd
+# This shell stays the first process, and reaps the service: pacemakerd would not, and the stop would never end.
+pacemakerd &
+wait

@@ -12,8 +12,6 @@ use crate::{
 };
 
 const HOW: &str = include_str!("how.md");
-/// Settings of booth: what they are, and seconds after which a ticket expires.
-const BOOTH: [(&str, u32); 2] = [("default", 600), ("example of booth's own tests", 30)];
 
 /// Writes `sites.md` and `sites.csv`, and returns the former.
 ///
@@ -24,22 +22,12 @@ pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings) -> io::Res
     section(&mut text, "The machine", facts(machine));
     section(&mut text, "Aims", aims_table(found.aims()));
     section(&mut text, "Measured", found.table());
-    section(&mut text, "booth: computed from its documentation, NOT MEASURED", booth());
     let notes: String = found.notes.iter().map(|note| format!("- {note}\n")).collect();
     section(&mut text, "What did not work", notes);
     section(&mut text, "How it was measured", format!("{HOW}\nEvery value: [sites.csv](sites.csv)."));
     fs::write(plan.out.join("sites.md"), &text)?;
     fs::write(plan.out.join("sites.csv"), found.raw())?;
     Ok(text)
-}
-
-/// Seconds from the loss of a site until another one may have its ticket. A ticket is renewed when half of its time is over.
-fn booth() -> String {
-    let head = ["setting", "expire", "until the ticket can be granted elsewhere, s"];
-    let row = |(what, expire): (&str, u32)| {
-        vec![what.to_owned(), format!("{expire} s"), format!("{} to {expire}", expire / 2)]
-    };
-    table(&head, BOOTH.map(row))
 }
 
 impl Findings {
@@ -97,13 +85,12 @@ mod tests {
     use super::{super::Value, *};
 
     #[test]
-    fn aims_take_the_worst_round_and_booth_is_computed() {
+    fn aims_take_the_worst_round() {
         let value = |what, value| Value { system: System::Quorate(Times::Default), what, value };
         let lost = What::Lost(Fault::Cut);
         let found = Findings { values: vec![value(lost, 11.0), value(lost, 16.0)], notes: Vec::new() };
         let verdicts: Vec<&str> = found.aims().iter().map(Aim::verdict).collect();
         assert_eq!(verdicts, ["missed", "not measured", "not measured", "not measured"]);
         assert!(found.table().contains("13.50"), "{}", found.table());
-        assert!(booth().contains("300 to 600"), "{}", booth());
     }
 }

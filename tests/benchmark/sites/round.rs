@@ -129,9 +129,5 @@ async fn loss(sites: &mut Sites, fault: Fault, owner: &str, other: &str) -> Resu
         Fault::Killed => sites.kill(owner),
         Fault::Cut => sites.cluster.lab().cut_off(node(owner)),
     }
-    let first = sites.journal.runs_in(other, moment).await;
-    // What still runs in the old site shows by then.
-    sleep(CALM).await;
-    let gap = sites.journal.gap(owner, &first, 0.0).ok_or("the service did not run before")?;
-    Ok(vec![(What::Lost(fault), first.time - moment), (What::Twice(fault), (-gap).max(0.0))])
+    sites.journal.failover(fault, owner, other, moment).await
 }
