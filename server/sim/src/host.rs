@@ -6,8 +6,7 @@ use quorate_core::{
     Durable, Effect, Event, Node, Settings,
     status::Standing,
     types::{
-        Address, Boot, ConnId, Duration, Epoch, Identity, Instant, Network, NodeId, NodeName, Now, Profile, Secret,
-        WallTime,
+        Address, Boot, ConnId, Duration, Identity, Instant, Network, NodeId, NodeName, Now, Profile, Secret, WallTime,
     },
 };
 
@@ -111,9 +110,10 @@ impl Host {
         self.history = settings.history;
         let node = match &mut self.site {
             Some(site) => {
-                settings.seat = Some(Epoch(self.starts));
+                let kept = site.take_seat();
+                settings.seat = Some(site.number);
                 settings.secret = Secret((self.number as u128).to_be_bytes());
-                Node::resume(settings, site.take_seat(), seed)
+                Node::resume(settings, kept, seed)
             }
             None => Node::new(settings, durable, seed),
         };

@@ -13,6 +13,7 @@ pub mod dice;
 pub mod disk;
 pub mod episode;
 pub mod fault;
+pub mod hierarchy;
 pub mod host;
 pub mod maintenance;
 pub mod moves;

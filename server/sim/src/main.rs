@@ -25,7 +25,7 @@ struct Args {
     #[arg(long, requires = "seed")]
     trace: bool,
     /// Run the set of seeds and sizes that every check of the project goes through.
-    #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "least", "most", "faults", "eager", "quorum", "services", "sites"])]
+    #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "least", "most", "faults", "eager", "quorum", "services", "sites", "nested"])]
     checked: bool,
     /// How many seeds to run.
     #[arg(long, default_value_t = 1000)]
@@ -54,6 +54,9 @@ struct Args {
     /// The nodes are the seats of sites, in a cluster of clusters. With --services, tickets say where groups of services run.
     #[arg(long, requires = "quorum")]
     sites: bool,
+    /// The nodes inside the sites are simulated, too, and faults hit them.
+    #[arg(long, requires = "sites")]
+    nested: bool,
     /// Stop once this many seeds have failed.
     #[arg(long, default_value_t = usize::MAX, hide_default_value = true)]
     enough: usize,
@@ -73,6 +76,7 @@ fn main() -> ExitCode {
         quorum: args.quorum,
         services: args.services,
         sites: args.sites,
+        nested: args.nested,
     };
     let clean = match args.seed {
         Some(seed) => {

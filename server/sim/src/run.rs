@@ -6,7 +6,7 @@ use crate::{
     check::{Follower, Reader, Recoveries, Seen, Violation},
     containment,
     dice::Dice,
-    episode, maintenance, moves,
+    episode, hierarchy, maintenance, moves,
     network::Network,
     plan::Fault,
     replacement, returns,
@@ -33,12 +33,22 @@ pub struct Size {
     pub services: bool,
     /// Whether the nodes are the seats of sites; with quorum.
     pub sites: bool,
+    /// Whether the nodes inside these sites are simulated, too.
+    pub nested: bool,
 }
 
 impl Size {
     /// Clusters in which everybody watches everybody.
-    pub const SMALL: Self =
-        Self { least: 2, most: 9, faults: 40, eager: false, quorum: false, services: false, sites: false };
+    pub const SMALL: Self = Self {
+        least: 2,
+        most: 9,
+        faults: 40,
+        eager: false,
+        quorum: false,
+        services: false,
+        sites: false,
+        nested: false,
+    };
     /// The same, with quorum.
     pub const QUORATE: Self = Self { quorum: true, ..Self::SMALL };
     /// The same, with services.
@@ -53,13 +63,21 @@ impl Size {
     pub const SITES: Self = Self { least: 3, most: 7, faults: 20, sites: true, ..Self::QUORATE };
     /// The same, with tickets for groups of services.
     pub const TICKETS: Self = Self { services: true, ..Self::SITES };
+    /// The same, with faults of the nodes inside the sites.
+    pub const NESTED: Self = Self { most: 5, nested: true, ..Self::TICKETS };
 
     /// How to see a run again.
     #[must_use]
     pub fn replay(&self, seed: u64) -> String {
-        let Self { least, most, faults, eager, quorum, services, sites } = self;
+        let Self { least, most, faults, eager, quorum, services, sites, nested } = self;
         let flag = |is_set: &bool, flag| if *quorum && *is_set { flag } else { "" };
-        let quorum = [flag(quorum, " --quorum"), flag(services, " --services"), flag(sites, " --sites")].concat();
+        let quorum = [
+            flag(quorum, " --quorum"),
+            flag(services, " --services"),
+            flag(sites, " --sites"),
+            flag(nested, " --nested"),
+        ]
+        .concat();
         let eager = if *eager { " --eager" } else { "" };
         let flags = format!("--seed {seed} --least {least} --most {most} --faults {faults}{eager}{quorum} --trace");
         format!("replay: cargo run -p quorate-sim -- {flags}")
@@ -74,7 +92,8 @@ impl Default for Size {
 
 /// The random runs of every check of the project: how many seeds, from 1, of each size. They must notice each mutant in
 /// `server/sim/mutants`.
-const CHECKED: [(u64, Size); 9] = [
+const CHECKED: [(u64, Size); 10] = [
+    (24, Size::NESTED),
     (150, Size::SITES),
     (60, Size::TICKETS),
     (400, Size::QUORATE),
@@ -94,7 +113,7 @@ pub fn checked() -> Vec<(u64, Size)> {
 
 /// How long the cluster may take to come together once all is well: the longest hold, the longest pause between two
 /// attempts to connect, the wait for unresponsive members, and time to spare.
-const CONVERGENCE: Duration = Duration::from_secs(120);
+pub(crate) const CONVERGENCE: Duration = Duration::from_secs(120);
 
 /// What came of a run.
 #[derive(Clone, Debug)]
@@ -135,7 +154,7 @@ fn tune_eager(settings: &mut Settings) {
 }
 
 /// The same, for the seats of sites: slower than the sites themselves.
-fn tune_seats(settings: &mut Settings) {
+pub fn tune_seats(settings: &mut Settings) {
     tune(settings);
     settings.detect_timeout = SEAT_SILENCE;
     settings.lease = SEAT_SILENCE;
@@ -144,10 +163,13 @@ fn tune_seats(settings: &mut Settings) {
 /// Makes up a cluster and a series of faults, checks every step, then mends everything and expects one view of all.
 #[must_use]
 pub fn random(seed: u64, size: Size, trace: bool) -> Outcome {
+    if size.nested {
+        return outcome(hierarchy::faults::random(seed, size, trace), &[]);
+    }
     weighed(seed, size, trace, None)
 }
 
-/// The same, and has each frame weighed that is sent.
+/// The same for one level, and has each frame weighed that is sent.
 #[must_use]
 pub fn weighed(seed: u64, size: Size, trace: bool, weigh: Option<fn(&Frame) -> u64>) -> Outcome {
     let mut dice = Dice::new(seed ^ 0x5eed);
@@ -225,9 +247,13 @@ pub fn weighed(seed: u64, size: Size, trace: bool, weigh: Option<fn(&Frame) -> u
         after(&mut world, &mut dice, seed, size);
     }
     read(&mut world, &mut readers);
+    outcome(world, &readers)
+}
+
+fn outcome(mut world: World, readers: &[Reader]) -> Outcome {
     Outcome {
         violation: world.check.violation().cloned(),
-        hosts,
+        hosts: world.hosts.len(),
         views: world.check.installed.len(),
         resumed: readers.iter().map(|reader| reader.resumed).sum(),
         slowest: world.prompt.longest,

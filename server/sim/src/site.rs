@@ -1,8 +1,9 @@
 //! What a site has of its seat.
 
 use quorate_core::{
-    seat::{Change, Kept, Outlet},
-    types::Duration,
+    seat::{Change, Kept, Outlet, next_number},
+    types::{Duration, Epoch},
+    wire::Hello,
 };
 
 use crate::dice::Dice;
@@ -15,6 +16,14 @@ pub const SEAT_SILENCE: Duration = Duration::from_secs(3);
 pub struct Site {
     /// The machine that has the seat.
     pub machine: usize,
+    /// Machines that pass connections on to the seat.
+    pub doors: Vec<usize>,
+    /// The epoch of its grant, where its nodes are simulated.
+    pub epoch: Epoch,
+    /// The number of its last seat.
+    pub number: Epoch,
+    /// How its seat introduced itself last.
+    pub greeting: Option<Hello>,
     /// What it has stored of the seat.
     pub stored: Kept,
     /// What it is about to store, with the numbers of the writes.
@@ -27,11 +36,21 @@ impl Site {
     /// A site that never had a seat.
     #[must_use]
     pub fn new() -> Self {
-        Self { machine: 0, stored: Kept::default(), in_flight: Vec::new(), outlet: Outlet::new(&Kept::default()) }
+        Self {
+            machine: 0,
+            doors: Vec::new(),
+            epoch: Epoch::default(),
+            number: Epoch::default(),
+            greeting: None,
+            stored: Kept::default(),
+            in_flight: Vec::new(),
+            outlet: Outlet::new(&Kept::default()),
+        }
     }
 
     /// A new seat begins. Returns what the site has stored.
     pub fn take_seat(&mut self) -> Kept {
+        self.number = next_number(self.number, self.epoch);
         self.in_flight.clear();
         self.outlet = Outlet::new(&self.stored);
         self.stored.clone()

@@ -83,6 +83,8 @@ pub struct Traffic {
     pub messages: u64,
     /// Bytes, as [`World::weigh`] counts them.
     pub bytes: u64,
+    /// Changes that a seat gave its site to store.
+    pub writes: u64,
 }
 
 /// What a backup of a machine has.
@@ -105,6 +107,8 @@ pub struct World {
     pub dice: Dice,
     /// The checkers.
     pub check: Checkers,
+    /// Whether Q1, Q4 and Q5 are checked all the time. Each check looks at all hosts, which is too slow for thousands.
+    pub checks_all_hosts: bool,
     /// What each host has sent.
     pub traffic: Vec<Traffic>,
     /// How many bytes a frame has on the wire; nothing is counted without.
@@ -151,6 +155,7 @@ impl World {
             network,
             check: Checkers::new(hosts),
             traffic: vec![Traffic::default(); hosts],
+            checks_all_hosts: true,
             weigh: None,
             trace: None,
             consensus: Consensus::new(seed, hosts),
@@ -255,7 +260,7 @@ impl World {
         }
     }
 
-    fn handle(&mut self, host: usize, event: Event) {
+    pub(crate) fn handle(&mut self, host: usize, event: Event) {
         if self.hosts[host].node.is_none() {
             return;
         }
@@ -268,8 +273,10 @@ impl World {
             self.carry_out(host, effect);
         }
         self.check.after(self.time, &self.hosts[host]);
-        self.check.quorum(self.time, &self.hosts);
-        self.check.gaps(self.time, &self.hosts, &self.network);
+        if self.checks_all_hosts {
+            self.check.quorum(self.time, &self.hosts);
+            self.check.gaps(self.time, &self.hosts, &self.network);
+        }
         if self.operators.active {
             self.renew_rights(host);
             self.check.recovery(self.time, host, &self.hosts, &self.operators.catalogs);
@@ -383,6 +390,7 @@ impl World {
         let seed = self.dice.number();
         self.hosts[host].start(self.time, self.network.networks, self.tune, seed);
         self.check.started(self.time, host, &self.hosts[host].identity);
+        self.check.resumed(self.time, &self.hosts[host]);
         self.programs_join(host);
         self.handle(host, Event::Start);
         self.adopt(host);

@@ -14,7 +14,7 @@ use quorate_core::{
 };
 
 use super::Checkers;
-use crate::host::Time;
+use crate::host::{Host, Time};
 
 /// What is known of seats.
 #[derive(Clone, Debug, Default)]
@@ -77,6 +77,25 @@ impl Vows {
 }
 
 impl Checkers {
+    /// A node starts. A seat knows which grants earlier seats have given up.
+    pub fn resumed(&mut self, time: Time, host: &Host) {
+        let (Some(vows), Some(node)) = (self.seats.vows.get(&host.number), &host.node) else { return };
+        let (next, (halted, _)) = (vows.before.next.max(vows.now.next), node.commitment());
+        if halted.0 + 1 < next.0 {
+            let what = format!(
+                "the seat of n{} gave way to epoch {next}, and the next one refuses only up to {halted}",
+                host.number
+            );
+            self.fail(time, "H9", what);
+        }
+    }
+
+    /// Whether a host has let in the present seat of a site.
+    #[must_use]
+    pub fn knows_seat(&self, host: &Host, site: &Host) -> bool {
+        self.seats.greeted.get(&(host.number, host.starts, site.number)) == Some(&site.starts)
+    }
+
     /// A seat sends a frame.
     pub fn said(&mut self, time: Time, host: usize, start: u64, frame: &Frame) {
         let vows = self.seats.vows.entry(host).or_default();

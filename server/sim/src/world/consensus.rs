@@ -378,7 +378,9 @@ impl World {
             Step::Elected { host, start } => self.elected(host, start),
             Step::Tick => {
                 self.tick();
-                self.look_for_quorum();
+                if self.checks_all_hosts {
+                    self.look_for_quorum();
+                }
             }
         }
     }

@@ -47,7 +47,8 @@ impl World {
     pub(super) fn is_seated(&self, address: &Address) -> bool {
         host::parse(address).is_some_and(|(host, _)| {
             let site = self.hosts[host].site.as_ref();
-            site.is_none_or(|site| site.machine == host::machine(address))
+            let machine = host::machine(address);
+            site.is_none_or(|site| site.machine == machine || site.doors.contains(&machine))
         })
     }
 
@@ -68,6 +69,7 @@ impl World {
                 }
             }
         }
+        self.traffic[host].writes += writes.len() as u64;
         for number in writes {
             let span = self.dice.span(WRITE.0, WRITE.1) + self.spring_traps(host);
             if span > Duration::from_millis(100) {
@@ -135,7 +137,7 @@ impl World {
     }
 
     /// The process stops in the middle of a heartbeat. Its connections stay open.
-    fn freeze_seat(&mut self, host: usize, span: Duration) {
+    pub(crate) fn freeze_seat(&mut self, host: usize, span: Duration) {
         let beat = Event::Timer(Timer::Beat);
         let effects =
             if self.hosts[host].paused.is_none() { self.hosts[host].handle(self.time, beat) } else { Vec::new() };
@@ -156,7 +158,10 @@ impl World {
 
     /// What a site's seat says binds the next one (H9), and nobody listens to an earlier one (H1).
     pub(super) fn heed(&mut self, host: usize, frame: &Frame) {
-        if self.hosts[host].site.is_some() {
+        if let Some(site) = &mut self.hosts[host].site {
+            if let Frame::Hello(hello) | Frame::Welcome(hello) = frame {
+                site.greeting = Some(hello.clone());
+            }
             let start = self.hosts[host].starts;
             self.check.said(self.time, host, start, frame);
         }

@@ -5,4 +5,5 @@
 mod common;
 mod golden;
 mod seeds;
+mod sites;
 mod stability;

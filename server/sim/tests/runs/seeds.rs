@@ -225,6 +225,9 @@ const FOUND: &[(u64, Size)] = &[
     (15_401_369, TICKETS),
     // A service came back to a site whose next seat did not know that it had failed there: the checker's own fault (H2).
     (15_402_248, TICKETS),
+    // A second seat under one epoch used the numbers of the first: a link never came up (H8), and two clients got one session (S1).
+    (12, Size::NESTED),
+    (14, Size::NESTED),
 ];
 
 const SMALL: Size = Size::SMALL;

@@ -1,0 +1,245 @@
+//! Both levels of a cluster of clusters: one world for each site, and one for their seats.
+//!
+//! ```text
+//!   sites[i]: a core for each node --its primary and epoch, every 10 ms--> above.hosts[i]: the core of the seat
+//! ```
+//!
+//! A seat runs exactly while its site has a primary, on that machine and under that epoch. Its storage is a model
+//! ([`crate::site::Site`]): writes take time and may be lost with the seat, but cause no frames inside the site.
+
+pub mod faults;
+mod reports;
+
+use std::sync::Arc;
+
+use quorate_core::types::{Candidacy, Duration, Epoch, Profile};
+
+use crate::{
+    check::Violation,
+    host::{Host, Time, Tune},
+    network::Network,
+    world::{Traffic, World},
+};
+use reports::Reports;
+
+/// How often the primary of each site is looked up.
+const TICK: Duration = Duration::from_millis(10);
+/// Ticks that a site runs in one piece, while its nodes are in the processor's cache.
+const TICKS: u32 = 10;
+/// An agent waits this long before it takes the seat again.
+const PAUSE: Duration = Duration::from_secs(1);
+/// Most voters of each cluster.
+const VOTERS: usize = 5;
+
+/// The primary of a site, and the epoch of its grant.
+type Reign = (usize, Epoch);
+
+/// A cluster of clusters.
+#[derive(Clone, Debug)]
+pub struct Hierarchy {
+    /// The seats: host `i` represents site `i`.
+    pub above: World,
+    /// The sites.
+    pub sites: Vec<World>,
+    seats: Vec<Seat>,
+    reports: Option<Reports>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Seat {
+    reign: Option<Reign>,
+    /// The machine that had the seat last, and when it may take it again.
+    pause: Option<(usize, Time)>,
+}
+
+/// Mean cost per second of an idle cluster of clusters (H7).
+#[derive(Clone, Copy, Debug)]
+pub struct Cost {
+    /// Sent by a node inside its site.
+    pub node: Rate,
+    /// Sent by a seat to other sites.
+    pub seat: Rate,
+    /// The same for the seat that sends the most frames.
+    pub busiest_seat: Rate,
+    /// Changes that a seat stores in its site.
+    pub writes: f64,
+}
+
+/// Traffic per second.
+#[derive(Clone, Copy, Debug)]
+pub struct Rate {
+    /// Frames.
+    pub frames: f64,
+    /// Bytes, as [`World::weigh`] counts them.
+    pub bytes: f64,
+}
+
+impl Hierarchy {
+    /// Sites of these sizes with default settings, whose agents do not run yet. `between` and `tune` are for the seats.
+    #[must_use]
+    pub fn new(seed: u64, sizes: &[usize], between: Network, tune: Tune) -> Self {
+        let mut above = World::new(seed, sizes.len(), between, tune);
+        above.represent();
+        let local = Network::new(1, Duration::from_micros(200), Duration::from_micros(600));
+        let sites = sizes.iter().map(|&size| World::new(above.dice.number(), size, local.clone(), |_| ())).collect();
+        let mut hierarchy = Self { above, sites, seats: vec![Seat::default(); sizes.len()], reports: None };
+        hierarchy.worlds_mut().for_each(name_voters);
+        hierarchy
+    }
+
+    /// The worlds of both levels.
+    pub fn worlds_mut(&mut self) -> impl Iterator<Item = &mut World> {
+        self.sites.iter_mut().chain([&mut self.above])
+    }
+
+    /// From here on each seat publishes the report of its site, as the agent does.
+    pub fn publish_reports(&mut self) {
+        self.reports = Some(Reports::new(self.sites.len()));
+    }
+
+    /// Whether each seat that runs has the reports of all sites.
+    #[must_use]
+    pub fn has_reports(&self) -> bool {
+        self.above.hosts.iter().flat_map(|host| &host.node).all(|node| reports::count(node) == self.sites.len())
+    }
+
+    /// Starts all agents within a second.
+    pub fn start(&mut self) {
+        for step in 0..10 {
+            for site in &mut self.sites {
+                (step..site.hosts.len()).step_by(10).for_each(|host| site.start(host));
+            }
+            self.step();
+        }
+    }
+
+    /// The machine that has the seat of a site.
+    #[must_use]
+    pub fn leader(&self, site: usize) -> Option<usize> {
+        self.seats[site].reign.map(|(machine, _)| machine)
+    }
+
+    /// The site whose seat is the primary above.
+    #[must_use]
+    pub fn leading_site(&self) -> Option<usize> {
+        reigns(&self.above).next().map(|(site, _)| site)
+    }
+
+    /// The first violation on either level.
+    #[must_use]
+    pub fn violation(&self) -> Option<&Violation> {
+        self.above.check.violation()
+    }
+
+    /// Lets `span` pass, rounded up to 100 ms.
+    pub fn run_for(&mut self, span: Duration) {
+        self.run_while(span, |_| false);
+    }
+
+    /// Lets time pass until `done`, looking every 100 ms; gives up after `limit`. Returns whether it came true.
+    pub fn run_while(&mut self, limit: Duration, done: impl Fn(&Self) -> bool) -> bool {
+        let end = self.above.time + limit;
+        while !done(self) {
+            if self.above.time >= end || self.violation().is_some() {
+                return false;
+            }
+            self.step();
+        }
+        true
+    }
+
+    /// Lets `span` pass, and returns its cost.
+    pub fn cost(&mut self, span: Duration) -> Cost {
+        self.worlds_mut().for_each(|world| world.traffic.fill(Traffic::default()));
+        self.run_for(span);
+        let mean = |all: &[Traffic], of: fn(&Traffic) -> u64| {
+            all.iter().map(of).sum::<u64>() as f64 / all.len() as f64 / span.as_secs_f64()
+        };
+        let rate =
+            |all: &[Traffic]| Rate { frames: mean(all, |sent| sent.frames), bytes: mean(all, |sent| sent.bytes) };
+        let nodes: Vec<Traffic> = self.sites.iter().flat_map(|site| &site.traffic).copied().collect();
+        let seats = &self.above.traffic;
+        let busiest = seats.iter().copied().max_by_key(|sent| sent.frames).unwrap_or_default();
+        let writes = mean(seats, |sent| sent.writes);
+        Cost { node: rate(&nodes), seat: rate(seats), busiest_seat: rate(&[busiest]), writes }
+    }
+
+    fn step(&mut self) {
+        let ahead: Vec<Vec<_>> = self.sites.iter_mut().map(|site| (0..TICKS).map(|_| tick(site)).collect()).collect();
+        for (number, site) in self.sites.iter().enumerate() {
+            if let Some(Violation { invariant, time, what }) = site.check.violation() {
+                self.above.check.fail(*time, invariant, format!("in site {number}: {what}"));
+            }
+            if let Some(seat) = &mut self.above.hosts[number].site {
+                seat.doors = site.running();
+            }
+        }
+        for at in 0..TICKS as usize {
+            tick(&mut self.above);
+            for (site, reigns) in ahead.iter().enumerate() {
+                self.follow(site, reigns[at]);
+            }
+        }
+        if let Some(reports) = &mut self.reports {
+            reports.publish(&mut self.above);
+        }
+    }
+
+    /// Ends the seat of a site with the reign of its primary, and starts it at the next one.
+    fn follow(&mut self, site: usize, reign: Option<Reign>) {
+        let (seat, now) = (&mut self.seats[site], self.above.time);
+        if seat.reign == reign {
+            return;
+        }
+        if let Some((machine, _)) = seat.reign.take() {
+            seat.pause = Some((machine, now + PAUSE));
+            match &self.sites[site].hosts[machine].paused {
+                Some((until, _)) => self.above.freeze_seat(site, until.since(now)),
+                None => self.above.crash(site),
+            }
+        }
+        let is_ready = |(machine, _): &Reign| seat.pause.is_none_or(|(last, until)| last != *machine || until <= now);
+        seat.reign = reign.filter(is_ready);
+        if let (Some((machine, epoch)), Some(stored)) = (seat.reign, &mut self.above.hosts[site].site) {
+            (stored.machine, stored.epoch) = (machine, epoch);
+            self.above.say(|| format!("machine {machine} of n{site} leads under epoch {epoch}"));
+            self.above.start(site);
+        }
+    }
+}
+
+/// Whether exactly these hosts are in one view that has quorum, and all serve sessions and names.
+#[must_use]
+pub fn works(world: &World, hosts: &[usize]) -> bool {
+    let serves = |host: &Host| {
+        let node = host.node.as_ref()?;
+        let (_, granted, _) = node.granted(host.now(world.time))?;
+        Some(node.is_served() && node.view().view?.id == *granted)
+    };
+    let is_led = reigns(world).any(|(primary, _)| hosts.contains(&primary));
+    is_led && world.agree(hosts) && hosts.iter().all(|&host| serves(&world.hosts[host]) == Some(true))
+}
+
+/// The first hosts may vote, and form the cluster.
+fn name_voters(world: &mut World) {
+    let voters = world.hosts.len().min(VOTERS);
+    for host in &mut world.hosts {
+        let candidacy = if host.number < voters { Candidacy::Auto } else { Candidacy::Never };
+        host.profile = Arc::new(Profile { candidacy, bootstrap_expect: voters as u32, ..Profile::default() });
+    }
+}
+
+fn reigns(world: &World) -> impl Iterator<Item = Reign> {
+    world.hosts.iter().filter_map(|host| Some((host.number, host.node.as_ref()?.reign(host.now(world.time))?.0)))
+}
+
+/// Runs a cluster for one tick, and returns its primary unless that is frozen. No two nodes may take the seat (H1).
+fn tick(world: &mut World) -> Option<Reign> {
+    world.run_for(TICK);
+    world.check.quorum(world.time, &world.hosts);
+    let all: Vec<Reign> = reigns(world).collect();
+    if all.len() > 1 {
+        world.check.fail(world.time, "H1", format!("several nodes may represent the cluster: {all:?}"));
+    }
+    all.into_iter().find(|(host, _)| world.hosts[*host].paused.is_none())
+}

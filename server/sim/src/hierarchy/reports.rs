@@ -1,0 +1,72 @@
+//! The reports of idle sites, with the requests and times of `server/agent/src/above/report.rs`.
+
+use quorate_core::{
+    Command, Event, Node,
+    coordination::Patience,
+    types::{Duration, Path, Secret},
+    wire::{Act, Opening, Request},
+};
+
+use crate::{host::Time, world::World};
+
+const PREFIX: &str = "_quorate/sites/";
+const REFRESH: Duration = Duration::from_secs(10);
+const TTL: Duration = Duration::from_secs(30);
+/// How long a seat waits for its session.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// Size of a report without tickets and problems.
+const BYTES: usize = 64;
+
+/// When each site reports next.
+#[derive(Clone, Debug)]
+pub(super) struct Reports {
+    due: Vec<Time>,
+    /// Number of the last request; far above the numbers of clients.
+    ticket: u64,
+}
+
+impl Reports {
+    pub(super) fn new(sites: usize) -> Self {
+        Self { due: vec![Time::ZERO; sites], ticket: 1 << 62 }
+    }
+
+    /// Sends the requests that are due.
+    pub(super) fn publish(&mut self, above: &mut World) {
+        let spacing = REFRESH / self.due.len() as u32;
+        for (site, due) in self.due.iter_mut().enumerate() {
+            let node = above.hosts[site].node.as_ref().filter(|node| *due <= above.time && node.is_served());
+            let Some(requests) = node.and_then(|node| requests(node, site, above.time)) else { continue };
+            let opens = requests.iter().any(|request| request.session.is_none());
+            // Sites report at different moments. Reports that came together would share their frames and writes.
+            let phase = (above.time + spacing * site as u32).as_nanos() % REFRESH.as_nanos() as u64;
+            *due = above.time + if opens { PATIENCE } else { REFRESH - Duration::from_nanos(phase) };
+            for request in requests {
+                self.ticket += 1;
+                let command = Command::Coordinate { ticket: self.ticket, request, patience: Patience::Answer };
+                above.handle(site, Event::Command(command));
+            }
+        }
+    }
+}
+
+/// The next requests of a seat.
+fn requests(node: &Node, site: usize, now: Time) -> Option<Vec<Request>> {
+    let secret = Secret((u128::MAX - site as u128).to_be_bytes());
+    let (state, _) = node.coordinated()?;
+    let session = state.sessions().find(|session| session.secret == secret).map(|session| (session.id, secret));
+    let request = |act| Request { session, id: None, act };
+    if session.is_none() {
+        let (label, group, client) = ("report".into(), "".into(), "seat".into());
+        let opening = Opening { ttl: TTL, secret, label, group, client, node: node.name().clone(), member: None };
+        return Some(vec![request(Act::Open(opening))]);
+    }
+    let path = Path::new(&format!("{PREFIX}{}", node.name())).ok()?;
+    let value = format!("{:BYTES$}", now.as_nanos()).into_bytes().into();
+    Some(vec![request(Act::Renew), request(Act::Bind { path, value, shared: true, expected: None })])
+}
+
+/// How many reports a seat has.
+pub(super) fn count(node: &Node) -> usize {
+    let names = node.coordinated().into_iter().flat_map(|(state, _)| state.names_from(PREFIX));
+    names.take_while(|(path, _)| path.as_str().starts_with(PREFIX)).count()
+}
