@@ -324,7 +324,7 @@ bench-sdks: $(VENV)/installed $(TS_INSTALLED) ## Measures what each SDK costs be
 	@sdk-bindings/tools/with-cluster $(TARGET)/release sdk-bindings/tools/bench_sdks $(TARGET)/release $(ARGS)
 
 .PHONY: scale
-scale: ## Runs the experiments of the Rapid paper with a thousand simulated nodes (20 minutes); ARGS='--nodes 200 crash' narrows
+scale: ## Runs the experiments of the Rapid paper with a thousand simulated nodes (20 minutes); ARGS='--nodes 200 crash' narrows, '--sites 100 --nodes 100' simulates sites
 	$(call say,Simulating)
 	cargo build --locked --release -p quorate-tests --bin quorate-scale
 	@$(TARGET)/release/quorate-scale $(ARGS)

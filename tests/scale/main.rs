@@ -3,9 +3,12 @@
 //!
 //! Each prints virtual time, views, the different sizes that nodes saw, and messages and bytes per node; bytes are those
 //! of the agent's own encoding, without what gRPC, TLS and TCP add.
+//!
+//! With `--sites`, a cluster of clusters runs instead.
 
 mod experiments;
 mod report;
+mod sites;
 mod weight;
 
 use std::{process::ExitCode, time::Instant};
@@ -19,7 +22,10 @@ use clap::{Parser, ValueEnum};
     after_help = "Exit code: 0 when the invariants held and every aim was met, 1 otherwise."
 )]
 struct Args {
-    /// How many nodes.
+    /// Run the experiments with a cluster of so many sites instead.
+    #[arg(long, conflicts_with = "experiments", requires = "nodes", value_parser = clap::value_parser!(u64).range(10..=200))]
+    sites: Option<u64>,
+    /// How many nodes; with --sites, in each site.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(20..=2000))]
     nodes: u64,
     /// Which experiments; all when none is named.
@@ -32,17 +38,23 @@ struct Args {
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    let wanted = |which: &experiments::Which| args.experiments.is_empty() || args.experiments.contains(which);
-    let formed = experiments::Formed::new(args.nodes as usize, args.seed);
-    let mut met = true;
-    for which in experiments::Which::ALL.into_iter().filter(wanted) {
-        let begun = Instant::now();
-        if let Some(name) = which.to_possible_value() {
-            eprintln!("{} ...", name.get_name());
-        }
-        let report = which.run(&formed);
+    let (mut met, mut begun) = (true, Instant::now());
+    let mut tell = |report: report::Report| {
         println!("{report}  (real time {:.0} s)\n", begun.elapsed().as_secs_f64());
         met &= report.is_good();
+        begun = Instant::now();
+    };
+    if let Some(count) = args.sites {
+        sites::run(count as usize, args.nodes as usize, args.seed, tell);
+    } else {
+        let wanted = |which: &experiments::Which| args.experiments.is_empty() || args.experiments.contains(which);
+        let formed = experiments::Formed::new(args.nodes as usize, args.seed);
+        for which in experiments::Which::ALL.into_iter().filter(wanted) {
+            if let Some(name) = which.to_possible_value() {
+                eprintln!("{} ...", name.get_name());
+            }
+            tell(which.run(&formed));
+        }
     }
     if met { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -51,7 +51,8 @@ fn remembered(what: Known, weigh: impl FnOnce() -> u64) -> u64 {
     KNOWN.with_borrow_mut(|known| *known.entry(what).or_insert_with(weigh))
 }
 
-fn encoded(frame: &Frame) -> u64 {
+/// Bytes of a frame, encoded each time.
+pub fn encoded(frame: &Frame) -> u64 {
     let length = quorate_agent::wire::encode(frame).encoded_len();
     (length + encoded_len_varint(length as u64)) as u64
 }
