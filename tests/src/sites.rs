@@ -10,6 +10,7 @@ use crate::{
     lab::Lab,
     ports::free_address,
     services::PATIENT,
+    tls::Certificates,
     views::{Id, id_of, names_of},
     wait::{LIMIT, wait_for},
 };
@@ -72,12 +73,29 @@ impl Plan {
         }
         doors
     }
+
+    /// Gives all agents of a site its certificate for other sites.
+    fn secure_site(&mut self, name: &str, authority: &Certificates) {
+        let (pair, ca) = (authority.node(name), authority.ca());
+        let table =
+            format!("[above.tls.peer]\ncertificate = {:?}\nkey = {:?}\nca = {ca:?}\n", pair.certificate, pair.key);
+        for spec in self.specs() {
+            let file = spec.data.with_extension("toml");
+            let text = fs::read_to_string(&file).expect("the agent has a file");
+            fs::write(&file, text + &table).expect("it can be written");
+        }
+    }
 }
 
 impl Sites {
     /// Starts sites with these names and numbers of agents, and waits until they have quorum.
     pub async fn form(sites: &[(&str, usize)]) -> Self {
-        Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None).await
+        Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, None).await
+    }
+
+    /// The same with TLS between sites.
+    pub async fn form_with_tls(sites: &[(&str, usize)], authority: &Certificates) -> Self {
+        Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, Some(authority)).await
     }
 
     /// The same in network namespaces: all agents are on one network for their own site, and on another one between sites.
@@ -90,14 +108,17 @@ impl Sites {
             Plan::on_nodes(&lab, nodes)
         };
         let plans = sites.iter().map(|(_, size)| plan(*size)).collect();
-        Self::start(sites, plans, Some(lab)).await
+        Self::start(sites, plans, Some(lab), None).await
     }
 
-    async fn start(sites: &[(&str, usize)], plans: Vec<Plan>, lab: Option<Lab>) -> Self {
+    async fn start(sites: &[(&str, usize)], plans: Vec<Plan>, lab: Option<Lab>, tls: Option<&Certificates>) -> Self {
         let mut plans: Vec<Plan> = plans.into_iter().map(|plan| plan.flags(&PATIENT).quorate()).collect();
         let mut doors = Vec::new();
         for ((name, _), plan) in sites.iter().zip(&mut plans) {
             doors.extend(plan.is_site(name, &doors, sites.len()));
+            if let Some(authority) = tls {
+                plan.secure_site(name, authority);
+            }
         }
         let names = sites.iter().map(|(name, _)| (*name).to_owned()).collect();
         let sites = Self { names, clusters: plans.into_iter().map(Plan::start).collect(), lab };

@@ -3,7 +3,7 @@
 use std::{cell::Cell, time::Duration};
 
 use quorate::{SessionOptions, v1};
-use quorate_tests::{LIMIT, Lab, Weather, shop::Shop, sites::Sites, wait_for};
+use quorate_tests::{Agent, LIMIT, Lab, Weather, shop::Shop, sites::Sites, wait_for};
 
 const ALL: [(&str, usize); 3] = [("berlin", 3), ("paris", 3), ("rome", 3)];
 
@@ -22,7 +22,7 @@ async fn kill_leader(sites: &mut Sites, site: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn h4_a_long_way_with_losses_is_no_reason_for_a_view() {
+async fn h2_a_long_way_with_losses_is_no_reason_for_a_view() {
     let mut sites = Sites::form_apart(&ALL).await;
     let view = sites.quorum().await;
     let session = sites.client("rome").open_session(SessionOptions::default()).await.unwrap();
@@ -43,7 +43,7 @@ async fn h4_a_long_way_with_losses_is_no_reason_for_a_view() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn h3_whatever_happens_to_sites_a_ticket_is_in_one_of_them() {
+async fn h3_h5_whatever_happens_to_sites_a_ticket_is_in_one_of_them() {
     let mut sites = Sites::form_apart(&ALL).await;
     let shop = Shop::default();
     shop.open(&sites, &["berlin", "paris"]).await;
@@ -92,5 +92,20 @@ async fn h3_whatever_happens_to_sites_a_ticket_is_in_one_of_them() {
     }
     sites.quorum().await;
     shop.runs().await;
+    shop.ran_one_at_a_time();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "known fault: the name of a ticket does not expire while its site has no quorum"]
+async fn h3_a_frozen_site_does_not_start_its_services_again_when_it_wakes_up() {
+    let sites = Sites::form_apart(&ALL).await;
+    let shop = Shop::default();
+    shop.open(&sites, &["berlin", "paris"]).await;
+    shop.allow(&sites.site("rome").cli(&["n1", "n2", "n3"]), "sites = [\"berlin\", \"paris\"]\n").await;
+    shop.runs_in("berlin").await;
+    sites.site("berlin").agents().iter().for_each(Agent::sigstop);
+    shop.runs_in("paris").await;
+    sites.site("berlin").agents().iter().for_each(Agent::sigcont);
+    sites.quorum().await;
     shop.ran_one_at_a_time();
 }

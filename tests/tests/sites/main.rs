@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod addresses;
 mod levels;
+mod tickets;
 
 use std::fs;
 
