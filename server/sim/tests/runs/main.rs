@@ -6,4 +6,5 @@ mod access;
 mod common;
 mod golden;
 mod seeds;
+mod sites;
 mod stability;
