@@ -47,7 +47,11 @@ impl Told {
                 }
             },
             Kind::Barrier(step) => (step.revision, format!("{} {}", step.kind().as_str_name(), step.session_id)),
-            Kind::TransitionStarted(_) | Kind::ViewStable(_) | Kind::Quorum(_) | Kind::Recovery(_) => return,
+            Kind::TransitionStarted(_)
+            | Kind::ViewStable(_)
+            | Kind::Quorum(_)
+            | Kind::Recovery(_)
+            | Kind::Refusal(_) => return,
         };
         self.changes.push(change);
     }

@@ -125,7 +125,7 @@ async fn an_end_is_reported_only_by_whom_it_concerns() {
     let session = Some(pb::SessionId { epoch: 1, number: 1 });
     let ended = pb::HolderEnded { path: "db".to_owned(), token: Some(pb::Token { epoch: 1, counter: 1 }) };
     let (secret, id) = (vec![7; 16], String::new());
-    let request = |act| pb::ClientRequest { session, secret: secret.clone(), id: id.clone(), act };
+    let request = |act| pb::ClientRequest { session, secret: secret.clone(), id: id.clone(), act, permission: None };
     let pathless = pb::HolderEnded { path: String::new(), ..ended.clone() };
     let bad = [
         (None, FailureReason::Unreadable),

@@ -326,6 +326,9 @@ listen = "10.0.0.1:1"
 advertise = "a.b:2"
 allowed_hosts = ["c.d", "*.e.f", "g"]
 
+[access]
+mode = "open"
+
 [http]
 listen = "10.0.0.1:3"
 page = "on"

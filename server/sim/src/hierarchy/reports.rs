@@ -54,7 +54,7 @@ fn requests(node: &Node, site: usize, now: Time) -> Option<Vec<Request>> {
     let secret = Secret((u128::MAX - site as u128).to_be_bytes());
     let (state, _) = node.coordinated()?;
     let session = state.sessions().find(|session| session.secret == secret).map(|session| (session.id, secret));
-    let request = |act| Request { session, id: None, act };
+    let request = |act| Request { session, id: None, act, permission: None };
     if session.is_none() {
         let (label, group, client) = ("report".into(), "".into(), "seat".into());
         let opening = Opening { ttl: TTL, secret, label, group, client, node: node.name().clone(), member: None };
