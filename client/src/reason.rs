@@ -208,14 +208,12 @@ mod tests {
 
     #[test]
     fn every_reason_of_the_schema_has_a_type() {
-        for number in 1..=35 {
-            let known = ErrorReason::try_from(number).map_or("", |reason| reason.as_str_name());
-            let wire = known.trim_start_matches(PREFIX);
+        for known in (1..).map_while(|number| ErrorReason::try_from(number).ok()) {
+            let wire = known.as_str_name().trim_start_matches(PREFIX);
             let reason = Reason::parse(wire);
             assert_eq!(reason.as_str(), wire);
             assert!(!matches!(reason, Reason::Unknown(_)), "{wire}");
         }
-        assert!(ErrorReason::try_from(36).is_err(), "the schema has a new reason: give it a variant");
         assert_eq!(Reason::parse("NEWER"), Reason::Unknown("NEWER".to_owned()));
     }
 

@@ -86,7 +86,7 @@ async fn bad_requests_are_named() {
         let status = events.watch_events(request).await.unwrap_err();
         assert_eq!(reason(&status), (Code::InvalidArgument, "BAD_CURSOR".to_owned(), None), "{status}");
     }
-    for kind in [0, 9, 99, -1, i32::MAX] {
+    for kind in [0, 10, 99, -1, i32::MAX] {
         let request = WatchEventsRequest { kinds: vec![kind], ..<_>::default() };
         let status = events.watch_events(request).await.unwrap_err();
         assert_eq!(reason(&status), bad("kinds"), "{status}");
