@@ -1986,7 +1986,7 @@ pub struct RecoveryTalk {
     #[prost(uint64, tag = "1")]
     pub epoch: u64,
     /// The message.
-    #[prost(oneof = "recovery_talk::Talk", tags = "2, 3, 4, 5")]
+    #[prost(oneof = "recovery_talk::Talk", tags = "2, 3, 4, 5, 6, 7")]
     pub talk: ::core::option::Option<recovery_talk::Talk>,
 }
 /// Nested message and enum types in `RecoveryTalk`.
@@ -2006,6 +2006,12 @@ pub mod recovery_talk {
         /// Everything that the receiver has to do.
         #[prost(message, tag = "5")]
         Orders(super::Orders),
+        /// The sender asks for how long the cluster has its tickets.
+        #[prost(message, tag = "6")]
+        TicketRequest(super::TicketRequest),
+        /// The answer of the primary.
+        #[prost(message, tag = "7")]
+        TicketLeases(super::TicketLeases),
     }
 }
 impl ::prost::Name for RecoveryTalk {
@@ -2016,6 +2022,66 @@ impl ::prost::Name for RecoveryTalk {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.RecoveryTalk".into()
+    }
+}
+/// Asks for how long the cluster has its tickets.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TicketRequest {
+    /// Time of the sender's monotonic clock, in nanoseconds.
+    #[prost(uint64, tag = "1")]
+    pub asked: u64,
+}
+impl ::prost::Name for TicketRequest {
+    const NAME: &'static str = "TicketRequest";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.TicketRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.TicketRequest".into()
+    }
+}
+/// The tickets that the cluster certainly has.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TicketLeases {
+    /// The time in the request.
+    #[prost(uint64, tag = "1")]
+    pub asked: u64,
+    /// The tickets.
+    #[prost(message, repeated, tag = "2")]
+    pub leases: ::prost::alloc::vec::Vec<TicketLease>,
+}
+impl ::prost::Name for TicketLeases {
+    const NAME: &'static str = "TicketLeases";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.TicketLeases".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.TicketLeases".into()
+    }
+}
+/// For how long the services of a ticket may run.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TicketLease {
+    /// Name of the ticket.
+    #[prost(string, tag = "1")]
+    pub ticket: ::prost::alloc::string::String,
+    /// Milliseconds for which the cluster has the ticket, counted from the request.
+    #[prost(uint64, tag = "2")]
+    pub left_millis: u64,
+    /// Milliseconds after that within which its services must have stopped.
+    #[prost(uint64, tag = "3")]
+    pub stop_within_millis: u64,
+}
+impl ::prost::Name for TicketLease {
+    const NAME: &'static str = "TicketLease";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.TicketLease".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.TicketLease".into()
     }
 }
 /// Asks for a status report.

@@ -14,7 +14,7 @@ use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 pub use coordination::{Batch, Head, Memory, Piece, Talk};
 pub use entry::{Begin, Entry, EntryKind, Participant};
 pub use recovery::{
-    Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, UnitOrder, UnitReport, UnitState,
+    Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, TicketLease, UnitOrder, UnitReport, UnitState,
 };
 pub use request::{
     AbortReason, Act, Answer, Claim, Denial, Departure, Done, LimitKind, Mode, NameKind, Opening, Parties, Permission,

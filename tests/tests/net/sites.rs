@@ -1,6 +1,9 @@
 //! Sites with a bad network between them. The agents of each site have a good one of their own.
 
-use std::{cell::Cell, time::Duration};
+use std::{
+    cell::Cell,
+    time::{Duration, Instant},
+};
 
 use quorate::{SessionOptions, v1};
 use quorate_tests::{Agent, LIMIT, Lab, Weather, shop::Shop, sites::Sites, wait_for};
@@ -19,6 +22,15 @@ async fn kill_leader(sites: &mut Sites, site: &str) {
     sites.client(site).put_value("round", leader.clone()).await.unwrap();
     sites.site_mut(site).agent_mut(&leader).restart();
     sites.site(site).quorum_all().await;
+}
+
+/// Three sites, and a service whose ticket berlin has and paris may get.
+async fn running_in_berlin() -> (Sites, Shop) {
+    let (sites, shop) = (Sites::form_apart(&ALL).await, Shop::default());
+    shop.open(&sites, &["berlin", "paris"]).await;
+    shop.allow(&sites.site("rome").cli(&["n1", "n2", "n3"]), "sites = [\"berlin\", \"paris\"]\n").await;
+    shop.runs_in("berlin").await;
+    (sites, shop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -44,11 +56,7 @@ async fn h2_a_long_way_with_losses_is_no_reason_for_a_view() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_h5_whatever_happens_to_sites_a_ticket_is_in_one_of_them() {
-    let mut sites = Sites::form_apart(&ALL).await;
-    let shop = Shop::default();
-    shop.open(&sites, &["berlin", "paris"]).await;
-    let above = sites.site("rome").cli(&["n1", "n2", "n3"]);
-    shop.allow(&above, "sites = [\"berlin\", \"paris\"]\n").await;
+    let (mut sites, shop) = running_in_berlin().await;
 
     // Cut off: the agents of berlin still have each other, and end the service before paris begins it.
     let process = shop.runs_in("berlin").await;
@@ -96,16 +104,31 @@ async fn h3_h5_whatever_happens_to_sites_a_ticket_is_in_one_of_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "known fault: the name of a ticket does not expire while its site has no quorum"]
 async fn h3_a_frozen_site_does_not_start_its_services_again_when_it_wakes_up() {
-    let sites = Sites::form_apart(&ALL).await;
-    let shop = Shop::default();
-    shop.open(&sites, &["berlin", "paris"]).await;
-    shop.allow(&sites.site("rome").cli(&["n1", "n2", "n3"]), "sites = [\"berlin\", \"paris\"]\n").await;
-    shop.runs_in("berlin").await;
+    let (sites, shop) = running_in_berlin().await;
     sites.site("berlin").agents().iter().for_each(Agent::sigstop);
     shop.runs_in("paris").await;
     sites.site("berlin").agents().iter().for_each(Agent::sigcont);
     sites.quorum().await;
+    shop.runs_in("paris").await;
+    assert_eq!(shop.sites(), ["berlin", "paris"]);
+    shop.ran_one_at_a_time();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h3_new_leaders_of_a_site_that_is_cut_off_do_not_keep_its_ticket() {
+    let (mut sites, shop) = running_in_berlin().await;
+    sites.between("berlin", Lab::unplug);
+    let start = Instant::now();
+    while !shop.sites().contains(&"paris".to_owned()) {
+        assert!(start.elapsed() < LIMIT, "the ticket moves to paris");
+        let leader = sites.site("berlin").holder().await;
+        sites.site_mut("berlin").agent_mut(&leader).kill_dash_nine();
+        sites.site_mut("berlin").agent_mut(&leader).restart();
+        sites.site("berlin").quorum_all().await;
+    }
+    sites.between("berlin", Lab::plug_in);
+    sites.quorum().await;
+    assert_eq!(shop.sites(), ["berlin", "paris"]);
     shop.ran_one_at_a_time();
 }

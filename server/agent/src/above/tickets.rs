@@ -5,8 +5,8 @@
 //!   seat  <--Ready, Gone-----------        <--how its services are---------  and stops it when the name is gone
 //! ```
 //!
-//! The name belongs to a session that only the present seat renews, and only for as long as the cluster above allows. So the
-//! group stops although this agent hangs, or no agent can have the seat.
+//! The name says where the group is wanted. How long its services may run is a lease, which the seat passes down only from a
+//! right of its own. So the group stops in time although this agent hangs, or no agent can have the seat.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ use tokio::{
 use super::session::{self, SeatSession};
 use crate::{
     definition,
-    driver::{Access, Handle},
+    driver::{Access, Handle, HeldTicket},
     services::{Place, Record, Rights, Ways, Work},
 };
 
@@ -36,7 +36,7 @@ use crate::{
 const TICK: Duration = Duration::from_millis(250);
 /// How long the cluster keeps the names when nobody renews them. The next seat needs less to take them over.
 const TTL: Duration = Duration::from_secs(2);
-/// For how long the next seat renews what the last one had, before it has a right of its own.
+/// For how long the next seat renews the names of the last one, before it has a right of its own.
 const INHERITED: Duration = Duration::from_secs(2);
 /// Orders and facts that wait.
 const QUEUE: usize = 1024;
@@ -53,6 +53,8 @@ struct Group {
     record: Record,
     /// For how long it may run.
     right: Right,
+    /// Whether that is only a guess: an earlier seat has started the group, and this one has no right of its own yet.
+    is_inherited: bool,
     /// Whether the cluster has its name.
     is_bound: bool,
     is_ready: bool,
@@ -69,6 +71,16 @@ impl Group {
             Right::Until(moment) => moment >= now.after(TTL),
             Right::Forever => true,
         }
+    }
+
+    /// The right that the services of the group get, if this seat has one.
+    fn held(&self, now: Moment) -> Option<HeldTicket> {
+        let until = match self.right {
+            _ if self.is_inherited || self.has_lapsed => return None,
+            Right::Until(moment) => moment,
+            Right::Forever => now.after(TTL + INHERITED),
+        };
+        Some(HeldTicket { name: self.service.name.clone(), until, stop_within: self.service.loss_timeout })
     }
 }
 
@@ -133,12 +145,21 @@ impl Desk {
             return;
         }
         let (run, generation, level) = (record.run, record.generation, record.level);
-        // The last seat renewed its name only with more time than this. By then the present one has its own right.
         let right = Right::Until(Moment::now().after(TTL + INHERITED));
         let adopted =
             ProcessFactKind::Adopted { service: service.clone(), generation, level, ready: true, kept: false };
         let is_bound = ending.is_none();
-        let group = Group { run, service, record, right, is_bound, is_ready: true, ending, has_lapsed: false };
+        let group = Group {
+            run,
+            service,
+            record,
+            right,
+            is_inherited: true,
+            is_bound,
+            is_ready: true,
+            ending,
+            has_lapsed: false,
+        };
         self.groups.insert(slot.clone(), group);
         self.tell(&slot, run, adopted);
     }
@@ -170,6 +191,7 @@ impl Desk {
                     service,
                     record,
                     right,
+                    is_inherited: false,
                     is_bound: false,
                     is_ready: false,
                     ending: None,
@@ -177,6 +199,7 @@ impl Desk {
                 };
                 let may_begin = group.may_run_on(Moment::now());
                 self.groups.insert(slot.clone(), group);
+                self.pass_rights_down().await;
                 // Otherwise it waits until the cluster above has renewed the ticket, or takes it back.
                 if may_begin {
                     self.take_ticket(&slot).await;
@@ -259,9 +282,10 @@ impl Desk {
         let now = Moment::now();
         for (slot, run, right) in self.rights.borrow_and_update().iter() {
             if let Some(group) = self.groups.get_mut(slot).filter(|group| group.run == *run) {
-                group.right = *right;
+                (group.right, group.is_inherited) = (*right, false);
             }
         }
+        self.pass_rights_down().await;
         let runs = |group: &Group| !group.has_lapsed && (group.is_bound || group.ending.is_some());
         let over = self.groups.iter().filter(|(_, group)| runs(group) && !group.may_run_on(now));
         let over: Vec<_> = over.map(|(slot, group)| (slot.clone(), group.run)).collect();
@@ -288,12 +312,18 @@ impl Desk {
         }
     }
 
+    async fn pass_rights_down(&self) {
+        let now = Moment::now();
+        self.below.hold_tickets(self.groups.values().filter_map(|group| group.held(now)).collect()).await;
+    }
+
     async fn follow(&mut self, slot: &Slot, standing: Standing) {
         let Some(group) = self.groups.get_mut(slot) else { return };
         let run = group.run;
         match (standing, group.ending.clone()) {
             (Standing { is_live: false, .. }, Some(then)) => {
                 self.groups.remove(slot);
+                self.pass_rights_down().await;
                 self.unbind(ENDING_TICKETS, slot).await;
                 self.tell(slot, run, then);
             }

@@ -147,6 +147,10 @@ fn without_quorum(from: &v1::Service) -> Result<WithoutQuorum, Fault> {
     match v1::WithoutQuorum::try_from(from.without_quorum) {
         Ok(v1::WithoutQuorum::Unspecified | v1::WithoutQuorum::Stop) => Ok(WithoutQuorum::Stop),
         Ok(v1::WithoutQuorum::Freeze) => Ok(WithoutQuorum::Freeze),
+        Ok(v1::WithoutQuorum::CarryOn) if !from.ticket.is_empty() => Err((
+            "without_quorum",
+            "a service with a ticket cannot carry on, since another site may start it".to_owned(),
+        )),
         Ok(v1::WithoutQuorum::CarryOn) => Ok(WithoutQuorum::CarryOn),
         Err(_) => Err(unknown("without_quorum", from.without_quorum)),
     }
@@ -242,6 +246,11 @@ mod tests {
         assert_eq!(wrong(|from| from.requires = vec!["a b".to_owned()]), "requires");
         assert_eq!(wrong(|from| from.without_quorum = 99), "without_quorum");
         assert_eq!(wrong(|from| from.failover = 99), "failover");
+        let carries_on = |from: &mut v1::Service| {
+            from.ticket = "shop".to_owned();
+            from.set_without_quorum(v1::WithoutQuorum::CarryOn);
+        };
+        assert_eq!(wrong(carries_on), "without_quorum");
         assert_eq!(wrong(|from| from.grace = Some(prost_types::Duration { seconds: -1, nanos: 0 })), "grace");
         assert_eq!(wrong(|from| from.kind = None), "kind");
         assert_eq!(wrong(|from| from.stop_signal = "SIGNOTHING".to_owned()), "stop_signal");

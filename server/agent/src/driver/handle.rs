@@ -18,9 +18,10 @@ use quorate_core::{
     quorum::{Explanation, NotRefounded, QuorumStatus, Unanswered},
     recovery::{About, Call as RecoveryCall},
     status::{NodeStatus, ViewStatus},
-    types::{ClusterUid, Epoch, NodeName},
+    types::{ClusterUid, Epoch, NodeName, ServiceName},
     wire::Phase,
 };
+use quorate_processes::Moment;
 use quorate_proto::store::v1::{
     LeaderAnswer, LeaderRequest, ValuesRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked,
     recovery_answer::Kind as RecoveryAnswered, recovery_request::Kind as RecoveryAsked,
@@ -78,6 +79,17 @@ pub enum Departure {
     },
 }
 
+/// A ticket that the cluster has in the cluster above.
+#[derive(Clone, Debug)]
+pub struct HeldTicket {
+    /// Its name.
+    pub name: ServiceName,
+    /// When the right ends, unless it is renewed.
+    pub until: Moment,
+    /// The time after that within which its services must have stopped.
+    pub stop_within: Duration,
+}
+
 /// What the driver is asked.
 pub(super) enum Request {
     /// All nodes, or those of these names that are known.
@@ -110,6 +122,8 @@ pub(super) enum Request {
     Acknowledge { id: u64, epoch: Epoch, phase: Phase },
     /// It takes part no more.
     Part { id: u64 },
+    /// The cluster has these tickets, and no others.
+    Tickets(Vec<HeldTicket>),
     /// Leave the cluster.
     Leave,
     /// Evict a node.
@@ -244,6 +258,12 @@ impl Handle {
         let (calls, waiting) = mpsc::channel(CALLS);
         let id = self.ask(|reply| Request::Join { about, calls, reply }).await??;
         Ok(Participation { id, calls: waiting, requests: self.requests.clone() })
+    }
+
+    /// Tells recovery that the cluster has these tickets, and no others.
+    pub async fn hold_tickets(&self, tickets: Vec<HeldTicket>) {
+        // A driver that has stopped gives no leases.
+        let _ = self.requests.send(Request::Tickets(tickets)).await;
     }
 
     /// The view and how far the node has come with it.

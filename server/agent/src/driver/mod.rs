@@ -47,7 +47,7 @@ use tokio_util::sync::CancellationToken;
 pub use access::AccessQuestion;
 pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
 pub use coordination::{Access, Call, Committed};
-pub use handle::{Departure, Handle, HandleError, Participation};
+pub use handle::{Departure, Handle, HandleError, HeldTicket, Participation};
 pub use keep::{Keep, Leading, Reign, Site};
 pub use seen::Seen;
 pub use writer::Writer;
@@ -468,6 +468,7 @@ impl<T: Connections> Driver<T> {
                 self.recovery.part(id);
                 self.handle(Event::Command(Command::Part { id }));
             }
+            Request::Tickets(tickets) => self.hold_tickets(tickets),
             Request::Leave => {
                 self.departure.send_replace(Departure::Leaving);
                 self.handle(Event::Command(Command::Leave));

@@ -6,7 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::{
     Command, Event,
-    recovery::{Call, Directive, MAX_PARTICIPANTS, NotDirected, ProcessFact, ProcessOrder, Question},
+    recovery::{Call, Directive, MAX_PARTICIPANTS, NotDirected, ProcessFact, ProcessOrder, Question, TicketRight},
     types::{Instant, NodeName, Slot},
 };
 use quorate_processes::Moment;
@@ -19,7 +19,7 @@ use tokio::{
     task::spawn_blocking,
 };
 
-use super::Driver;
+use super::{Driver, HeldTicket};
 use crate::{
     consensus::Reply,
     recovery_status,
@@ -155,6 +155,15 @@ impl<T: Connections> Driver<T> {
         if !rights.is_empty() || !self.recovery.services.rights.borrow().is_empty() {
             self.recovery.services.rights.send_replace(rights);
         }
+    }
+
+    /// The seat on this node has these tickets. The clocks are read in this order so that a pause between them shortens the rights.
+    pub(super) fn hold_tickets(&mut self, tickets: Vec<HeldTicket>) {
+        let (now, from) = (self.clock.now().at, Moment::now());
+        let right = |HeldTicket { name, until, stop_within }| {
+            (until > from).then(|| (name, TicketRight { until: now + until.until(from), stop_within }))
+        };
+        self.handle(Event::Command(Command::Tickets(tickets.into_iter().filter_map(right).collect())));
     }
 
     /// Tells those starts that wait for their turn whose orders count.

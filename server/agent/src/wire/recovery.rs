@@ -1,10 +1,13 @@
 //! What recovery layers say to each other.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
-    types::{Epoch, Network, Networks, Reach, ServiceName, Slot, Token, service::Service},
-    wire::{Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, UnitOrder, UnitReport, UnitState},
+    types::{Epoch, Instant, Network, Networks, Reach, ServiceName, Slot, Token, service::Service},
+    wire::{
+        Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
+        UnitState,
+    },
 };
 use quorate_proto::peer::v1::{self as pb, recovery_talk::Talk};
 
@@ -30,6 +33,13 @@ pub(super) fn talk_out(talk: &RecoveryTalk) -> pb::RecoveryTalk {
             (epoch, Talk::Definitions(pb::Definitions { services }))
         }
         RecoveryTalk::Orders(orders) => (&orders.epoch, Talk::Orders(orders_out(orders))),
+        RecoveryTalk::TicketRequest { epoch, asked } => {
+            (epoch, Talk::TicketRequest(pb::TicketRequest { asked: asked.as_nanos() }))
+        }
+        RecoveryTalk::TicketLeases { epoch, asked, leases } => {
+            let leases = leases.iter().map(lease_out).collect();
+            (epoch, Talk::TicketLeases(pb::TicketLeases { asked: asked.as_nanos(), leases }))
+        }
     };
     pb::RecoveryTalk { epoch: epoch.0, talk: Some(talk) }
 }
@@ -56,6 +66,29 @@ pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
             participants: list("orders.participants", from.participants, |from| Ok((from.id, phase(from.phase)?)))?,
             lost: list("orders.lost_tickets", from.lost_tickets, |name| service_name("orders.lost_tickets", &name))?,
         }),
+        Talk::TicketRequest(from) => RecoveryTalk::TicketRequest { epoch, asked: Instant::from_nanos(from.asked) },
+        Talk::TicketLeases(from) => RecoveryTalk::TicketLeases {
+            epoch,
+            asked: Instant::from_nanos(from.asked),
+            leases: list("ticket_leases", from.leases, lease)?,
+        },
+    })
+}
+
+fn lease_out(lease: &TicketLease) -> pb::TicketLease {
+    let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+    pb::TicketLease {
+        ticket: lease.ticket.to_string(),
+        left_millis: millis(lease.left),
+        stop_within_millis: millis(lease.stop_within),
+    }
+}
+
+fn lease(from: pb::TicketLease) -> Result<TicketLease, WireError> {
+    Ok(TicketLease {
+        ticket: service_name("ticket_leases.ticket", &from.ticket)?,
+        left: Duration::from_millis(from.left_millis),
+        stop_within: Duration::from_millis(from.stop_within_millis),
     })
 }
 
@@ -259,11 +292,14 @@ fn order(from: pb::UnitOrder) -> Result<UnitOrder, WireError> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
+    use std::{sync::Arc, time::Duration};
 
     use quorate_core::{
-        types::{Epoch, Incarnation, Network, NodeName, Reach, ServiceName, Slot, Token, ViewId},
-        wire::{Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, UnitOrder, UnitReport, UnitState},
+        types::{Epoch, Incarnation, Instant, Network, NodeName, Reach, ServiceName, Slot, Token, ViewId},
+        wire::{
+            Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
+            UnitState,
+        },
     };
     use quorate_proto::v1::{self, service::Kind};
 
@@ -332,7 +368,11 @@ mod tests {
         };
         let reaches = [("a", Reach::Down), ("b", Reach::Alone), ("c", Reach::Linked)];
         let networks = reaches.into_iter().map(|(name, reach)| (Network::new(name).unwrap(), reach)).collect();
+        let (asked, left, stop_within) = (Instant::from_nanos(7), Duration::from_millis(4200), Duration::from_secs(5));
+        let leases = vec![TicketLease { ticket: ServiceName::new("shop").unwrap(), left, stop_within }];
         let mut all = vec![
+            RecoveryTalk::TicketRequest { epoch, asked },
+            RecoveryTalk::TicketLeases { epoch, asked, leases },
             RecoveryTalk::StatusRequest { epoch, view },
             RecoveryTalk::StatusReport(StatusReport { epoch, leaving: true, networks, units, participants }),
             RecoveryTalk::Definitions { epoch, services },

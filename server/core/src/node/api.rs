@@ -8,7 +8,7 @@ use crate::{
         Lack, NotRefounded, Unanswered,
         consensus::{Fact, Order},
     },
-    recovery::{self, About, Call, Directive, NotDirected, ProcessFact, ProcessOrder},
+    recovery::{self, About, Call, Directive, NotDirected, ProcessFact, ProcessOrder, TicketRights},
     types::{
         Address, ClusterUid, ConnId, Duration, Epoch, Identity, Incarnation, Instant, Loss, Network, NodeName, ViewId,
         ViewRecord,
@@ -162,6 +162,8 @@ pub enum Command {
         /// The directive.
         directive: Directive,
     },
+    /// The seat on this node has these rights from the cluster above, and no others.
+    Tickets(TicketRights),
     /// Carry a request to another node; answered by [`Effect::Answered`].
     Ask {
         /// Comes back with the answer.

@@ -261,6 +261,7 @@ impl Node {
             }
             Command::Part { id } => self.recovery(now, out, |recovery, out| recovery.on_part(now.at, id, out)),
             Command::Direct { ticket, directive } => self.direct(now, ticket, directive, out),
+            Command::Tickets(rights) => self.recovery.on_ticket_rights(rights),
             Command::Ask { ticket, to, body } => self.quorum(|quorum, out| quorum.ask(ticket, to, body, out)),
             Command::Answer { to, number, body } => self.quorum(|quorum, out| quorum.answer(to, number, body, out)),
             Command::Evict { name, reason, ticket } if name != self.settings.identity.name => {

@@ -18,6 +18,7 @@ use super::{
     claims::{self, Claims, Outcome},
     effect::{Effect, News, Out, ProcessOrder},
     participants::Participants,
+    tickets::Leases,
     unit::{State, Unit, Want},
 };
 use crate::{
@@ -28,7 +29,7 @@ use crate::{
         Duration, Epoch, Instant, Networks, NodeName, Path, ServiceName, Slot, ViewId,
         service::{Failover, InTransition, LossTimes, Service},
     },
-    wire::{Orders, RecoveryTalk, Request, Stage, StatusReport, UnitOrder, UnitReport},
+    wire::{Orders, RecoveryTalk, Request, Stage, StatusReport, TicketLease, UnitOrder, UnitReport},
 };
 
 /// Most definitions on a member (L1): those of the last orders and of the next ones.
@@ -60,6 +61,7 @@ pub struct Member {
     units: BTreeMap<Slot, Unit>,
     /// Tickets that the cluster has lost without a time to stop.
     lost: Vec<ServiceName>,
+    leases: Leases,
     pub(super) participants: Participants,
     claims: Claims,
     /// How much longer names stay reserved than their instances may run on.
@@ -101,6 +103,7 @@ impl Member {
             definitions: BTreeMap::new(),
             units: BTreeMap::new(),
             lost: Vec::new(),
+            leases: Leases::default(),
             participants: Participants::default(),
             claims: Claims::new(me.clone(), settings.secret, ttl),
             margin,
@@ -141,7 +144,7 @@ impl Member {
             matches!(unit.state, State::Stopping { .. }) && named
         };
         let on = self.units.iter().filter(move |(slot, unit)| !unit.inherits && (unit.is_up() || ends(slot, unit)));
-        on.map(|(slot, unit)| (slot, unit.run, unit.needs_right().then(|| self.right_of(unit) + unit.service.grace)))
+        on.map(|(slot, unit)| (slot, unit.run, unit.needs_right().then(|| self.deadline(unit))))
     }
 
     /// The request that frees the name of an instance at once, for when both the instance and this agent have ended. None
@@ -284,7 +287,30 @@ impl Member {
         for (id, phase) in participants {
             self.participants.order(now, id, epoch, phase, out);
         }
+        self.note_tickets(now);
         self.unsaid = true;
+    }
+
+    /// Notes which tickets the instances on this node need.
+    fn note_tickets(&mut self, now: Instant) {
+        let needing = self.units.values().filter(|unit| unit.want == Want::Run || unit.is_live());
+        let tickets: Vec<_> = needing.filter_map(|unit| unit.service.ticket.as_ref()).collect();
+        self.leases.need(now, &tickets);
+    }
+
+    /// The primary of a grant says for how long the cluster has its tickets.
+    pub fn on_ticket_leases(
+        &mut self,
+        now: Instant,
+        (epoch, from): (Epoch, &NodeName),
+        asked: Instant,
+        leases: Vec<TicketLease>,
+        out: Out<'_>,
+    ) {
+        if self.led == Some((epoch, from.clone())) {
+            self.leases.on_answer(asked, leases);
+            self.advance_all(now, out);
+        }
     }
 
     fn on_order(&mut self, order: UnitOrder, out: Out<'_>) {
@@ -383,6 +409,7 @@ impl Member {
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
         self.claims.ask(out);
         self.release_left(out);
+        self.note_tickets(now);
         self.unsaid |= self.participants.on_timer(now, out);
         self.check_rights(now, out);
         let slots: Vec<Slot> = self.units.keys().cloned().collect();
@@ -398,7 +425,7 @@ impl Member {
         }
     }
 
-    /// Publishes all changes since the last call, and returns a report for the primary.
+    /// Publishes all changes since the last call, and returns the next message for the primary.
     pub fn say(&mut self, now: Instant, out: Out<'_>) -> Option<(NodeName, RecoveryTalk)> {
         for slot in core::mem::take(&mut self.dirty) {
             self.unsaid = true;
@@ -406,6 +433,10 @@ impl Member {
                 Some(unit) => News::Unit(unit.report(&slot, self.claims.token(&slot))),
                 None => News::Over(slot),
             }));
+        }
+        let (epoch, leader) = self.led.as_ref()?;
+        if self.leases.ask(now) {
+            return Some((leader.clone(), RecoveryTalk::TicketRequest { epoch: *epoch, asked: now }));
         }
         let (epoch, leader) = self.led.clone().filter(|_| self.unsaid && self.quiet_until <= now)?;
         self.unsaid = false;

@@ -25,6 +25,7 @@ mod placement;
 mod status;
 #[cfg(test)]
 mod tests;
+mod tickets;
 mod unit;
 
 use alloc::{
@@ -38,6 +39,7 @@ pub use effect::{About, Call, Effect, News, ProcessFact, ProcessFactKind, Proces
 pub use participants::MAX_PARTICIPANTS;
 pub use placement::{Facts, Goal, Obstacle, Site, place};
 pub use status::{Post as PostStatus, Question, RecoveryStatus, Shift, UnitStatus, Wait};
+pub use tickets::{TicketRight, TicketRights};
 
 use crate::{
     coordination::{Holdings, Reply},
@@ -68,6 +70,8 @@ pub struct Recovery {
     /// Messages that wait for the next event: there were too many at once.
     unsaid: VecDeque<(NodeName, RecoveryTalk)>,
     is_seat: bool,
+    /// What the seat of this cluster has said, while this node had it.
+    ticket_rights: TicketRights,
 }
 
 impl Recovery {
@@ -75,7 +79,8 @@ impl Recovery {
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
         let (member, is_seat) = (Member::new(settings), settings.seat.is_some());
-        Self { member, lead: None, catalog: Arc::default(), grant: None, unsaid: VecDeque::new(), is_seat }
+        let (catalog, unsaid, ticket_rights) = <_>::default();
+        Self { member, lead: None, catalog, grant: None, unsaid, is_seat, ticket_rights }
     }
 
     /// The members leave the old view.
@@ -161,6 +166,11 @@ impl Recovery {
         if !say.is_empty() {
             self.speak(now, say, out);
         }
+    }
+
+    /// The seat on this node has these rights from the cluster above, and no others.
+    pub fn on_ticket_rights(&mut self, rights: TicketRights) {
+        self.ticket_rights = rights;
     }
 
     /// The state of this node's networks.
@@ -257,6 +267,13 @@ impl Recovery {
             RecoveryTalk::StatusRequest { epoch, view } => self.member.on_status_request(now, from, epoch, &view, out),
             RecoveryTalk::Definitions { epoch, services } => self.member.on_definitions(from, epoch, services),
             RecoveryTalk::Orders(orders) => self.member.on_orders(now, from, orders, out),
+            RecoveryTalk::TicketRequest { epoch, asked } => {
+                let leases = tickets::leases(&self.ticket_rights, now);
+                return Say::from([(from.clone(), RecoveryTalk::TicketLeases { epoch, asked, leases })]);
+            }
+            RecoveryTalk::TicketLeases { epoch, asked, leases } => {
+                self.member.on_ticket_leases(now, (epoch, from), asked, leases, out);
+            }
             RecoveryTalk::StatusReport(report) => {
                 return self.lead.as_mut().map(|lead| lead.on_status_report(now, from, report)).unwrap_or_default();
             }

@@ -10,7 +10,6 @@ use alloc::{
 
 use super::{
     About, Call, Directive, Effect, NotDirected, ProcessFact, ProcessFactKind, ProcessOrder, Question, Recovery, Site,
-    Tickets,
 };
 use crate::{
     coordination::{End, Reply},
@@ -33,6 +32,7 @@ use crate::{
 mod failures;
 mod seats;
 mod services;
+mod tickets;
 
 /// Nodes, the names that they hold, and what their processes did.
 struct Cluster {
@@ -179,14 +179,6 @@ impl Cluster {
         assert_eq!(self.catalog.faults(), []);
         let (catalog, primary) = (self.catalog.clone(), self.up.first().unwrap().clone());
         self.act(&primary, |recovery, now, out| recovery.on_catalog(now, catalog, out));
-    }
-
-    /// The primary knows that the cluster has these tickets, and gives back those.
-    fn tickets(&mut self, held: &[&str], ending: &[&str]) {
-        let names = |texts: &[&str]| texts.iter().map(|text| name(text)).collect();
-        let (tickets, primary) =
-            (Tickets { held: names(held), ending: names(ending) }, self.up.first().unwrap().clone());
-        self.act(&primary, |recovery, now, out| recovery.on_tickets(now, &tickets, out));
     }
 
     fn direct(&mut self, directive: Directive) -> Result<(), NotDirected> {

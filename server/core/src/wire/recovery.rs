@@ -2,7 +2,7 @@
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
-use crate::types::{Epoch, Networks, ServiceName, Slot, Token, ViewId, service::Service};
+use crate::types::{Duration, Epoch, Instant, Networks, ServiceName, Slot, Token, ViewId, service::Service};
 
 /// A message between the recovery layers of two nodes. Each belongs to one grant.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -25,6 +25,33 @@ pub enum RecoveryTalk {
     },
     /// Everything that the receiver must do now.
     Orders(Orders),
+    /// A member asks for how long the cluster has its tickets.
+    TicketRequest {
+        /// The grant.
+        epoch: Epoch,
+        /// The time of the member.
+        asked: Instant,
+    },
+    /// The answer of the primary.
+    TicketLeases {
+        /// The grant.
+        epoch: Epoch,
+        /// The time in the request.
+        asked: Instant,
+        /// The tickets that the cluster certainly has.
+        leases: Vec<TicketLease>,
+    },
+}
+
+/// For how long the services of a ticket may run.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct TicketLease {
+    /// The ticket.
+    pub ticket: ServiceName,
+    /// How long the cluster has it, counted from the request.
+    pub left: Duration,
+    /// The time after that within which its services must have stopped.
+    pub stop_within: Duration,
 }
 
 /// The status of the instances and participants of a member.

@@ -29,10 +29,21 @@ impl Unit {
 impl Member {
     /// Whether an instance has lost its right to run.
     pub(super) fn is_over(&self, unit: &Unit, now: Instant) -> bool {
-        unit.needs_right() && !unit.inherits && self.right_of(unit) + unit.service.grace <= now
+        unit.needs_right() && !unit.inherits && self.deadline(unit) <= now
     }
 
-    pub(super) fn right_of(&self, unit: &Unit) -> Instant {
+    /// When an instance must begin to stop, unless its right to act and its ticket are renewed.
+    pub(super) fn deadline(&self, unit: &Unit) -> Instant {
+        let by_quorum = self.right_of(unit) + unit.service.grace;
+        self.leases.deadline(&unit.service).map_or(by_quorum, |by_ticket| by_ticket.min(by_quorum))
+    }
+
+    /// Whether an instance has the right to start, or to continue after a pause.
+    fn may_begin(&self, unit: &Unit, now: Instant) -> bool {
+        self.right_of(unit) > now && self.leases.last_start(&unit.service).is_none_or(|last| last > now)
+    }
+
+    fn right_of(&self, unit: &Unit) -> Instant {
         if unit.service.is_exclusive() { self.named_right } else { self.right }
     }
 
@@ -55,13 +66,15 @@ impl Member {
         let slots: Vec<Slot> = slots.map(|(slot, _)| slot.clone()).collect();
         for slot in slots {
             let Some(unit) = self.units.get_mut(&slot) else { continue };
+            let has_ticket = self.leases.deadline(&unit.service).is_none_or(|deadline| deadline > now);
+            let why = if has_ticket { "there is no quorum" } else { "its ticket was not renewed" };
             if unit.service.without_quorum == WithoutQuorum::Freeze && unit.state == State::Ready {
                 unit.state = State::Frozen;
-                unit.say("there is no quorum");
+                unit.say(why);
                 out.push(Effect::Order(ProcessOrder::Freeze { slot: slot.clone(), run: unit.run }));
                 self.dirty.insert(slot);
             } else {
-                self.lose(&slot, "there is no quorum", out);
+                self.lose(&slot, why, out);
             }
         }
     }
@@ -214,7 +227,7 @@ impl Member {
         }
         let known = self.led.as_ref().is_some_and(|(epoch, _)| *epoch == self.named);
         let has_name = !exclusive || self.claims.token(slot).is_some() && known;
-        let right = self.right_of(unit);
+        let may_begin = self.may_begin(unit, now);
         match (want, state) {
             (Want::Stop, State::Starting(_) | State::Ready | State::Frozen) => {
                 let within = unit.service.stop_timeout;
@@ -239,7 +252,7 @@ impl Member {
             (Want::Run, State::Waiting | State::Claiming) => self.start(now, slot, out),
             (Want::Run, State::Backoff(due)) if due <= now && has_name => self.start(now, slot, out),
             (Want::Run, State::Backoff(due)) if due <= now => self.become_(slot, State::Waiting),
-            (Want::Run, State::Frozen) if has_name && right > now => {
+            (Want::Run, State::Frozen) if has_name && may_begin => {
                 let run = unit.run;
                 out.push(Effect::Order(ProcessOrder::Thaw { slot: slot.clone(), run }));
                 self.become_(slot, State::Ready);
@@ -272,7 +285,7 @@ impl Member {
 
     fn start(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
         let Some(unit) = self.units.get(slot) else { return };
-        if unit.needs_right() && self.right_of(unit) <= now {
+        if unit.needs_right() && !self.may_begin(unit, now) {
             // It starts with the next heartbeat that brings the right.
             return;
         }

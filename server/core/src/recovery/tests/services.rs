@@ -281,35 +281,6 @@ fn in_maintenance_nobody_waits_for_a_task_that_is_not_done_everywhere() {
 }
 
 #[test]
-fn h3_a_service_runs_only_while_the_cluster_has_its_ticket() {
-    let shop = Service { ticket: Some(name("shop")), ..service("db", &[]) };
-    let (stop_timeout, loss_timeout) = (shop.stop_timeout, shop.loss_timeout);
-    let mut cluster = Cluster::of(&["n1", "n2"], vec![shop]);
-    assert_eq!(cluster.host("db"), None, "nobody knows yet whether there is the ticket");
-    cluster.tickets(&["shop"], &[]);
-    let at = cluster.host("db").unwrap();
-    cluster.take_log();
-    cluster.form();
-    assert_eq!((cluster.host("db"), cluster.take_log()), (Some(at), vec![]), "it goes on until the next primary knows");
-    cluster.tickets(&[], &["shop"]);
-    assert_eq!((cluster.host("db"), cluster.within), (None, stop_timeout));
-    cluster.tickets(&["shop"], &[]);
-    let at = cluster.host("db").unwrap();
-    cluster.lingers.insert(String::from("db"));
-    cluster.tickets(&[], &["shop"]);
-    assert_eq!(cluster.within, stop_timeout);
-    cluster.tickets(&[], &[]);
-    assert_eq!(cluster.within, loss_timeout, "it has less time when the ticket is lost meanwhile");
-    cluster.lingers.clear();
-    cluster.end(&node(&at), &slot("db"), "asked to");
-    cluster.tickets(&["shop"], &[]);
-    assert!(cluster.host("db").is_some());
-    cluster.edit(vec![Edit::Maintain(Scope::Cluster, Some(String::from("upgrade")))]);
-    cluster.tickets(&[], &[]);
-    assert_eq!((cluster.host("db"), cluster.within), (None, loss_timeout), "another site may run it soon");
-}
-
-#[test]
 fn operators_move_stop_and_start() {
     let mut cluster = Cluster::of(&["n1", "n2"], chain());
     let from = cluster.host("db").unwrap();

@@ -1,0 +1,134 @@
+//! Services that need a ticket of the cluster above.
+
+use super::*;
+use crate::{
+    recovery::{TicketRight, Tickets},
+    wire::TicketLease,
+};
+
+const STOP_WITHIN: Duration = Duration::from_secs(2);
+
+fn shop() -> Service {
+    Service { ticket: Some(name("shop")), loss_timeout: Duration::from_millis(500), ..service("db", &[]) }
+}
+
+impl Cluster {
+    /// The primary knows that the cluster has these tickets, and gives back those.
+    fn tickets(&mut self, held: &[&str], ending: &[&str]) {
+        let names = |texts: &[&str]| texts.iter().map(|text| name(text)).collect();
+        let (tickets, primary) =
+            (Tickets { held: names(held), ending: names(ending) }, self.up.first().unwrap().clone());
+        self.act(&primary, |recovery, now, out| recovery.on_tickets(now, &tickets, out));
+    }
+
+    /// The seat on the primary has the right to the ticket for so many seconds.
+    fn renew(&mut self, seconds: u64) {
+        let right = TicketRight { until: self.now + Duration::from_secs(seconds), stop_within: STOP_WITHIN };
+        let primary = self.up.first().unwrap().clone();
+        self.act(&primary, |recovery, _, _| recovery.on_ticket_rights([(name("shop"), right)].into()));
+    }
+
+    /// A cluster in which the service runs on n3, under a right of five seconds.
+    fn with_ticket(mut shop: Service) -> Self {
+        shop.placement.preferred = vec![node("n3")];
+        let mut cluster = Self::of(&["n1", "n2", "n3"], vec![shop]);
+        cluster.renew(5);
+        cluster.tickets(&["shop"], &[]);
+        assert_eq!(cluster.host("db").as_deref(), Some("n3"));
+        cluster
+    }
+
+    /// When the runner on n3 begins to stop the service by itself.
+    fn deadline(&self) -> Instant {
+        self.nodes[&node("n3")].rights().find_map(|(_, _, until)| until).unwrap()
+    }
+}
+
+#[test]
+fn h3_a_service_runs_only_while_the_cluster_has_its_ticket() {
+    let shop = shop();
+    let (stop_timeout, loss_timeout) = (shop.stop_timeout, shop.loss_timeout);
+    let mut cluster = Cluster::of(&["n1", "n2"], vec![shop]);
+    assert_eq!(cluster.host("db"), None, "nobody knows yet whether there is the ticket");
+    cluster.renew(60);
+    cluster.tickets(&["shop"], &[]);
+    let at = cluster.host("db").unwrap();
+    cluster.take_log();
+    cluster.form();
+    assert_eq!((cluster.host("db"), cluster.take_log()), (Some(at), vec![]), "it goes on until the next primary knows");
+    cluster.tickets(&[], &["shop"]);
+    assert_eq!((cluster.host("db"), cluster.within), (None, stop_timeout));
+    cluster.tickets(&["shop"], &[]);
+    let at = cluster.host("db").unwrap();
+    cluster.lingers.insert(String::from("db"));
+    cluster.tickets(&[], &["shop"]);
+    assert_eq!(cluster.within, stop_timeout);
+    cluster.tickets(&[], &[]);
+    assert_eq!(cluster.within, loss_timeout, "it has less time when the ticket is lost meanwhile");
+    cluster.lingers.clear();
+    cluster.end(&node(&at), &slot("db"), "asked to");
+    cluster.tickets(&["shop"], &[]);
+    assert!(cluster.host("db").is_some());
+    cluster.edit(vec![Edit::Maintain(Scope::Cluster, Some(String::from("upgrade")))]);
+    cluster.tickets(&[], &[]);
+    assert_eq!((cluster.host("db"), cluster.within), (None, loss_timeout), "another site may run it soon");
+}
+
+#[test]
+fn h3_the_name_of_a_ticket_alone_starts_nothing() {
+    let mut cluster = Cluster::of(&["n1", "n2"], vec![shop()]);
+    cluster.tickets(&["shop"], &[]);
+    cluster.pass(1000);
+    assert_eq!(cluster.host("db"), None);
+    cluster.renew(5);
+    cluster.pass(100);
+    assert!(cluster.host("db").is_some());
+}
+
+#[test]
+fn h3_a_new_primary_neither_ends_nor_extends_the_lease() {
+    let mut cluster = Cluster::with_ticket(shop());
+    let deadline = cluster.deadline();
+    cluster.kill("n1");
+    for _ in 0..6 {
+        cluster.form();
+        cluster.tickets(&["shop"], &[]);
+        cluster.pass(1000);
+        assert_eq!(cluster.deadline(), deadline);
+    }
+    cluster.pass(1000);
+    assert_eq!((cluster.host("db"), cluster.within), (None, shop().loss_timeout));
+    cluster.pass(10_000);
+    assert_eq!(cluster.host("db"), None, "the name is still bound, but the right is over");
+}
+
+#[test]
+fn h2_a_lease_that_is_renewed_keeps_the_service_running() {
+    let mut cluster = Cluster::with_ticket(shop());
+    cluster.take_log();
+    for _ in 0..10 {
+        cluster.pass(4000);
+        cluster.renew(5);
+    }
+    assert_eq!((cluster.host("db").as_deref(), cluster.take_log()), (Some("n3"), vec![]));
+}
+
+#[test]
+fn h4_a_service_that_stops_slowly_begins_to_stop_earlier() {
+    for seconds in [1, 3] {
+        let loss_timeout = Duration::from_secs(seconds);
+        let cluster = Cluster::with_ticket(Service { loss_timeout, ..shop() });
+        assert!(cluster.deadline() + loss_timeout <= cluster.now + Duration::from_secs(5) + STOP_WITHIN);
+    }
+}
+
+#[test]
+fn h3_a_late_answer_counts_from_its_question() {
+    let mut cluster = Cluster::with_ticket(shop());
+    let (epoch, asked, deadline) = (cluster.epoch, cluster.now, cluster.deadline());
+    cluster.now = cluster.now + Duration::from_secs(60);
+    let lease = TicketLease { ticket: name("shop"), left: Duration::from_secs(4), stop_within: STOP_WITHIN };
+    let late = RecoveryTalk::TicketLeases { epoch, asked, leases: vec![lease] };
+    cluster.act(&node("n3"), |recovery, now, out| recovery.on_talk(now, &node("n1"), late, out));
+    assert!(cluster.deadline() < deadline);
+}
