@@ -48,6 +48,10 @@ async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_a
         denied(define(&dev, v1::Service { kind: Some(kind), ..web.clone() }, false).await);
     }
     denied(define(&dev, web.clone(), true).await);
+    // The service of dev could read the key of another service of its user.
+    define(&root(n1), service(&stage, "db", "nobody", ""), false).await.unwrap();
+    denied(define(&dev, web.clone(), false).await);
+    define(&root(n1), service(&stage, "db", "daemon", ""), false).await.unwrap();
     define(&dev, web, false).await.unwrap();
 
     let line = wait_for("the service prints its key", LIMIT, async || {

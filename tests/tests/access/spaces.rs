@@ -55,6 +55,9 @@ async fn a2_nothing_reveals_what_a_get_refuses() {
         let web =
             grpc_web(cluster.agent(name).http(), "quorate.v1.NameService/ListNames", &[("Host", "localhost")], &[])
                 .await;
+        held.acquire(claim(&format!("common/{name}"))).await.unwrap();
+        let common = bob.lock(&format!("common/{name}")).await.unwrap();
+        assert!(!format!("{common:?}").contains("secret"), "the label of a holder: {common:?}");
         let lists = [
             format!("{:?}", bob.names("").await),
             format!("{:?}", bob.values("sec").await),
@@ -145,6 +148,53 @@ async fn a6_an_agent_that_slept_through_a_change_lets_no_write_pass() {
 }
 
 #[tokio::test]
+async fn a6_a_waiter_that_loses_the_space_never_gets_the_lock() {
+    let cluster = enforced(3, RULES).await;
+    let (n1, n2) = (cluster.agent("n1"), cluster.agent("n2"));
+    let (holder, bob) = (session(&root(n1)).await, session(&client(n2, "bob").await).await);
+    let alice = session(&client(n2, "alice").await).await;
+    holder.acquire(claim("new/a")).await.unwrap();
+    let waiting = async |count| {
+        wait_until("the queue", async || root(n1).lock("new/a").await.unwrap().waiting == count).await;
+    };
+    let patient = || v1::LockClaim { no_wait: false, ..claim("new/a") };
+    let second = async {
+        waiting(1).await;
+        alice.acquire(patient()).await
+    };
+    let (first, second, ()) = tokio::join!(bob.acquire(patient()), second, async {
+        waiting(2).await;
+        apply(n1, &format!("{RULES}spaces.new.owner = 'alice'")).await;
+        holder.release("new/a").await.unwrap();
+    });
+    denied(first);
+    second.unwrap();
+}
+
+#[tokio::test]
+async fn a2_only_root_sees_rules_and_credentials_in_the_history() {
+    let cluster = enforced(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    root(n1).set_setting("voter_grace", "2m").await.unwrap();
+    let history =
+        async |account| format!("{:?}", client(n1, account).await.list_history(<_>::default()).await.unwrap());
+    // No space is hidden from alice.
+    let (all, filtered) = (history("admin").await, history("alice").await);
+    for word in ["account bob added", "os:root"] {
+        assert!(all.contains(word) && !filtered.contains(word), "{word}: {filtered}");
+    }
+    assert!(filtered.contains("voter_grace") && filtered.contains("filtered: true"), "{filtered}");
+}
+
+#[tokio::test]
+async fn an_operator_frees_all_reserved_names_only_with_access_to_all_spaces() {
+    let cluster = enforced(1, &format!("{RULES}accounts.carl.may = ['operate']")).await;
+    let free = |a: Attempt| async move { a.names().end_reservation(a.request(<_>::default())).await };
+    let text = denied(client(cluster.agent("n1"), "carl").await.call(Safety::Idempotent, free).await);
+    assert!(text.contains("secret"), "{text}");
+}
+
+#[tokio::test]
 async fn a7_a_holder_keeps_its_lock_until_it_releases_it_or_its_time_is_over() {
     let cluster = enforced(1, RULES).await;
     let n1 = cluster.agent("n1");
@@ -225,4 +275,14 @@ async fn a13_an_owner_shares_only_what_is_inside_its_space() {
     alice.set_space(for_bob("secret/bob")).await.unwrap();
     bob.put_value("secret/bob/a", "1").await.unwrap();
     denied(bob.set_space(v1::SetSpaceRequest { remove: true, ..for_bob("secret") }).await);
+    for _ in 0..99 {
+        alice.set_space(for_bob("secret/bob")).await.unwrap();
+    }
+    let impatient =
+        Client::new(options(cluster.agent("n1").api()).key(key(cluster.agent("n1"), "alice").await).rounds(1));
+    let mut refusals = String::new();
+    for _ in 0..3 {
+        refusals += &format!("{:?}", impatient.as_ref().unwrap().set_space(for_bob("secret/bob")).await);
+    }
+    assert!(refusals.contains("changes of spaces per hour"), "{refusals}");
 }

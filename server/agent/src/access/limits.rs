@@ -10,16 +10,34 @@ use tokio::time::Instant;
 
 use super::{error::AccessError, lock};
 
-/// An account may make the calls of this time at once.
-const BURST: Duration = Duration::from_secs(1);
+/// Most changes of spaces that an account without `root` may make in an hour.
+const SPACE_CHANGES: u32 = 100;
 
 /// The use of all accounts.
 #[derive(Debug, Default)]
 pub(super) struct Usage {
-    /// Until when the past calls of each account have used up its rate.
-    spent: Mutex<HashMap<Arc<str>, Instant>>,
+    calls: Rate,
+    space_changes: Rate,
     /// Each open stream holds a reference.
     watches: Mutex<HashMap<Arc<str>, Arc<()>>>,
+}
+
+/// Until when the past actions of each account have used up its rate.
+#[derive(Debug, Default)]
+struct Rate(Mutex<HashMap<Arc<str>, Instant>>);
+
+impl Rate {
+    /// Counts an action, unless the account exceeds `most` in each `period`. These may come at once. Zero means no limit.
+    fn allows(&self, account: &Arc<str>, most: u32, period: Duration) -> bool {
+        let Some(cost) = period.checked_div(most) else { return true };
+        let (now, mut all) = (Instant::now(), lock(&self.0));
+        let spent = all.entry(account.clone()).or_insert(now);
+        let next = now.max(*spent) + cost;
+        if next <= now + period {
+            *spent = next;
+        }
+        next <= now + period
+    }
 }
 
 /// One watch stream of an account, until this is dropped.
@@ -31,15 +49,14 @@ pub struct WatchPlace {
 impl Usage {
     /// Counts a call. A rate of zero means no limit.
     pub(super) fn call(&self, account: &Arc<str>, rate: u32) -> Result<(), AccessError> {
-        let Some(cost) = BURST.checked_div(rate) else { return Ok(()) };
-        let (now, mut all) = (Instant::now(), lock(&self.spent));
-        let spent = all.entry(account.clone()).or_insert(now);
-        let next = now.max(*spent) + cost;
-        if next > now + BURST {
-            return Err(AccessError::Limit("requests per second of one account", rate));
-        }
-        *spent = next;
-        Ok(())
+        let is_allowed = self.calls.allows(account, rate, Duration::from_secs(1));
+        is_allowed.then_some(()).ok_or(AccessError::Limit("requests per second of one account", rate))
+    }
+
+    /// Counts a change of a space.
+    pub(super) fn space_change(&self, account: &Arc<str>) -> Result<(), AccessError> {
+        let is_allowed = self.space_changes.allows(account, SPACE_CHANGES, Duration::from_secs(3600));
+        is_allowed.then_some(()).ok_or(AccessError::Limit("changes of spaces per hour of one account", SPACE_CHANGES))
     }
 
     /// Counts a watch stream. A limit of zero means none.
@@ -62,9 +79,9 @@ mod tests {
         let usage = Usage::default();
         let passed = |account: &str| (0..100).filter(|_| usage.call(&account.into(), 10).is_ok()).count();
         assert_eq!([passed("a"), passed("a"), passed("b")], [10, 0, 10]);
-        tokio::time::advance(BURST / 2).await;
+        tokio::time::advance(Duration::from_millis(500)).await;
         assert_eq!(passed("a"), 5);
-        tokio::time::advance(BURST * 60).await;
+        tokio::time::advance(Duration::from_secs(60)).await;
         assert_eq!(passed("a"), 10);
     }
 }

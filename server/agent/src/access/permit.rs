@@ -11,7 +11,7 @@ use quorate_core::{
     types::{Path, Secret},
     wire::Permission,
 };
-use quorate_proto::store::v1 as pb;
+use quorate_proto::{store::v1 as pb, v1};
 use tokio::task::futures::TaskLocalFuture;
 
 use super::{
@@ -50,22 +50,22 @@ struct Call {
 }
 
 impl Permit {
-    /// Identifies the caller of a method, and checks the right of the method.
+    /// Identifies the caller of a method, and checks the right of the method. `goes_up` marks a call for a higher level.
     ///
     /// # Errors
     /// [`AccessError`].
     pub async fn issue(
         gate: Arc<Gate>,
         method: &'static Method,
-        headers: &HeaderMap,
-        from: &Extensions,
+        (headers, from): (&HeaderMap, &Extensions),
+        goes_up: bool,
     ) -> Result<Self, AccessError> {
-        // Not all calls of operators pass a log that would refuse them under older rules (A6).
-        if method.is_for_operators() {
-            gate.rules.refresh().await;
-        }
+        // Calls of operators and writes to a higher level may pass no log that would refuse them under older rules (A6).
+        let is_enforced = gate.rules.get().mode == AccessMode::Enforced;
+        let passes_no_log = method.is_for_operators() || goes_up && is_enforced && method.right == v1::Right::Use;
+        let is_stale = passes_no_log && !gate.rules.refresh().await && is_enforced;
         // The key may be among rules that are still on their way.
-        let has_rules = gate.rules.current(0).await.is_ok();
+        let has_rules = !is_stale && gate.rules.current(0).await.is_ok();
         let Shown { credentials, bad_key, other_token } = identity::shown(&gate, headers, from).await;
         // An agent without quorum may have missed a new key. The client must try another one, not give up.
         let is_unsure = bad_key == Some(KeyError::Unknown) && gate.handle.epoch() == 0;
@@ -130,6 +130,23 @@ impl Permit {
     #[must_use]
     pub fn is_hidden(&self, path: &Path) -> bool {
         self.with(|call| call.rules.lacks(&call.subject, &Need::Path(path.clone(), Reach::See))).flatten().is_some()
+    }
+
+    /// Whether the caller may see the rules and the credentials of other callers.
+    #[must_use]
+    pub fn sees_rules(&self) -> bool {
+        self.with(|call| call.rules.mode != AccessMode::Enforced || call.rules.is_root(&call.subject)).unwrap_or(true)
+    }
+
+    /// Counts a change of a space. Each one goes into the history, which a caller without `root` must not flood.
+    ///
+    /// # Errors
+    /// [`AccessError::Limit`].
+    pub fn count_space_change(&self) -> Result<(), AccessError> {
+        if self.sees_rules() {
+            return Ok(());
+        }
+        self.with(|call| call.gate.usage.space_change(&call.subject.account)).unwrap_or(Ok(()))
     }
 
     /// Decides again under the current rules, which have at least this revision.

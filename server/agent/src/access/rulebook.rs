@@ -29,8 +29,8 @@ pub struct Rulebook {
     rules: watch::Sender<Arc<AccessState>>,
     /// The copy on disk was damaged, so rules exist.
     is_lost: bool,
-    /// When the last question to the leader began. Many callers share one question.
-    asked: Mutex<Option<Instant>>,
+    /// When the last question to the leader began, and whether it was answered. Many callers share one question.
+    asked: Mutex<Option<(Instant, bool)>>,
 }
 
 impl Rulebook {
@@ -81,11 +81,9 @@ impl Rulebook {
         Ok(self.get())
     }
 
-    /// Asks the leader for newer rules, if this node has quorum.
-    pub async fn refresh(&self) {
-        if self.handle.epoch() > 0 {
-            let _ = timeout(QUESTION, Box::pin(self.ask())).await;
-        }
+    /// Asks the leader for newer rules, if this node has quorum. Returns false if the leader did not answer.
+    pub async fn refresh(&self) -> bool {
+        self.handle.epoch() == 0 || timeout(QUESTION, Box::pin(self.ask())).await.unwrap_or(false)
     }
 
     /// Keeps the rules up to date. Ends with the driver.
@@ -114,19 +112,22 @@ impl Rulebook {
         }
     }
 
-    async fn ask(&self) {
+    /// Returns whether the leader has answered a question that began after this call.
+    async fn ask(&self) -> bool {
         let wanted = Instant::now();
         let mut asked = self.asked.lock().await;
-        if asked.is_some_and(|begun| begun > wanted) {
-            return;
+        if let Some((_, answered)) = asked.filter(|(begun, _)| *begun > wanted) {
+            return answered;
         }
         let begun = Instant::now();
         let answer = questions::ask_leader(&self.handle, Question::AfterRevision(self.get().revision)).await;
-        *asked = Some(begun);
+        let answered = answer.is_ok();
+        *asked = Some((begun, answered));
         match answer.ok().and_then(|answer| answer.access).map(records::state) {
             Some(Ok(rules)) => self.offer(&Arc::new(rules)),
             Some(Err(why)) => tracing::error!("the access rules of the leader cannot be read: {why}"),
             None => {}
         }
+        answered
     }
 }

@@ -65,11 +65,12 @@ where
                 return Ok(Status::unimplemented("this agent has no such method").into_http());
             };
             let (mut head, body) = request.into_parts();
-            let permit = match Permit::issue(context.gate.clone(), method, &head.headers, &head.extensions).await {
+            let goes_up = head.headers.get(AT).is_some_and(|level| *level != context.about.cluster);
+            let shown = (&head.headers, &head.extensions);
+            let permit = match Permit::issue(context.gate.clone(), method, shown, goes_up).await {
                 Ok(permit) => permit,
                 Err(why) => return Ok(Status::from(ApiError::from(why)).into_http()),
             };
-            let goes_up = head.headers.get(AT).is_some_and(|level| *level != context.about.cluster);
             if goes_up {
                 head.headers.remove(hyper::header::AUTHORIZATION);
                 head.extensions.insert(permit.passed(&context.about.site));

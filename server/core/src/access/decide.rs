@@ -148,6 +148,15 @@ impl AccessState {
         (!has).then(|| need.clone())
     }
 
+    /// Whether the account of a session is certain to be refused. The agents' own sessions have no account, and one of
+    /// `anonymous` may belong to a client that has an account by now.
+    #[must_use]
+    pub fn refuses_account(&self, account: &Arc<str>, need: &Need) -> bool {
+        let subject = Subject { account: account.clone(), ..Subject::default() };
+        let is_judged = self.mode == AccessMode::Enforced && !["", ANONYMOUS, ROOT].contains(&&**account);
+        is_judged && self.lacks(&subject, need).is_some()
+    }
+
     /// The paths that a caller may see.
     #[must_use]
     pub fn sight(&self, subject: &Subject) -> Sight {

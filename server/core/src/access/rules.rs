@@ -78,6 +78,17 @@ pub struct AccessRules {
     pub spaces: BTreeMap<Path, Space>,
 }
 
+impl Space {
+    /// This space without any access that the space around it does not give.
+    pub(super) fn within(&self, around: &Self) -> Self {
+        if around.others == Reach::Use {
+            return self.clone();
+        }
+        let group = if self.group == around.group { self.group.clone() } else { String::new() };
+        Self { owner: around.owner.clone(), group, others: self.others.min(around.others) }
+    }
+}
+
 impl AccessRules {
     /// The accounts by their names.
     #[must_use]

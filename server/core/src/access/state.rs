@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
 use core::fmt::{self, Display};
 
-use super::rules::AccessRules;
+use super::rules::{ANONYMOUS, AccessRules};
 use crate::types::{Duration, WallTime};
 
 /// How strictly agents apply the rules. A later mode is stricter.
@@ -89,15 +89,20 @@ impl AccessState {
     pub fn restore(&mut self, backup: &Self, own: bool) {
         let before = self.clone();
         for (path, space) in &backup.rules.spaces {
-            self.rules.spaces.entry(path.clone()).or_insert_with(|| space.clone());
+            let around = before.rules.space_of(path.as_str()).filter(|_| own);
+            let space = around.map_or_else(|| space.clone(), |(_, around)| space.within(around));
+            self.rules.spaces.entry(path.clone()).or_insert(space);
         }
         if !own {
-            for (name, account) in backup.rules.accounts() {
+            // Everybody has the rights of `anonymous`.
+            let is_wanted = |name: &str| name != ANONYMOUS || before.mode != AccessMode::Enforced;
+            for (name, account) in backup.rules.accounts().iter().filter(|(name, _)| is_wanted(name)) {
                 let mut account = account.clone();
                 account.shows.retain(|credential| self.rules.account_of(credential).is_none());
                 self.rules.add(name, account);
             }
-            for (id, key) in &backup.keys {
+            // A local account of the same name is another account (A13).
+            for (id, key) in backup.keys.iter().filter(|(_, key)| !before.rules.accounts().contains_key(&key.account)) {
                 self.keys.entry(id.clone()).or_insert_with(|| key.clone());
             }
             self.mode = self.mode.max(backup.trial.map_or(backup.mode, |trial| trial.before));

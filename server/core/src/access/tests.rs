@@ -124,6 +124,26 @@ fn a5_a8_a_restore_brings_spaces_back_and_takes_no_root_away() {
 }
 
 #[test]
+fn a13_a_key_of_another_cluster_gets_no_local_account() {
+    let mut now = AccessState::default();
+    now.rules.add("bob", account("", "", "root"));
+    now.restore(&state(), false);
+    assert_eq!(now.identify(&shown("key:k"), WallTime(0)), Err(KeyError::Unknown));
+}
+
+#[test]
+fn a8_a_restore_does_not_open_a_space_that_was_closed_since() {
+    let mut backup = state();
+    let open = Space { owner: "bob".into(), others: Reach::Use, ..Space::default() };
+    backup.rules.spaces.insert(path("db/shared"), open);
+    let may_read = |rules: &AccessState| allows(rules, &shown("os:bob"), &Need::Path(path("db/shared/a"), Reach::See));
+    let mut now = state();
+    assert!(may_read(&backup) && !may_read(&now));
+    now.restore(&backup, true);
+    assert!(!may_read(&now));
+}
+
+#[test]
 fn faults_name_their_place() {
     let mut rules = state().rules;
     rules.add(ANONYMOUS, account("", "", "root"));

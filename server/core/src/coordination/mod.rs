@@ -31,7 +31,7 @@ mod rules;
 mod saved;
 pub mod state;
 
-use alloc::{collections::VecDeque, vec::Vec};
+use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 
 pub use effect::{Effect, Patience, Reply, Update};
 pub use holdings::Holdings;
@@ -40,6 +40,7 @@ pub use saved::{LogChange, LogMark, SavedLog};
 pub use state::{AbortReason, End, News, Record, State, What};
 
 use crate::{
+    access::AccessState,
     quorum::tally::Configs,
     settings::{Limits, Settings},
     types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Revision},
@@ -63,8 +64,8 @@ pub struct Coordination {
     started: Incarnation,
     /// No session lasts for longer than this after its last sign of life, as the cluster database has it.
     longest_ttl: Duration,
-    /// The revision of the access rules, as the cluster database has it.
-    rules_revision: u64,
+    /// The access rules in the cluster database.
+    rules: Arc<AccessState>,
     /// The cluster whose state this is.
     cluster: Option<ClusterUid>,
     /// The grant in force here.
@@ -103,7 +104,7 @@ impl Coordination {
             grace: settings.voter_grace,
             started,
             longest_ttl: Duration::ZERO,
-            rules_revision: 0,
+            rules: Arc::default(),
             cluster,
             grant: None,
             promised: Epoch::default(),

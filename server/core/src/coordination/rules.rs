@@ -1,25 +1,55 @@
 //! Puts the revision of the access rules into the log. From that entry on, the primary refuses requests that older
 //! rules allowed (A6), and all members know that they need newer rules.
 
-use super::{Coordination, effect::Out, lead::Lead};
-use crate::{types::Instant, wire::EntryKind};
+use alloc::{sync::Arc, vec::Vec};
+
+use super::{Coordination, State, effect::Out, lead::Lead};
+use crate::{
+    access::{AccessState, Need, Reach, Right},
+    types::Instant,
+    wire::{Act, EntryKind, Request},
+};
 
 impl Coordination {
-    /// The access rules in the cluster database have this revision.
-    pub fn on_rules(&mut self, now: Instant, revision: u64, out: Out<'_>) {
-        self.rules_revision = revision;
+    /// The cluster database has these access rules.
+    pub fn on_rules(&mut self, now: Instant, rules: Arc<AccessState>, out: Out<'_>) {
+        self.rules = rules;
         self.log_rules(now);
         self.progress(now, out);
     }
 
-    /// Appends the revision, if this node is the primary and the log lacks it.
+    /// If this node is the primary: appends the revision unless the log has it, and ends the waits that the rules forbid.
     pub(super) fn log_rules(&mut self, now: Instant) {
-        let (Some(epoch), Some(replica)) = (self.lead.as_ref().and_then(Lead::serves), &mut self.replica) else {
+        let (Some(epoch), Some(replica)) = (self.lead.as_ref().and_then(Lead::serves), &self.replica) else { return };
+        let (logged, revision) = (replica.state.rules_revision(), self.rules.revision);
+        if logged > revision {
             return;
-        };
-        if replica.state.rules_revision() < self.rules_revision {
-            let (entry, applied) = replica.propose(now, epoch, EntryKind::Rules(self.rules_revision), &self.limits);
-            self.note(&entry, applied);
+        }
+        let from = (self.me.name.clone(), 0);
+        let releases = forbidden_waits(&replica.state, &self.rules).into_iter();
+        let releases = releases.map(|request| EntryKind::Request { from: from.clone(), request });
+        for kind in (logged < revision).then_some(EntryKind::Rules(revision)).into_iter().chain(releases) {
+            let Some(replica) = &mut self.replica else { return };
+            let (entry, applied) = replica.propose(now, epoch, kind, &self.limits);
+            if applied.outcome.is_ok() {
+                self.note(&entry, applied);
+            }
         }
     }
+}
+
+/// Requests that take sessions out of the queues for names that their accounts may not use. Each queue is emptied from its
+/// end, so that none of these sessions gets the name meanwhile.
+fn forbidden_waits(state: &State, rules: &AccessState) -> Vec<Request> {
+    let mut requests = Vec::new();
+    for (path, name) in state.names_from("") {
+        for session in name.queue.values().rev().filter_map(|waiter| state.session(waiter.session)) {
+            let needs = [Need::Right(Right::Use), Need::Path(path.clone(), Reach::Use)];
+            if needs.iter().any(|need| rules.refuses_account(&session.account, need)) {
+                let act = Act::Release { path: path.clone(), kind: name.kind, token: None };
+                requests.push(Request { session: Some((session.id, session.secret)), id: None, act, permission: None });
+            }
+        }
+    }
+    requests
 }

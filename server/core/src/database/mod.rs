@@ -10,6 +10,7 @@ use alloc::{format, sync::Arc, vec::Vec};
 
 use catalog::{Catalog, Edit};
 pub use change::{Applied, Change, ChangeKind};
+use record::ACCESS;
 pub use record::{History, MAX_HISTORY_BYTES, MAX_NAMES, MAX_RECORDS, MAX_REFUSALS, Record, RecordKind};
 
 use crate::{
@@ -97,7 +98,7 @@ impl Database {
             }
             ChangeKind::Access(next) => {
                 for changes in self.rules.access.changes_to(&next).chunks(MAX_NAMES) {
-                    self.note_by(wall, RecordKind::Action(format!("access: {}", changes.join("; "))), author.clone());
+                    self.note_by(wall, RecordKind::Action(format!("{ACCESS}{}", changes.join("; "))), author.clone());
                 }
                 self.rules.access = next;
             }

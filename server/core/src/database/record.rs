@@ -21,6 +21,8 @@ pub const MAX_REFUSALS: usize = 1024;
 const RECORD_BYTES: usize = 64;
 /// Most names, and most causes, of one record.
 pub const MAX_NAMES: usize = 64;
+/// How the text of an action begins that changed the access rules.
+pub(super) const ACCESS: &str = "access: ";
 /// Most bytes of a cause.
 const MAX_CAUSE: usize = 256;
 
@@ -101,6 +103,14 @@ pub enum RecordKind {
         /// By the agent of this node.
         by: NodeName,
     },
+}
+
+impl RecordKind {
+    /// Whether the record describes a change of the access rules.
+    #[must_use]
+    pub fn changes_access(&self) -> bool {
+        matches!(self, Self::Action(text) if text.starts_with(ACCESS))
+    }
 }
 
 /// The records that are kept, oldest first.

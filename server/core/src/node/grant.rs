@@ -73,8 +73,8 @@ impl Node {
             Q::LongestTtl(ttl) => {
                 self.coordination(|coordination, out| coordination.on_longest_ttl(now.at, ttl, out));
             }
-            Q::AccessRevision(revision) => {
-                self.coordination(|coordination, out| coordination.on_rules(now.at, revision, out));
+            Q::Access(rules) => {
+                self.coordination(|coordination, out| coordination.on_rules(now.at, rules, out));
             }
             Q::Catalog(catalog) => {
                 self.recovery(now, out, |recovery, out| recovery.on_catalog(now.at, catalog, out));

@@ -4,6 +4,7 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use super::consensus::Order;
 use crate::{
+    access::AccessState,
     channel::Leases,
     database::catalog::Catalog,
     types::{ClusterUid, Duration, Instant, NodeName, Suffrage},
@@ -41,8 +42,8 @@ pub enum Effect {
     Evictions(Vec<Eviction>),
     /// The cluster remembers that no session lasts for longer than this after its last sign of life.
     LongestTtl(Duration),
-    /// The access rules have this revision.
-    AccessRevision(u64),
+    /// The access rules are these.
+    Access(Arc<AccessState>),
     /// The cluster's services are these.
     Catalog(Arc<Catalog>),
     /// A request for the leader arrived.

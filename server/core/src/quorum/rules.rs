@@ -27,7 +27,7 @@ impl Quorum {
             out.push(Effect::LongestTtl(rules.longest_ttl));
         }
         if rules.access.revision != self.rules.access.revision {
-            out.push(Effect::AccessRevision(rules.access.revision));
+            out.push(Effect::Access(rules.access.clone()));
         }
         let (new, old): (&Catalog, &Catalog) = (&rules.catalog, &self.rules.catalog);
         if new.revision != old.revision || new.finished.len() != old.finished.len() || new.kept != old.kept {

@@ -41,7 +41,7 @@ impl Context {
             Permit::current().review(before.revision).await?;
             let mut next = (*before).clone();
             edit(&mut next)?;
-            check_size(&next)?;
+            check_size(&before, &next)?;
             self.check_root_stays(&before, &next)?;
             let changes = before.changes_to(&next);
             if dry_run {
@@ -115,13 +115,15 @@ impl Context {
     }
 }
 
-fn check_size(state: &AccessState) -> Result<(), ApiError> {
-    let sizes = [
-        ("access keys", state.keys.len(), MAX_ENTRIES),
-        ("spaces", state.rules.spaces.len(), MAX_ENTRIES),
-        ("bytes of the access rules", records::rules_out(&state.rules).encoded_len(), MAX_BYTES),
+/// A restore may have left more than is allowed. Changes that add nothing to that, such as a revocation, must still work.
+fn check_size(before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
+    type Size = fn(&AccessState) -> usize;
+    let sizes: [(_, Size, _); 3] = [
+        ("access keys", |state| state.keys.len(), MAX_ENTRIES),
+        ("spaces", |state| state.rules.spaces.len(), MAX_ENTRIES),
+        ("bytes of the access rules", |state| records::rules_out(&state.rules).encoded_len(), MAX_BYTES),
     ];
-    match sizes.into_iter().find(|(_, size, limit)| size > limit) {
+    match sizes.into_iter().find(|(_, size, limit)| size(next) > size(before).max(*limit)) {
         Some((what, _, limit)) => Err(ApiError::LimitReached { what, limit: Some(limit) }),
         None => Ok(()),
     }

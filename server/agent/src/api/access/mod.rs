@@ -130,6 +130,7 @@ impl AccessService for Accesses {
         let SetSpaceRequest { space, remove } = request.into_inner();
         let (path, space) = records::space(space.unwrap_or_default()).map_err(|why| faulty("space", &why))?;
         require(Need::Enclosing(path.clone()))?;
+        Permit::current().count_space_change().map_err(ApiError::from)?;
         let edited = self.0.edit_access(false, |state| {
             match state.rules.space_fault(&path, &space) {
                 _ if remove => state.rules.spaces.remove(&path),

@@ -24,7 +24,7 @@ use super::shared::{
     request::{claimable, is_latest, path, proof, readable, request_id, span},
     watch::{Watch, stream},
 };
-use crate::driver::Access;
+use crate::{access::Permit, driver::Access};
 
 /// The service.
 #[derive(Clone, Debug)]
@@ -79,7 +79,7 @@ impl ElectionService for Elections {
         let election = readable("path", &text)?;
         let found = move |access: Access<'_>| leader(access.state(), &election);
         let (found, at) = self.0.look(is_latest(consistency), found).await?;
-        let leader = found?.map(|leader| binding(&leader));
+        let leader = found?.map(|leader| binding(&leader, &Permit::current().sight()));
         Ok(Response::new(GetLeaderResponse { header: self.0.header_when(at), leader }))
     }
 
@@ -113,7 +113,7 @@ impl Watch for LeaderWatch {
     async fn next(&mut self) -> Result<Vec<ObserveLeaderResponse>, ApiError> {
         let (at, message) = match self.present.next(&self.context).await? {
             Seen::Changed(at, leader) => match leader? {
-                Some(leader) => (at, Message::Leader(binding(&leader))),
+                Some(leader) => (at, Message::Leader(binding(&leader, &Permit::current().sight()))),
                 None => (at, Message::NoLeader(NoLeader {})),
             },
             Seen::Quiet(at) => (at, Message::Bookmark(Bookmark {})),

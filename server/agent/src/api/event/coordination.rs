@@ -56,7 +56,7 @@ impl Wanted {
                 .collect(),
             bindings: if_wanted(self.names)
                 .flat_map(|state| bindings(state, sight, &self.prefix, ""))
-                .map(|bound| binding(&bound))
+                .map(|bound| binding(&bound, sight))
                 .collect(),
             barriers: if_wanted(self.barriers).flat_map(|state| barriers(state, sight, &self.prefix, "")).collect(),
         }
@@ -88,11 +88,11 @@ impl Wanted {
                 event::Kind::Session(SessionChange { revision, change })
             }
             What::Bound(bound) if self.names && named(bound.path.as_str()) => {
-                let change = Some(name_change::Change::Bound(binding(bound)));
+                let change = Some(name_change::Change::Bound(binding(bound, sight)));
                 event::Kind::Name(NameChange { revision, change })
             }
             What::Unbound { binding: was, end } if self.names && named(was.path.as_str()) => {
-                let unbound = NameUnbound { binding: Some(binding(was)), reason: reason(*end).into() };
+                let unbound = NameUnbound { binding: Some(binding(was, sight)), reason: reason(*end).into() };
                 event::Kind::Name(NameChange { revision, change: Some(name_change::Change::Unbound(unbound)) })
             }
             What::Barrier { path, generation, step } if self.barriers && named(path.as_str()) => {

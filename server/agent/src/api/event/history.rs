@@ -8,8 +8,9 @@ use quorate_core::{
     types::{NodeName, VoterPolicy, WallTime},
 };
 use quorate_proto::v1::{
-    HistoryAction, HistoryEviction, HistoryForced, HistoryGrant, HistoryKind, HistoryRecord, HistoryRestore,
-    HistorySetting, HistoryView, ListHistoryRequest, ListHistoryResponse, Refusal, history_record::Kind,
+    Caller, HistoryAction, HistoryEviction, HistoryForced, HistoryGrant, HistoryKind, HistoryRecord, HistoryRestore,
+    HistorySetting, HistoryView, ListHistoryRequest, ListHistoryResponse, Refusal, ResponseHeader,
+    history_record::Kind,
 };
 
 use crate::{
@@ -48,16 +49,20 @@ pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result
     }
     let database = context.database().await?;
     let (history, sight) = (if refusals { &database.refusals } else { &database.history }, Permit::current().sight());
+    let sees_rules = Permit::current().sees_rules();
     let asked = |record: &&Record| {
+        if !sees_rules && record.kind.changes_access() {
+            return false;
+        }
         let in_time = record.time >= since && record.time <= until;
         let wanted = kinds.is_empty() || kinds.contains(&kind(&record.kind));
         in_time && wanted && after.is_none_or(|after| record.number > after)
     };
     let found = history.iter().filter(asked).take(size + 1);
-    let mut records: Vec<_> = found.map(|one| record(one, &sight)).collect();
+    let mut records: Vec<_> = found.map(|one| record(one, &sight, sees_rules)).collect();
     let last = page::cut(&mut records, size).map(|record| record.number);
     Ok(ListHistoryResponse {
-        header: context.header_of(&database),
+        header: context.header_of(&database).map(|header| ResponseHeader { filtered: !sees_rules, ..header }),
         next_page_token: last.map(|number| pages.after_number(number)).unwrap_or_default(),
         records,
         history_dropped: history.iter().next().is_some_and(|first| first.number > 0),
@@ -87,8 +92,9 @@ fn kind(kind: &RecordKind) -> HistoryKind {
     }
 }
 
-fn record(record: &Record, sight: &Sight) -> HistoryRecord {
-    let caller = record.author.as_ref().map(caller);
+fn record(record: &Record, sight: &Sight, sees_rules: bool) -> HistoryRecord {
+    let without_credential = |all: Caller| Caller { credential: String::new(), address: String::new(), ..all };
+    let caller = record.author.as_ref().map(caller).map(|all| if sees_rules { all } else { without_credential(all) });
     let names = |names: &[NodeName]| names.iter().map(NodeName::to_string).collect();
     let eviction = |name: &NodeName, evicted, reason: &str| {
         Kind::Eviction(HistoryEviction { node_name: name.to_string(), evicted, reason: reason.to_owned() })

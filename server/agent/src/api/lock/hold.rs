@@ -9,7 +9,7 @@ use futures_util::{Stream, stream::try_unfold};
 use quorate_core::{
     coordination::{End, Patience, Reply},
     types::{Path, SessionId, Token},
-    wire::{Act, Claim, Denial, Request},
+    wire::{Act, Claim, Denial, Done, Request},
 };
 use quorate_proto::v1::{HoldLockResponse, LockExtended, LockHeld, LockLost, LockQueued, hold_lock_response::Message};
 use tokio::time::sleep;
@@ -113,7 +113,12 @@ impl Hold {
                 () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
             };
             match (answered, self.asked.take()) {
-                ((Ok(done), at), Some(call)) => return Ok(Held { call, token: granted(&done)?, at }),
+                ((Ok(done), at), Some(call)) => {
+                    if done == Done::Released {
+                        self.permit.clone().scope(self.context.review_lost_place()).await?;
+                    }
+                    return Ok(Held { call, token: granted(&done)?, at });
+                }
                 // This agent missed what became of it: it may be held by now.
                 ((Ok(_) | Err(Denial::Uncertain), _), _) => {}
                 ((Err(Denial::Outdated(revision)), _), _) => self.permit.review(revision).await?,

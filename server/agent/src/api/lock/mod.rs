@@ -25,7 +25,7 @@ use super::shared::{
     page::first_part,
     request::{claimable, client_of, is_latest, label, path, proof, readable, request_id, require, span},
 };
-use crate::driver::Access;
+use crate::{access::Permit, driver::Access};
 
 /// How long a lock outlives an agent that dies with the call that holds it, when the client says nothing.
 const TTL: Duration = Duration::from_secs(5);
@@ -77,7 +77,7 @@ impl Locks {
     }
 
     async fn get(&self, request: GetLockRequest) -> Result<GetLockResponse, ApiError> {
-        let wanted = readable("path", &request.path)?;
+        let (wanted, sight) = (readable("path", &request.path)?, Permit::current().sight());
         let found = move |access: Access<'_>| {
             let Some(state) = access.state() else { return Ok(GetLockResponse::default()) };
             let name = state.name(wanted.as_str());
@@ -97,7 +97,7 @@ impl Locks {
             let waiting = name.queue.values().take(WAITING).map(|waiter| waiter.session.to_string());
             Ok(GetLockResponse {
                 header: None,
-                holders: first_part(holders.map(|held| binding(&held)), weight),
+                holders: first_part(holders.map(|held| binding(&held, &sight)), weight),
                 waiting: u32::try_from(name.queue.len()).unwrap_or(u32::MAX),
                 waiting_session_ids: waiting.collect(),
                 delayed,

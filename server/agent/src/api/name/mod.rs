@@ -6,6 +6,7 @@ use std::{pin::Pin, sync::Arc};
 
 use futures_util::Stream;
 use quorate_core::{
+    access::{Need, Reach},
     coordination::state::Binding,
     types::Revision,
     wire::{Act, Done},
@@ -23,7 +24,7 @@ use super::shared::{
     coordination::{binding, bindings, duration, token, weight},
     error::ApiError,
     page::{self, Listing},
-    request::{claimable, is_latest, path, prefix, proof, readable, request_id, session_id},
+    request::{claimable, is_latest, path, prefix, proof, readable, request_id, require, session_id},
     watch::stream,
 };
 use crate::{access::Permit, driver::Access};
@@ -79,7 +80,7 @@ impl Names {
         };
         let ((page, all_reserved_for), at) = self.0.look(is_latest(request.consistency), page).await?;
         let found = page.len();
-        let bindings = page::first_part(page.iter().take(size).map(binding), weight);
+        let bindings = page::first_part(page.iter().take(size).map(|one| binding(one, &sight)), weight);
         let last = bindings.last().filter(|_| bindings.len() < found);
         let next_page_token =
             last.map(|last| listing.after_text(&format!("{} {}", last.session_id, last.path))).unwrap_or_default();
@@ -121,7 +122,8 @@ impl NameService for Names {
         };
         let ((found, reserved_for), at) = self.0.look(is_latest(consistency), found).await?;
         let binding_count = u32::try_from(found.len()).unwrap_or(u32::MAX);
-        let bindings = page::first_part(found.iter().map(binding), weight);
+        let sight = Permit::current().sight();
+        let bindings = page::first_part(found.iter().map(|one| binding(one, &sight)), weight);
         Ok(Response::new(GetNameResponse { header: self.0.header_when(at), bindings, binding_count, reserved_for }))
     }
 
@@ -131,6 +133,10 @@ impl NameService for Names {
     ) -> Result<Response<EndReservationResponse>, Status> {
         let text = request.into_inner().path;
         let path = (!text.is_empty()).then(|| path("path", &text)).transpose()?;
+        if path.is_none() {
+            let rules = self.0.gate.rules.get();
+            rules.rules.spaces.keys().try_for_each(|space| require(Need::Path(space.clone(), Reach::Use)))?;
+        }
         let (_, at) = self.0.coordinate(None, None, Act::EndReservation { path }).await?;
         self.0.audit(format!("reservation of {} ended", if text.is_empty() { "all names" } else { &text }));
         Ok(Response::new(EndReservationResponse { header: self.0.header_when(at) }))

@@ -56,7 +56,7 @@ impl NameWatch {
     }
 
     fn snapshot(&mut self, at: Point, reason: SnapshotReason, all: &[Binding]) {
-        let mut parts = pack(all.iter().map(binding), weight);
+        let mut parts = pack(all.iter().map(|one| binding(one, self.feed.sight())), weight);
         let last = parts.pop().unwrap_or_default();
         let reason = reason.into();
         for bindings in parts {
@@ -68,10 +68,11 @@ impl NameWatch {
     fn news(&mut self, at: Point, news: &News) {
         match &news.what {
             What::Bound(bound) if bound.path.as_str().starts_with(&self.prefix) => {
-                self.say(at, true, Message::Bound(binding(bound)));
+                self.say(at, true, Message::Bound(binding(bound, self.feed.sight())));
             }
             What::Unbound { binding: was, end } if was.path.as_str().starts_with(&self.prefix) => {
-                let unbound = NameUnbound { binding: Some(binding(was)), reason: reason(*end).into() };
+                let unbound =
+                    NameUnbound { binding: Some(binding(was, self.feed.sight())), reason: reason(*end).into() };
                 self.say(at, true, Message::Unbound(unbound));
             }
             _ => {}

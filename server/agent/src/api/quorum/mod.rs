@@ -237,7 +237,7 @@ pub struct QuorumWatch {
 
 impl QuorumWatch {
     fn open(service: Quorum) -> Result<Self, ApiError> {
-        let watcher = service.0.watcher()?;
+        let watcher = service.0.quorum_watcher()?;
         let news = service.0.handle.watch_quorum();
         Ok(Self { service, news, told: false, _watcher: watcher })
     }

@@ -1,5 +1,7 @@
 //! The rights that changes of services need.
 
+use std::collections::BTreeSet;
+
 use quorate_core::{
     access::{Need, Right},
     database::catalog::{Catalog, Edit},
@@ -14,6 +16,7 @@ use crate::{
 
 /// Checks the definitions that edits add, and those that they replace or remove (A12, A13).
 pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiError> {
+    let mut users = BTreeSet::new();
     for edit in edits {
         let (name, new) = match edit {
             Edit::Put(service) | Edit::Refine(service) => (&service.name, Some(service)),
@@ -24,8 +27,12 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
             .chain(catalog.services.get(name))
             .try_for_each(|service| require(Need::Right(to_define(service))))?;
         require(Need::Service(name.to_string()))?;
+        users.extend(new.map(|service| to_define(service)).filter(|right| *right != Right::Root));
     }
-    Ok(())
+    // A service can read the keys of all services of its user.
+    let mut neighbours =
+        catalog.services.values().filter(|other| !users.is_empty() && users.contains(&to_define(other)));
+    neighbours.try_for_each(|other| require(Need::Service(other.name.to_string())))
 }
 
 fn to_define(service: &Service) -> Right {

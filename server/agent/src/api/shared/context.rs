@@ -76,6 +76,8 @@ pub struct Context {
     pub value_news: Coalesced<u64, Result<Since, ApiError>>,
     metrics: Metrics,
     watchers: Arc<Semaphore>,
+    /// Anybody may watch quorum, so these streams must not take the places of others.
+    quorum_watchers: Arc<Semaphore>,
     max_watchers: usize,
 }
 
@@ -100,10 +102,23 @@ impl Context {
     ) -> Self {
         let cursors = Cursors::of(&about.cluster, handle.watch_cluster());
         let max_watchers = max_watchers.min(Semaphore::MAX_PERMITS);
-        let watchers = Arc::new(Semaphore::new(max_watchers));
+        let [watchers, quorum_watchers] = [(); 2].map(|()| Arc::new(Semaphore::new(max_watchers)));
         let recovery = Follower::new(handle.clone(), stopping.clone());
         let (problems, value_news) = (Problems::default(), Coalesced::default());
-        Self { handle, gate, about, cursors, recovery, stopping, problems, value_news, metrics, watchers, max_watchers }
+        Self {
+            handle,
+            gate,
+            about,
+            cursors,
+            recovery,
+            stopping,
+            problems,
+            value_news,
+            metrics,
+            watchers,
+            quorum_watchers,
+            max_watchers,
+        }
     }
 
     /// The same with what tells of problems.
@@ -147,8 +162,20 @@ impl Context {
     /// # Errors
     /// [`ApiError::LimitReached`].
     pub fn watcher(self: &Arc<Self>) -> Result<Watcher, ApiError> {
+        self.watcher_among(&self.watchers)
+    }
+
+    /// Takes a place among the streams that watch quorum.
+    ///
+    /// # Errors
+    /// [`ApiError::LimitReached`].
+    pub fn quorum_watcher(self: &Arc<Self>) -> Result<Watcher, ApiError> {
+        self.watcher_among(&self.quorum_watchers)
+    }
+
+    fn watcher_among(self: &Arc<Self>, places: &Arc<Semaphore>) -> Result<Watcher, ApiError> {
         let place = Permit::current().watch()?;
-        let permit = Arc::clone(&self.watchers).try_acquire_owned();
+        let permit = Arc::clone(places).try_acquire_owned();
         let limit = Some(self.max_watchers);
         let permit = permit.map_err(|_| ApiError::LimitReached { what: "watch streams", limit })?;
         self.count_watchers();
@@ -156,7 +183,8 @@ impl Context {
     }
 
     fn count_watchers(&self) {
-        self.metrics.watchers(self.max_watchers - self.watchers.available_permits());
+        let open = |places: &Semaphore| self.max_watchers - places.available_permits();
+        self.metrics.watchers(open(&self.watchers) + open(&self.quorum_watchers));
     }
 }
 

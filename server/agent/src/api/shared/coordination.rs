@@ -22,9 +22,9 @@ pub fn token(token: Token) -> v1::Token {
     v1::Token { epoch: token.epoch.0, counter: token.counter }
 }
 
-/// A binding, as the API tells it.
+/// A binding, as far as the caller may see it.
 #[must_use]
-pub fn binding(binding: &Binding) -> v1::Binding {
+pub fn binding(binding: &Binding, sight: &Sight) -> v1::Binding {
     v1::Binding {
         path: binding.path.to_string(),
         kind: kind(binding.kind).into(),
@@ -33,7 +33,7 @@ pub fn binding(binding: &Binding) -> v1::Binding {
         value: binding.value.to_vec(),
         token: Some(token(binding.token)),
         modified_revision: binding.modified.0,
-        session_label: binding.label.to_string(),
+        session_label: free_text(&binding.label, sight),
     }
 }
 

@@ -79,9 +79,22 @@ impl Context {
             match answer(&mut call).await? {
                 (Err(Denial::Uncertain), _) => {}
                 (Err(Denial::Outdated(revision)), _) => permit.review(revision).await?,
+                (Ok(Done::Released), at) if matches!(request.act, Act::Acquire(_)) => {
+                    self.review_lost_place().await?;
+                    return Ok((Done::Released, at));
+                }
                 (outcome, at) => return Ok((outcome.map_err(ApiError::Denied)?, at)),
             }
         }
+    }
+
+    /// The caller has lost its place in a queue. Fails if new access rules are the cause.
+    ///
+    /// # Errors
+    /// [`ApiError::Access`], [`ApiError::Stopping`].
+    pub async fn review_lost_place(&self) -> Result<(), ApiError> {
+        let revision = self.handle.look(|access| access.state().map_or(0, |state| state.rules_revision())).await?;
+        Ok(Permit::current().review(revision).await?)
     }
 
     /// Checks the path of a request.
@@ -100,8 +113,9 @@ impl Context {
 
     /// Whether a session exists, and has no place at this path.
     async fn is_stranger(&self, (session, secret): Proof, path: Path) -> Result<bool, ApiError> {
-        let (synced, _) = answer(&mut self.begin_call(None, None, Act::Sync).await?).await?;
-        synced.map_err(ApiError::Denied)?;
+        // The renewal brings this agent's state up to date. A made-up session adds nothing to the log.
+        let (renewed, _) = answer(&mut self.begin_call(Some((session, secret)), None, Act::Renew).await?).await?;
+        renewed.map_err(ApiError::Denied)?;
         let look = self.handle.look(move |access| {
             let known = access.state().and_then(|state| state.check(session, secret).ok());
             known.is_some_and(|known| !known.names.contains(&path) && !known.barriers.contains(&path))
