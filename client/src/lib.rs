@@ -51,6 +51,7 @@ mod retry;
 mod rotation;
 mod session;
 mod tls;
+mod upgrade;
 mod value;
 mod watch;
 

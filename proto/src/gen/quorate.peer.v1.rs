@@ -2795,7 +2795,7 @@ pub struct Hello {
     /// Network of this channel. Empty in a Hello if the caller does not know it.
     #[prost(string, tag = "6")]
     pub network: ::prost::alloc::string::String,
-    /// Feature flags, one bit each.
+    /// Features that the agent supports, one bit each.
     #[prost(uint64, tag = "7")]
     pub features: u64,
     /// Unique identity of the formed cluster to which the agent belongs, 16 bytes; empty if it belongs to none.
@@ -3285,6 +3285,12 @@ pub struct Report {
     /// Labels of the reporting node, sorted by key.
     #[prost(message, repeated, tag = "15")]
     pub labels: ::prost::alloc::vec::Vec<Label>,
+    /// Features that the node supports, one bit each.
+    #[prost(uint64, tag = "16")]
+    pub features: u64,
+    /// Features that its cluster uses, one bit each. Only voters report them.
+    #[prost(uint64, tag = "17")]
+    pub features_used: u64,
 }
 impl ::prost::Name for Report {
     const NAME: &'static str = "Report";
@@ -4014,7 +4020,7 @@ impl FailureReason {
 pub enum RefuseReason {
     /// Never sent.
     Unspecified = 0,
-    /// The version ranges do not overlap.
+    /// The version ranges do not overlap, or the agent lacks a feature that the cluster uses.
     ProtocolVersion = 1,
     /// The agents belong to clusters with different names.
     WrongCluster = 2,

@@ -173,7 +173,7 @@ pub struct AccessRequest {
     #[prost(string, tag = "4")]
     pub for_node: ::prost::alloc::string::String,
     /// The question.
-    #[prost(oneof = "access_request::Kind", tags = "1, 2, 3")]
+    #[prost(oneof = "access_request::Kind", tags = "1, 2")]
     pub kind: ::core::option::Option<access_request::Kind>,
 }
 /// Nested message and enum types in `AccessRequest`.
@@ -187,9 +187,6 @@ pub mod access_request {
         /// Asks a member for the calls that it noted, judged by rules of at least this revision.
         #[prost(uint64, tag = "2")]
         Report(u64),
-        /// Asks whether a member supports access rules.
-        #[prost(bool, tag = "3")]
-        Supported(bool),
     }
 }
 impl ::prost::Name for AccessRequest {
@@ -708,7 +705,7 @@ pub struct Change {
     /// The change.
     #[prost(
         oneof = "change::Kind",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21"
     )]
     pub kind: ::core::option::Option<change::Kind>,
 }
@@ -759,6 +756,9 @@ pub mod change {
         /// A change of node keys, invitations or the CA.
         #[prost(message, tag = "20")]
         Registry(super::RegistryChange),
+        /// The cluster uses these features from now on, one bit each.
+        #[prost(uint64, tag = "21")]
+        Features(u64),
     }
 }
 impl ::prost::Name for Change {
@@ -888,7 +888,7 @@ impl ::prost::Name for Backup {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaderRequest {
     /// The request.
-    #[prost(oneof = "leader_request::Kind", tags = "1, 2, 3, 4, 5, 20")]
+    #[prost(oneof = "leader_request::Kind", tags = "1, 2, 3, 4, 5, 20, 21")]
     pub kind: ::core::option::Option<leader_request::Kind>,
 }
 /// Nested message and enum types in `LeaderRequest`.
@@ -914,6 +914,9 @@ pub mod leader_request {
         /// A request about admission.
         #[prost(message, tag = "20")]
         Admission(super::AdmissionRequest),
+        /// Asks a member about its program.
+        #[prost(message, tag = "21")]
+        Program(super::ProgramRequest),
     }
 }
 impl ::prost::Name for LeaderRequest {
@@ -924,6 +927,26 @@ impl ::prost::Name for LeaderRequest {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.LeaderRequest".into()
+    }
+}
+/// Asks a member about its program, or to restart.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProgramRequest {
+    /// The member to which the leader passes the request on; empty if the receiver answers.
+    #[prost(string, tag = "1")]
+    pub for_node: ::prost::alloc::string::String,
+    /// The member restarts if it has this boot id, and its installed program can start. Empty for a question.
+    #[prost(string, tag = "2")]
+    pub restart_boot_id: ::prost::alloc::string::String,
+}
+impl ::prost::Name for ProgramRequest {
+    const NAME: &'static str = "ProgramRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.ProgramRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.ProgramRequest".into()
     }
 }
 /// A request to the primary about recovery.
@@ -1165,7 +1188,10 @@ impl ::prost::Name for DatabasePiece {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaderAnswer {
     /// The response.
-    #[prost(oneof = "leader_answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20")]
+    #[prost(
+        oneof = "leader_answer::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20, 21"
+    )]
     pub kind: ::core::option::Option<leader_answer::Kind>,
 }
 /// Nested message and enum types in `LeaderAnswer`.
@@ -1206,6 +1232,9 @@ pub mod leader_answer {
         /// The answer about admission.
         #[prost(message, tag = "20")]
         Admission(super::AdmissionAnswer),
+        /// An encoded quorate.v1.NodeProgram.
+        #[prost(bytes, tag = "21")]
+        Program(::prost::alloc::vec::Vec<u8>),
     }
 }
 impl ::prost::Name for LeaderAnswer {
@@ -1655,6 +1684,9 @@ pub struct Database {
     /// Node keys, invitations and the CA. Only in snapshots, never in backups.
     #[prost(message, optional, tag = "20")]
     pub registry: ::core::option::Option<Registry>,
+    /// Features that the cluster uses, one bit each.
+    #[prost(uint64, tag = "21")]
+    pub features: u64,
 }
 impl ::prost::Name for Database {
     const NAME: &'static str = "Database";
@@ -2262,6 +2294,9 @@ pub struct SeatPromises {
     /// Unique identity of the cluster of clusters, 16 bytes; empty if it belongs to none.
     #[prost(bytes = "vec", tag = "3")]
     pub cluster_uid: ::prost::alloc::vec::Vec<u8>,
+    /// Features that the cluster of clusters uses, one bit each.
+    #[prost(uint64, tag = "4")]
+    pub features_used: u64,
 }
 impl ::prost::Name for SeatPromises {
     const NAME: &'static str = "SeatPromises";

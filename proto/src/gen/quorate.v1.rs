@@ -14934,6 +14934,81 @@ pub mod hierarchy_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// Request message for GetUpgrade.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetUpgradeRequest {
+    /// Only ask this member; empty for all members.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+}
+/// Response message for GetUpgrade.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetUpgradeResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The programs of the members, sorted by node name.
+    #[prost(message, repeated, tag = "2")]
+    pub programs: ::prost::alloc::vec::Vec<NodeProgram>,
+    /// The features that any member supports.
+    #[prost(message, repeated, tag = "3")]
+    pub features: ::prost::alloc::vec::Vec<ClusterFeature>,
+}
+/// The program of a member.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NodeProgram {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// Identity of this run of its agent (a UUID); empty if the member did not answer.
+    #[prost(string, tag = "2")]
+    pub boot_id: ::prost::alloc::string::String,
+    /// Version that runs; empty if the member did not answer.
+    #[prost(string, tag = "3")]
+    pub version: ::prost::alloc::string::String,
+    /// Path of the installed program, which a restart would run.
+    #[prost(string, tag = "4")]
+    pub path: ::prost::alloc::string::String,
+    /// Version of the installed program; empty if it is unknown.
+    #[prost(string, tag = "5")]
+    pub installed_version: ::prost::alloc::string::String,
+    /// True if the installed program is another file than the one that runs.
+    #[prost(bool, tag = "6")]
+    pub replaced: bool,
+    /// Why the member cannot restart, in one sentence; empty if it can.
+    #[prost(string, tag = "7")]
+    pub problem: ::prost::alloc::string::String,
+}
+/// A capability that all members must support before the cluster uses it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ClusterFeature {
+    /// Name of the feature. A feature of a later release than that of the answering agent has a number, as in "feature-7".
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// True if the cluster uses the feature. Agents without it cannot join any more.
+    #[prost(bool, tag = "2")]
+    pub in_use: bool,
+    /// Names of the members that do not support it.
+    #[prost(string, repeated, tag = "3")]
+    pub lacking_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Request message for RestartAgent.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestartAgentRequest {
+    /// Name of the member. Required.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// Identity of the run that is to end, as returned by GetUpgrade. Required.
+    #[prost(string, tag = "2")]
+    pub boot_id: ::prost::alloc::string::String,
+}
+/// Response message for RestartAgent.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestartAgentResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+}
 /// Request message for GetAgent.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetAgentRequest {}
@@ -15127,7 +15202,8 @@ pub mod admin_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Describes the answering agent, and manages the cluster database: settings, backup and restore.
+    /// Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    /// and restore.
     #[derive(Debug, Clone)]
     pub struct AdminServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -15358,6 +15434,65 @@ pub mod admin_service_client {
                 .insert(GrpcMethod::new("quorate.v1.AdminService", "Restore"));
             self.inner.client_streaming(req, path, codec).await
         }
+        /// Returns the program that each member runs and has installed, and the features of the cluster.
+        ///
+        /// Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+        /// Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+        /// member.
+        pub async fn get_upgrade(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetUpgradeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetUpgradeResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AdminService/GetUpgrade",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AdminService", "GetUpgrade"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+        /// to other nodes unless the node is in maintenance.
+        ///
+        /// Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+        /// Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+        /// the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+        pub async fn restart_agent(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RestartAgentRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestartAgentResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AdminService/RestartAgent",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AdminService", "RestartAgent"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -15438,8 +15573,34 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<tonic::Streaming<super::RestoreRequest>>,
         ) -> std::result::Result<tonic::Response<super::RestoreResponse>, tonic::Status>;
+        /// Returns the program that each member runs and has installed, and the features of the cluster.
+        ///
+        /// Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+        /// Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+        /// member.
+        async fn get_upgrade(
+            &self,
+            request: tonic::Request<super::GetUpgradeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetUpgradeResponse>,
+            tonic::Status,
+        >;
+        /// Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+        /// to other nodes unless the node is in maintenance.
+        ///
+        /// Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+        /// Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+        /// the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+        async fn restart_agent(
+            &self,
+            request: tonic::Request<super::RestartAgentRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestartAgentResponse>,
+            tonic::Status,
+        >;
     }
-    /// Describes the answering agent, and manages the cluster database: settings, backup and restore.
+    /// Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    /// and restore.
     #[derive(Debug)]
     pub struct AdminServiceServer<T> {
         inner: Arc<T>,
@@ -15740,6 +15901,96 @@ pub mod admin_service_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AdminService/GetUpgrade" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetUpgradeSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::GetUpgradeRequest>
+                    for GetUpgradeSvc<T> {
+                        type Response = super::GetUpgradeResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetUpgradeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::get_upgrade(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetUpgradeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AdminService/RestartAgent" => {
+                    #[allow(non_camel_case_types)]
+                    struct RestartAgentSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::RestartAgentRequest>
+                    for RestartAgentSvc<T> {
+                        type Response = super::RestartAgentResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RestartAgentRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::restart_agent(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestartAgentSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -57,6 +57,7 @@ use crate::{
     store,
     tls::{ApiTls, Known, PeerTls},
     transport::{EndedHolder, Entrance, Listening},
+    upgrade,
 };
 
 /// A second signal within this time is the first one, sent twice, as some supervisors do.
@@ -89,6 +90,7 @@ pub struct Agent {
     handle: Handle,
     cancel: CancellationToken,
     stopping: CancellationToken,
+    restart: CancellationToken,
     driver: JoinHandle<Ended>,
     api: JoinHandle<Result<(), String>>,
     http: JoinHandle<()>,
@@ -154,7 +156,7 @@ impl Agent {
             problems: problems.clone(),
         };
         let level = Level::start(beginning, &cancel, &stopping);
-        let Level { handle, driver, context, traffic, ended, tunnels, admissions, findings } = level;
+        let Level { handle, driver, context, traffic, ended, tunnels, admissions, findings, restart } = level;
         if let Some((admission, calls)) = admission.zip(admissions) {
             admission.start(&context, calls, serving, &cancel);
         }
@@ -215,7 +217,7 @@ impl Agent {
             }
         });
         let leave_limit = config.timing.leave_timeout + LEAVE_SLACK;
-        Ok(Self { handle, cancel, stopping, driver, api, http, leave_limit, _socket: socket })
+        Ok(Self { handle, cancel, stopping, restart, driver, api, http, leave_limit, _socket: socket })
     }
 
     /// The way to its driver.
@@ -251,6 +253,7 @@ impl Agent {
             }
             Ended::Cancelled | Ended::Over => Ok(()),
             Ended::Outdated { newest } => Err(AgentError::Outdated { newest }),
+            Ended::Unsupported(features) => Err(AgentError::Unsupported(features)),
             Ended::StorageFailed => Err(AgentError::Disk),
         };
         self.close().await;
@@ -296,6 +299,7 @@ impl Agent {
 /// [`AgentError`], which has an exit code for each cause.
 pub async fn run(config: Config, runtimes: Runtimes<'_>) -> Result<(), AgentError> {
     let problems = Problems::default();
+    runtimes.services.spawn(upgrade::reap_inherited());
     folder::until_usable(&config.data_dir).await;
     let listeners = Listeners::bind(&config, runtimes.serving, &problems).await?;
     let mut signals = Signals::new()?;
@@ -317,7 +321,11 @@ pub async fn run(config: Config, runtimes: Runtimes<'_>) -> Result<(), AgentErro
         tracing::warn!(signal, "stopping at once");
         cancel.cancel();
     });
-    match agent.run_until(asked.cancelled_owned()).await {
+    let restart = agent.restart.clone();
+    let stop = async { asked.run_until_cancelled(restart.cancelled()).await.unwrap_or_default() };
+    match agent.run_until(stop).await {
+        // A signal during the restart stops the agent for good.
+        Ok(()) if restart.is_cancelled() && !asked.is_cancelled() => Err(AgentError::Restart),
         Err(AgentError::Outdated { newest }) => {
             let kept = store::renew(&config.data_dir, &config.cluster, &config.node_name, newest)?;
             tracing::warn!(

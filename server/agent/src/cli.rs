@@ -68,6 +68,9 @@ pub struct RunArgs {
     /// Ends with the process of this id, which must be the parent.
     #[arg(long, hide = true, value_name = "PID")]
     pub die_with_parent: Option<i32>,
+    /// Only checks the configuration, and prints version and features. A running agent asks its installed program so.
+    #[arg(long, hide = true)]
+    pub describe: bool,
 }
 
 /// For `quorated init`.

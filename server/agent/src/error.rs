@@ -3,6 +3,7 @@
 use std::{io, net::SocketAddr, process::ExitCode};
 
 use quorate_consensus::OpenError;
+use quorate_core::types::Features;
 use quorate_tls::FileError;
 
 use crate::{admission::join::JoinError, config::ConfigError, store::error::StoreError};
@@ -31,6 +32,15 @@ pub enum AgentError {
     /// The data folder was an old copy and is set aside: start the program again.
     #[error("the data folder was an old copy: start the agent again")]
     Renewed,
+    /// An operator has the agent restart: start the installed program.
+    #[error("the agent was asked to restart: start it again")]
+    Restart,
+    /// The cluster uses features that this agent does not support. The data folder is unchanged.
+    #[error(
+        "the cluster uses {0}, which this agent does not support: install the release that the other members run, and check \
+         disabled_features"
+    )]
+    Unsupported(Features),
     /// The files for TLS cannot be used.
     #[error("{key}: {source}")]
     Tls {
@@ -70,8 +80,8 @@ impl AgentError {
     #[must_use]
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
-            Self::Runtime(_) => 1,
-            Self::Config(_) | Self::Setup(_) | Self::Tls { .. } => 2,
+            Self::Runtime(_) | Self::Restart => 1,
+            Self::Config(_) | Self::Setup(_) | Self::Tls { .. } | Self::Unsupported(_) => 2,
             Self::Store(_) | Self::Database(_) | Self::Disk | Self::Outdated { .. } | Self::Renewed => 3,
             Self::Listen { .. } => 4,
             Self::Join(why) => why.exit_code(),

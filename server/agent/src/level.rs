@@ -31,6 +31,7 @@ use crate::{
     services::Ways,
     tls::PeerTls,
     transport::{AdmissionCall, EndedHolder, Entrance, Traffic, Transport, Tunnel},
+    upgrade,
 };
 
 /// Version of the program.
@@ -92,6 +93,8 @@ pub struct Level {
     pub admissions: Option<mpsc::Receiver<AdmissionCall>>,
     /// Takes more addresses of peers.
     pub findings: Sink,
+    /// Cancelled when an operator has the agent restart.
+    pub restart: CancellationToken,
 }
 
 impl Level {
@@ -126,6 +129,7 @@ impl Level {
         };
         let gate = Gate::new(handle.clone(), options, metrics.clone());
         from.serving.spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_questions())));
+        let program_questions = driver.program_questions();
         let span = match config.level {
             0 => Span::none(),
             _ => tracing::info_span!("above", cluster = config.cluster),
@@ -141,7 +145,9 @@ impl Level {
         let about = about(config, identity, from.starts);
         let context = Context::new(handle.clone(), gate, about, metrics, config.limits.max_watchers, stopping.clone());
         let context = Arc::new(context.with(problems));
-        Self { handle, driver, context, traffic, ended, tunnels, admissions, findings }
+        let restart = CancellationToken::new();
+        from.serving.spawn(upgrade::serve(context.clone(), program_questions, restart.clone()));
+        Self { handle, driver, context, traffic, ended, tunnels, admissions, findings, restart }
     }
 }
 

@@ -15,6 +15,7 @@ use quorate_agent::{
     init, logging,
     own_program::OWN_PROGRAM,
     parent,
+    upgrade::installed::{self, Description},
 };
 use quorate_processes::UNAVAILABLE;
 use rustix::process::{getpriority_process, setpriority_process};
@@ -76,6 +77,11 @@ fn unit() -> ExitCode {
 }
 
 fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
+    if args.describe {
+        let description = Description::of(&Config::load(given)?);
+        println!("{}", serde_json::to_string(&description).map_err(AgentError::runtime)?);
+        return Ok(());
+    }
     quorate_processes::runner::pass_nothing_on();
     if let Some(pid) = args.die_with_parent {
         parent::die_with(pid)?;
@@ -113,15 +119,22 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     }
     // What starts again starts with the usual one.
     let _ = setpriority_process(None, usual);
-    if matches!(ended, Err(AgentError::Renewed)) { Err(start_again()) } else { ended }
+    match ended {
+        Err(AgentError::Renewed) => Err(start_again(Path::new(OWN_PROGRAM))),
+        Err(AgentError::Restart) => {
+            tracing::error!("{}; the agent goes on with its present program", start_again(installed::path()));
+            Err(start_again(Path::new(OWN_PROGRAM)))
+        }
+        ended => ended,
+    }
 }
 
-/// This program takes its own place, with the same arguments; returns why it could not.
-fn start_again() -> AgentError {
+/// A program takes the place of this one, with the same arguments; returns why it could not.
+fn start_again(program: &Path) -> AgentError {
     let mut args = std::env::args_os();
     let name = args.next().unwrap_or_default();
-    let failed = std::process::Command::new(OWN_PROGRAM).arg0(name).args(args).exec();
-    AgentError::Runtime(format!("cannot start again: {failed}"))
+    let failed = std::process::Command::new(program).arg0(name).args(args).exec();
+    AgentError::Runtime(format!("cannot start {}: {failed}", program.display()))
 }
 
 fn check(file: &Path) -> Result<(), AgentError> {

@@ -22,8 +22,8 @@ pub use request::{
 };
 
 use crate::types::{
-    Address, ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Loss, Members, Network, NodeName, Profile,
-    Suffrage, ViewId, ViewRecord, Voter, VoterSets,
+    Address, ClusterUid, Duration, Epoch, Features, Grant, Identity, Incarnation, Loss, Members, Network, NodeName,
+    Profile, Suffrage, ViewId, ViewRecord, Voter, VoterSets,
 };
 
 /// Lowest version of the protocol this core speaks.
@@ -109,8 +109,8 @@ pub struct Hello {
     pub endpoints: Vec<(Network, Address)>,
     /// The network of this channel; the dialling end may not know it.
     pub network: Option<Network>,
-    /// Feature flags, one bit each; unknown ones are ignored.
-    pub features: u64,
+    /// The features that it supports.
+    pub features: Features,
     /// Highest incarnation that it has ever promised; zero when that is not known.
     pub promised: Incarnation,
     /// Set for the seat of a site: the epoch of the site's grant. Of two seats with one identity the higher one counts.
@@ -120,7 +120,7 @@ pub struct Hello {
 /// Why an agent does not accept a channel.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Refusal {
-    /// The version ranges do not overlap.
+    /// The version ranges do not overlap, or the agent lacks a feature that the cluster uses.
     ProtocolVersion,
     /// Different clusters.
     WrongCluster,
@@ -393,6 +393,8 @@ pub struct Report {
     pub cluster: Option<ClusterUid>,
     /// Whether the origin votes.
     pub suffrage: Suffrage,
+    /// The features that its cluster uses. Only voters report them, so that a new one causes few reports.
+    pub features_used: Features,
     /// The profile of the origin.
     pub profile: Arc<Profile>,
 }

@@ -18,6 +18,12 @@ pub struct Disk {
 }
 
 impl Disk {
+    /// The features that an agent needs to start on this disk.
+    #[must_use]
+    pub fn features_used(&self) -> quorate_core::types::Features {
+        self.synced.features_used
+    }
+
     /// A write begins.
     pub fn write(&mut self, number: u64, durable: Durable) {
         self.in_flight.push((number, durable));

@@ -4,6 +4,7 @@ mod access;
 mod clients;
 mod conn;
 mod consensus;
+mod features;
 mod operators;
 mod prompt;
 mod recovery;
@@ -310,6 +311,10 @@ impl World {
                 self.hosts[host].disk.count_from(newest);
                 self.start(host);
             }
+            Effect::Unsupported(features) => {
+                self.say(|| format!("n{host} LACKS {features}"));
+                self.crash(host);
+            }
             Effect::Departed { confirmed } => {
                 self.say(|| format!("n{host} departed, confirmed: {confirmed}"));
                 self.stop(host);
@@ -387,7 +392,9 @@ impl World {
 
     /// Starts a host's agent.
     pub fn start(&mut self, host: usize) {
-        if self.hosts[host].node.is_some() {
+        if self.hosts[host].node.is_some()
+            || !self.hosts[host].profile.features.contains(self.hosts[host].disk.features_used())
+        {
             return;
         }
         self.say(|| format!("n{host} starts"));

@@ -180,6 +180,14 @@ impl AdminService for Mock {
         Err(not_mocked())
     }
 
+    async fn get_upgrade(&self, _: Request<v1::GetUpgradeRequest>) -> Reply<v1::GetUpgradeResponse> {
+        Err(not_mocked())
+    }
+
+    async fn restart_agent(&self, _: Request<v1::RestartAgentRequest>) -> Reply<v1::RestartAgentResponse> {
+        Err(not_mocked())
+    }
+
     async fn set_setting(&self, _: Request<v1::SetSettingRequest>) -> Reply<v1::SetSettingResponse> {
         Err(not_mocked())
     }

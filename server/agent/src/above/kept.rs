@@ -18,7 +18,7 @@ use quorate_core::{
     coordination::{LogChange, Record, SavedLog},
     integration::{SavedViews, ViewMark},
     seat::{Change, Kept, next_number},
-    types::{Address, Epoch, Incarnation, NodeName, Revision, ViewRecord},
+    types::{Address, Epoch, Features, Incarnation, NodeName, Revision, ViewRecord},
     wire::Entry,
 };
 use quorate_proto::store::v1 as pb;
@@ -227,6 +227,7 @@ fn promises_out(durable: &Durable) -> pb::SeatPromises {
         promised_incarnation: durable.promised.0,
         evictions: Some(parts::evictions_out(durable.evictions.iter())),
         cluster_uid: parts::maybe_uid_out(durable.cluster),
+        features_used: durable.features_used.0,
     }
 }
 
@@ -235,6 +236,7 @@ fn promises(from: pb::SeatPromises) -> Result<Durable, WireError> {
         promised: Incarnation(from.promised_incarnation),
         evictions: parts::evictions(from.evictions.unwrap_or_default())?.into_iter().collect(),
         cluster: parts::maybe_uid("promises.cluster_uid", &from.cluster_uid)?,
+        features_used: Features(from.features_used),
     })
 }
 

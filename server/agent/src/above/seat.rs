@@ -11,7 +11,7 @@ use prost::Message;
 use quorate_core::{
     Node,
     seat::{Change, Outlet},
-    types::{Boot, Identity, Network, NodeId, Secret},
+    types::{Boot, Features, Identity, Network, NodeId, Secret},
 };
 use quorate_proto::store::v1::SeatIdentity;
 use quorate_volume::{Edit, MAX_EDITS, Shelf, Volume};
@@ -70,6 +70,14 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         Ok::<_, io::Error>((known, ledger.number_seat(epoch)?, ledger, kept))
     });
     let (known, number, ledger, kept) = opened.await.map_err(|died| died.to_string())?.map_err(in_words)?;
+    // Any agent of the site may have the next seat, so the site supports only what all of them do.
+    let members = below.handle.look(|access| access.member_features()).await.map_err(|why| why.to_string())?;
+    let features = members.into_iter().map(|(_, features)| features).fold(config.features(), Features::shared_with);
+    let lacking = kept.durable.features_used.without(config.features());
+    if !lacking.is_empty() {
+        return Err(unsupported(lacking));
+    }
+    let features = features | kept.durable.features_used;
     let (id, boot, secret) = known;
     let identity = Identity { name: config.node_name.clone(), id, boot };
     let volume = Volume::new(shelf, format!("{prefix}/disk"));
@@ -84,7 +92,8 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     );
     let council = council.await.map_err(|why| why.to_string())?;
 
-    let settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
+    let mut settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
+    Arc::make_mut(&mut settings.profile).features = features;
     let outlet = Outlet::new(&kept);
     let seed = u64::from_be_bytes(*Uuid::new_v4().as_bytes().first_chunk().unwrap_or(&[0; 8]));
     let node = Node::resume(settings, kept, seed).map_err(|why| why.to_string())?;
@@ -158,9 +167,14 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
             noted.await.map_err(|died| died.to_string())?.map_err(in_words)?;
             Err(LEFT.to_owned())
         }
+        Ok(Ended::Unsupported(lacking)) => Err(unsupported(lacking)),
         Ok(other) => Err(format!("its node ended: {other:?}")),
         Err(died) => Err(died.to_string()),
     }
+}
+
+fn unsupported(lacking: Features) -> String {
+    format!("it uses {lacking}, which not all agents of this site support: upgrade them")
 }
 
 /// Writes what the seat changes, in order, until the seat ends or the cluster refuses it.

@@ -3,13 +3,13 @@
 use std::{path::Path, sync::Arc};
 
 use quorate_core::access::{AccessMode, AccessState, Author, Credentials, Subject};
-use tokio::sync::mpsc;
+use quorate_proto::store::v1::AccessRequest;
 
 use super::{
     audit::Audit, file, keys::ServiceKeys, limits::Usage, questions, report::Report, rulebook::Rulebook, trial,
 };
 use crate::{
-    driver::{AccessQuestion, Handle},
+    driver::{Handle, Questions},
     metrics::Metrics,
 };
 
@@ -57,7 +57,7 @@ impl Gate {
     }
 
     /// The work beside the calls. It never ends.
-    pub fn run(self: Arc<Self>, asked: mpsc::Receiver<AccessQuestion>) -> impl Future<Output = ()> + Send {
+    pub fn run(self: Arc<Self>, asked: Questions<AccessRequest>) -> impl Future<Output = ()> + Send {
         // It must see changes from before its first poll.
         let keep = self.options.folder.clone().map(|folder| file::keep(folder, self.rules.watch()));
         async move {

@@ -121,9 +121,9 @@ impl Rulebook {
         }
         let begun = Instant::now();
         let answer = questions::ask_leader(&self.handle, Question::AfterRevision(self.get().revision)).await;
-        let answered = answer.is_ok();
+        let answered = answer.is_some();
         *asked = Some((begun, answered));
-        match answer.ok().and_then(|answer| answer.access).map(records::state) {
+        match answer.and_then(|answer| answer.access).map(records::state) {
             Some(Ok(rules)) => self.offer(&Arc::new(rules)),
             Some(Err(why)) => tracing::error!("the access rules of the leader cannot be read: {why}"),
             None => {}

@@ -75,6 +75,10 @@ pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems
 
 async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Result<Opened, AgentError> {
     let (store, identity, durable) = Store::open(&config.data_dir, &config.cluster, &config.node_name)?;
+    let lacking = durable.features_used.without(config.features());
+    if !lacking.is_empty() {
+        return Err(AgentError::Unsupported(lacking));
+    }
     // A new identity has not voted yet, whatever cluster it is to join.
     let has_voted = durable.cluster.is_some() && store.starts() > 1;
     let lease = config.quorum.lease;

@@ -100,6 +100,7 @@ impl AboveDraft {
             cluster: self.cluster,
             node_name: name,
             data_dir: Some(Text(below.data_dir.join("above"))),
+            disabled_features: below.disabled_features.clone(),
             api: ApiDraft {
                 listen: Some(Text(below.api_listen)),
                 advertise: below.api_advertise.clone().map(Text),

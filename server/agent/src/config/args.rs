@@ -27,6 +27,9 @@ pub struct SettingsArgs {
     /// Folder for the node's identity [default: /var/lib/quorate]
     #[arg(long, env = "QUORATE_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<String>,
+    /// A feature that the cluster must not start to use, so that a downgrade stays possible; may be given several times
+    #[arg(long, env = "QUORATE_DISABLE_FEATURE", value_name = "FEATURE", value_delimiter = ',')]
+    pub disable_feature: Vec<String>,
     /// Where the gRPC API listens [default: 127.0.0.1:7401]
     #[arg(long, env = "QUORATE_API_LISTEN", value_name = "ADDR")]
     pub api_listen: Option<String>,
@@ -276,6 +279,7 @@ pub(super) fn apply(given: &ArgMatches, draft: &mut Draft, origins: &mut Origins
     put.one("cluster", "cluster", &mut draft.cluster)?;
     put.one("node_name", "node_name", &mut draft.node_name)?;
     put.one("data_dir", "data_dir", &mut draft.data_dir)?;
+    put.texts("disable_feature", "disabled_features", &mut draft.disabled_features);
     put.one("api_listen", "api.listen", &mut draft.api.listen)?;
     put.one("api_advertise", "api.advertise", &mut draft.api.advertise)?;
     put.texts("api_allowed_host", "api.allowed_hosts", &mut draft.api.allowed_hosts);

@@ -35,6 +35,8 @@ pub(super) struct Draft {
     pub(super) cluster: Slot<String>,
     pub(super) node_name: Slot<NodeName>,
     pub(super) data_dir: Slot<PathBuf>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) disabled_features: Vec<String>,
     pub(super) api: ApiDraft,
     pub(super) access: AccessDraft,
     pub(super) http: HttpDraft,
@@ -229,6 +231,7 @@ impl From<&Config> for Draft {
             cluster: some(&config.cluster),
             node_name: some(&config.node_name),
             data_dir: some(&config.data_dir),
+            disabled_features: config.disabled_features.clone(),
             api: ApiDraft {
                 listen: some(&config.api_listen),
                 advertise: config.api_advertise.clone().map(Text),

@@ -27,6 +27,7 @@ mod value;
 use std::path::{Path, PathBuf};
 
 use clap::ArgMatches;
+use quorate_core::types::Features;
 
 pub use self::{
     access::AccessConfig,
@@ -96,7 +97,11 @@ impl Config {
     /// What is allowed but looks like a mistake, one sentence each.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        check::warnings(self)
+        // No error: the name may be that of a later release, from which this agent was downgraded.
+        let unknown = self.disabled_features.iter().filter(|name| Features::named(name).is_none());
+        let known = Features::known();
+        let unknown = unknown.map(|name| format!("disabled_features has {name:?}, but this release has only {known}"));
+        check::warnings(self).into_iter().chain(unknown).collect()
     }
 }
 

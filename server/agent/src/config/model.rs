@@ -11,7 +11,7 @@ use std::{
 use quorate_core::{
     Settings,
     settings::Limits,
-    types::{Address, Candidacy, Identity, Network, NodeName, Profile, Secret},
+    types::{Address, Candidacy, Features, Identity, Network, NodeName, Profile, Secret},
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,8 @@ pub struct Config {
     pub node_name: NodeName,
     /// Folder that holds the node's identity. One agent at a time uses it.
     pub data_dir: PathBuf,
+    /// Names of features that this agent does not support, so that the cluster does not start to use them.
+    pub disabled_features: Vec<String>,
     /// Where the public gRPC API listens.
     pub api_listen: SocketAddr,
     /// Where clients reach the API, as `host:port`, when that differs from `api_listen`.
@@ -233,6 +235,15 @@ pub enum LogFormat {
 }
 
 impl Config {
+    /// The features that this agent supports.
+    #[must_use]
+    pub fn features(&self) -> Features {
+        self.disabled_features
+            .iter()
+            .filter_map(|name| Features::named(name))
+            .fold(Features::known(), Features::without)
+    }
+
     /// What the core is told.
     #[must_use]
     pub fn settings(&self, identity: Identity) -> Settings {
@@ -251,7 +262,7 @@ impl Config {
             redial_max: timing.redial_max,
             lease: self.quorum.lease,
             voter_grace: self.quorum.voter_grace,
-            profile: Arc::new(profile(&self.quorum, &self.labels)),
+            profile: Arc::new(profile(&self.quorum, &self.labels, self.features())),
             slack: defaults(self.level).slack,
             secret: Secret(*uuid::Uuid::new_v4().as_bytes()),
             history: limits.history,
@@ -263,8 +274,9 @@ impl Config {
 }
 
 /// What the node says of itself.
-fn profile(quorum: &QuorumConfig, labels: &BTreeMap<String, String>) -> Profile {
+fn profile(quorum: &QuorumConfig, labels: &BTreeMap<String, String>, features: Features) -> Profile {
     Profile {
+        features,
         candidacy: quorum.vote,
         bootstrap_expect: u32::try_from(quorum.bootstrap_expect).unwrap_or(0),
         labels: labels.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),

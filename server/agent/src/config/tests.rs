@@ -315,11 +315,13 @@ fn every_flag_reaches_its_key() {
         "--max-requests=39",
         "--log-level=debug",
         "--log-format=json",
+        "--disable-feature=tickets",
     ];
     let written = flags(&given).unwrap().to_toml();
     let expected = r#"cluster = "c2"
 node_name = "n1"
 data_dir = "/d"
+disabled_features = ["tickets"]
 
 [api]
 listen = "10.0.0.1:1"

@@ -61,9 +61,8 @@ impl Leader {
                 None => Err(pb::AdmissionRefusal::NotConfigured),
             })),
             // A request of a later version is not done here; another node may know it. The driver answers for recovery.
-            Some(Asked::Read(_) | Asked::Recovery(_) | Asked::Values(_) | Asked::Access(_)) | None => {
-                Answered::NotLeader(true)
-            }
+            Some(Asked::Read(_) | Asked::Recovery(_) | Asked::Values(_) | Asked::Access(_) | Asked::Program(_))
+            | None => Answered::NotLeader(true),
         }
     }
 

@@ -6,7 +6,7 @@ use prost::Message;
 use quorate_consensus::Machine;
 use quorate_core::{
     database::{Applied, Database, EPOCHS_SKIPPED, RecordKind, Rules},
-    types::{NodeName, WallTime},
+    types::{Features, NodeName, WallTime},
 };
 use quorate_proto::store::v1::{self as pb, change::Kind};
 
@@ -168,6 +168,11 @@ impl Machine for Keeper {
     }
 
     fn apply(&mut self, index: u64, change: &[u8]) -> io::Result<Vec<u8>> {
+        // Later entries may mean more than this release can read. The agent stops, and leaves them to a later release.
+        let lacking = self.database.rules.features.without(Features::known());
+        if !lacking.is_empty() {
+            return Err(io::Error::new(io::ErrorKind::Unsupported, format!("the cluster uses {lacking}")));
+        }
         let unknown = |why: records::RecordError| {
             tracing::error!("the log has a change that this version does not know, so upgrade the agent: {why}");
             records::applied_out(Applied::Unknown)
@@ -239,6 +244,17 @@ mod tests {
     use quorate_core::access::AccessState;
 
     use super::*;
+
+    #[test]
+    fn g3_no_entry_is_applied_after_a_feature_of_a_later_release() {
+        let mut keeper = Keeper::default();
+        let change = |kind| pb::Change { unix_millis: 1, author: None, kind: Some(kind) }.encode_to_vec();
+        let setting = change(Kind::VoterGrace(pb::VoterGrace { millis: 5000 }));
+        keeper.apply(1, &change(Kind::Features(Features::known().0))).unwrap();
+        keeper.apply(2, &setting).unwrap();
+        keeper.apply(3, &change(Kind::Features(1 << 63))).unwrap();
+        assert!(keeper.apply(4, &setting).unwrap_err().to_string().contains("feature-63"));
+    }
 
     #[test]
     fn a6_a_change_that_older_rules_allowed_has_no_effect() {

@@ -10,7 +10,7 @@ use quorate_core::{
         values::Outcome,
     },
     integration::Evictions,
-    types::{Duration, Epoch, NodeName, ServiceName, Slot, VoterPolicy, WallTime, service::Service},
+    types::{Duration, Epoch, Features, NodeName, ServiceName, Slot, VoterPolicy, WallTime, service::Service},
 };
 use quorate_proto::store::v1::{
     self as pb, applied::Kind as AppliedKind, catalog_edit::Kind as Edited, change::Kind, record::Kind as Recorded,
@@ -52,6 +52,7 @@ pub fn change_out(change: &Change) -> Vec<u8> {
             })
         }
         ChangeKind::Access(state) => Kind::Access(access::state_out(state)),
+        ChangeKind::Features(features) => Kind::Features(features.0),
         ChangeKind::Policy(policy) => Kind::Policy(policy_out(policy)),
         ChangeKind::VoterGrace(grace) => Kind::VoterGrace(grace_out(*grace)),
         ChangeKind::Evictions(entries) => Kind::Evictions(parts::evictions_out(entries.iter())),
@@ -79,6 +80,7 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
             primary: parts::identity("grant.holder", from.holder)?,
             views: from.views.into_iter().map(parts::view).collect::<Result<_, _>>()?,
         },
+        Kind::Features(bits) => ChangeKind::Features(Features(bits)),
         Kind::Policy(from) => ChangeKind::Policy(policy(from)?),
         Kind::VoterGrace(from) => ChangeKind::VoterGrace(grace(from)),
         Kind::Evictions(from) => ChangeKind::Evictions(parts::evictions(from)?),
@@ -143,7 +145,7 @@ pub fn values_out(outcome: &Outcome) -> Vec<u8> {
 #[must_use]
 pub fn database_out(database: &Database) -> pb::Database {
     let Database { grant, epoch, rules, history, refusals, revision } = database;
-    let Rules { policy, voter_grace, evictions, least_epoch, longest_ttl, catalog, access } = rules;
+    let Rules { policy, voter_grace, evictions, least_epoch, longest_ttl, catalog, access, features } = rules;
     pb::Database {
         epoch: epoch.0,
         regime: grant.as_ref().map(parts::grant_out),
@@ -159,6 +161,7 @@ pub fn database_out(database: &Database) -> pb::Database {
         restore: None,
         values_revision: 0,
         registry: None,
+        features: features.0,
         longest_ttl_millis: millis(*longest_ttl),
         catalog: Some(catalog_out(catalog)),
     }
@@ -175,6 +178,7 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
         voter_grace: from.voter_grace.and_then(grace),
         evictions: Evictions::new(parts::evictions(from.evictions.unwrap_or_default())?),
         access: Arc::new(from.access.map(access::state).transpose().map_err(RecordError::Access)?.unwrap_or_default()),
+        features: Features(from.features),
         least_epoch: Epoch(from.least_epoch),
         longest_ttl: Duration::from_millis(from.longest_ttl_millis),
         catalog: Arc::new(catalog(from.catalog.unwrap_or_default())?),

@@ -66,6 +66,7 @@ pub fn answer(reply: Reply) -> Answer {
             | Answered::Recovery(_)
             | Answered::Values(_)
             | Answered::Access(_)
+            | Answered::Program(_)
             | Answered::Outdated(_)
             | Answered::Admission(_),
         )

@@ -8,7 +8,7 @@ use quorate_core::{
     coordination::{News, Reply, State, Update},
     recovery::Recovery,
     settings::Limits,
-    types::{Duration, Epoch, Now, Path, Revision, SessionId, service::LossTimes},
+    types::{Duration, Epoch, Features, NodeName, Now, Path, Revision, SessionId, service::LossTimes},
 };
 use quorate_values::Usage;
 use tokio::sync::{broadcast, mpsc};
@@ -95,6 +95,18 @@ impl<'a> Access<'a> {
     #[must_use]
     pub fn recovery(&self) -> &'a Recovery {
         self.node.recovers()
+    }
+
+    /// The features that the cluster uses.
+    #[must_use]
+    pub fn features_used(&self) -> Features {
+        self.node.features_used()
+    }
+
+    /// The members, each with the features that it supports.
+    #[must_use]
+    pub fn member_features(&self) -> Vec<(NodeName, Features)> {
+        self.node.member_features()
     }
 
     /// Whether this node has copies of the cluster database and the durable values that are kept up to date: it votes.

@@ -192,6 +192,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             | Request::Join { .. }
             | Request::Acknowledge { .. }
             | Request::Part { .. }
+            | Request::Tickets(_)
             | Request::Look(_) => unreachable!("nothing of quorum is faked"),
             // Nobody leads.
             Request::Ask { .. } => {}

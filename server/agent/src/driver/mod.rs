@@ -12,7 +12,6 @@
 //!   handles ----+
 //! ```
 
-mod access;
 mod cluster_event;
 mod coordination;
 mod events;
@@ -21,6 +20,7 @@ pub(crate) mod fake;
 mod handle;
 mod keep;
 mod notes;
+mod questions;
 mod recovery;
 mod seen;
 mod timers;
@@ -37,18 +37,18 @@ use quorate_core::{
     coordination::Update,
     recovery::MAX_PARTICIPANTS,
     status::{ChannelState, NodeStatus, ViewStatus},
-    types::{Address, ClusterUid, Identity, Network, NodeName},
+    types::{Address, ClusterUid, Features, Identity, Network, NodeName},
 };
 use quorate_processes::Moment;
-use quorate_proto::store::v1::{RecoveryRequest, leader_request::Kind as Asked};
+use quorate_proto::store::v1::{AccessRequest, ProgramRequest, RecoveryRequest, leader_request::Kind as Asked};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-pub use access::AccessQuestion;
 pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
 pub use coordination::{Access, Call, Committed};
 pub use handle::{Departure, Handle, HandleError, HeldTicket, Participation};
 pub use keep::{Keep, Leading, Reign, Site};
+pub use questions::Questions;
 pub use seen::Seen;
 pub use writer::Writer;
 
@@ -57,6 +57,7 @@ use self::{
     events::EventLog,
     handle::Request,
     keep::Told,
+    questions::Answerer,
     recovery::{Asker, Desk},
     timers::Timers,
 };
@@ -116,6 +117,8 @@ pub enum Ended {
         /// Its number.
         newest: u64,
     },
+    /// The cluster uses these features, which the node does not support.
+    Unsupported(Features),
     /// It was told to stop at once.
     Cancelled,
     /// Nothing can be made durable any more.
@@ -152,10 +155,12 @@ pub struct Driver<T> {
     committed: watch::Sender<Committed>,
     /// The revision of the access rules in the coordination log.
     rules_revision: watch::Sender<u64>,
-    access: mpsc::Sender<AccessQuestion>,
+    access: Answerer<AccessRequest>,
+    program: Answerer<ProgramRequest>,
     leading: watch::Sender<Option<Leading>>,
     next_ticket: u64,
-    outdated: Option<u64>,
+    /// Why the core cannot go on.
+    unfit: Option<Ended>,
     effects: Vec<Effect>,
     view: watch::Sender<ViewStatus>,
     departure: watch::Sender<Departure>,
@@ -201,8 +206,9 @@ impl<T: Connections> Driver<T> {
             leading,
             rules_revision,
             access: mpsc::channel(1).0,
+            program: mpsc::channel(1).0,
             next_ticket: 1,
-            outdated: None,
+            unfit: None,
             effects: Vec::new(),
             view,
             departure,
@@ -234,8 +240,8 @@ impl<T: Connections> Driver<T> {
             if let Departure::Departed { confirmed } = *self.departure.borrow() {
                 break Ended::Departed { confirmed };
             }
-            if let Some(newest) = self.outdated {
-                break Ended::Outdated { newest };
+            if let Some(ended) = self.unfit {
+                break ended;
             }
             let due = self.timers.next();
             tokio::select! {
@@ -274,7 +280,7 @@ impl<T: Connections> Driver<T> {
         // Callers still waiting learn that nobody answers any more; the last frames and the last write get out.
         drop((self.requests, self.commands, self.asks, self.lines));
         match ended {
-            Ended::Departed { .. } | Ended::Outdated { .. } => {
+            Ended::Departed { .. } | Ended::Outdated { .. } | Ended::Unsupported(_) => {
                 tokio::join!(self.transport.shutdown(), self.keep.finish(), self.council.close());
             }
             Ended::Cancelled | Ended::StorageFailed | Ended::Over => {
@@ -402,7 +408,8 @@ impl<T: Connections> Driver<T> {
                     self.lines.remove(&ticket);
                 }
             }
-            Effect::Outdated { newest } => self.outdated = Some(newest),
+            Effect::Outdated { newest } => self.unfit = Some(Ended::Outdated { newest }),
+            Effect::Unsupported(features) => self.unfit = Some(Ended::Unsupported(features)),
             Effect::Departed { confirmed } => {
                 self.departure.send_replace(Departure::Departed { confirmed });
             }
@@ -486,7 +493,8 @@ impl<T: Connections> Driver<T> {
             (Some(Asked::Recovery(RecoveryRequest { kind: Some(request) })), asker) => {
                 self.serve_recovery(request, asker);
             }
-            (Some(Asked::Access(request)), asker) => self.serve_access(request, asker),
+            (Some(Asked::Access(request)), asker) => self.pass_on(&self.access, request, asker),
+            (Some(Asked::Program(request)), asker) => self.pass_on(&self.program, request, asker),
             (Some(Asked::Values(request)), asker) => self.serve_values(request, asker),
             (_, Asker::Node { name, number }) => self.council.serve(name, number, body),
             (_, Asker::Here(reply)) => self.council.serve_here(body, reply),

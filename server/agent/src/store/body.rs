@@ -3,7 +3,7 @@
 use prost::Message;
 use quorate_core::{
     Durable,
-    types::{ClusterUid, Incarnation, NodeId, NodeName},
+    types::{ClusterUid, Features, Incarnation, NodeId, NodeName},
     wire::Eviction,
 };
 
@@ -37,6 +37,8 @@ struct BodyMessage {
     cluster_uid: Vec<u8>,
     #[prost(uint64, tag = "8")]
     born: u64,
+    #[prost(uint64, tag = "9")]
+    features_used: u64,
 }
 
 #[derive(Message)]
@@ -66,6 +68,7 @@ impl Body {
             node_id: self.node_id.0.to_vec(),
             boot_count: self.boot_count,
             born: self.born,
+            features_used: self.durable.features_used.0,
             promised: self.durable.promised.0,
             evictions: evictions.collect(),
             cluster_uid: self.durable.cluster.map(|cluster| cluster.0.to_vec()).unwrap_or_default(),
@@ -95,6 +98,7 @@ impl Body {
                 promised: Incarnation(message.promised),
                 evictions: evictions.collect::<Result<_, String>>()?,
                 cluster,
+                features_used: Features(message.features_used),
             },
         })
     }

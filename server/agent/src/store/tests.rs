@@ -27,6 +27,7 @@ fn sample() -> Durable {
         promised: Incarnation(u64::MAX),
         evictions: vec![eviction(name("n2"), true), eviction(name("n3"), false)],
         cluster: Some(ClusterUid([9; 16])),
+        features_used: quorate_core::types::Features(5),
     }
 }
 

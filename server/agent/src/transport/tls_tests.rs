@@ -94,7 +94,7 @@ fn hello(node: &str) -> Hello {
         identity,
         endpoints: Vec::new(),
         network: None,
-        features: 0,
+        features: <_>::default(),
         seat: None,
     }
 }

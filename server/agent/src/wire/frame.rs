@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_core::{
-    types::{Duration, Epoch, Incarnation, Network},
+    types::{Duration, Epoch, Features, Incarnation, Network},
     wire::{Beat, Frame, Hello},
 };
 use quorate_proto::peer::v1::{self as pb, frame::Kind};
@@ -122,7 +122,7 @@ fn hello_out(hello: &Hello) -> pb::Hello {
         identity: Some(identity_out(&hello.identity)),
         endpoints: endpoints_out(&hello.endpoints),
         network: hello.network.as_ref().map(Network::to_string).unwrap_or_default(),
-        features: hello.features,
+        features: hello.features.0,
         cluster_uid: maybe_uid_out(hello.uid),
         promised: hello.promised.0,
         site_epoch: hello.seat.map(|epoch| epoch.0),
@@ -137,7 +137,7 @@ fn hello(from: pb::Hello) -> Result<Hello, WireError> {
         identity: identity("hello.identity", from.identity)?,
         endpoints: endpoints(from.endpoints)?,
         network: network("hello.network", &from.network)?,
-        features: from.features,
+        features: Features(from.features),
         uid: maybe_uid("hello.cluster_uid", &from.cluster_uid)?,
         promised: Incarnation(from.promised),
         seat: from.site_epoch.map(Epoch),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_core::{
-    types::{Duration, Incarnation, NodeName},
+    types::{Duration, Features, Incarnation, NodeName},
     wire::{Eviction, Payload, Proposal, Report, Stamp, Unreached},
 };
 use quorate_proto::peer::v1::{self as pb, payload::Kind};
@@ -142,6 +142,8 @@ fn report_out(report: &Report) -> pb::Report {
         candidacy: quorum::candidacy_out(report.profile.candidacy),
         bootstrap_expect: report.profile.bootstrap_expect,
         labels: quorum::labels_out(&report.profile.labels),
+        features: report.profile.features.0,
+        features_used: report.features_used.0,
     }
 }
 
@@ -162,7 +164,8 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
         unresponsive: names("report.unresponsive", from.unresponsive)?,
         cluster: quorum::maybe_uid("report.cluster_uid", &from.cluster_uid)?,
         suffrage: quorum::suffrage(from.suffrage)?,
-        profile: Arc::new(quorum::profile(from.candidacy, from.bootstrap_expect, from.labels)?),
+        profile: Arc::new(quorum::profile(from.candidacy, from.bootstrap_expect, from.labels, from.features)?),
+        features_used: Features(from.features_used),
     }))
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
-    types::{Candidacy, ClusterUid, Duration, Epoch, Grant, NodeId, Profile, Suffrage, Voter, VoterSets},
+    types::{Candidacy, ClusterUid, Duration, Epoch, Features, Grant, NodeId, Profile, Suffrage, Voter, VoterSets},
     wire::{Validity, Vote, Word},
 };
 use quorate_proto::peer::v1::{self as pb, quorum_word::Word as Kind};
@@ -187,12 +187,17 @@ pub(super) fn labels(from: Vec<pb::Label>) -> Result<Vec<(String, String)>, Wire
     list("labels", from, |from| Ok((text("label.key", from.key)?, text("label.value", from.value)?)))
 }
 
-pub(super) fn profile(candidacy: i32, bootstrap_expect: u32, labels: Vec<pb::Label>) -> Result<Profile, WireError> {
+pub(super) fn profile(
+    candidacy: i32,
+    bootstrap_expect: u32,
+    labels: Vec<pb::Label>,
+    features: u64,
+) -> Result<Profile, WireError> {
     let candidacy = match pb::Candidacy::try_from(candidacy) {
         Ok(pb::Candidacy::Unspecified) => Candidacy::Auto,
         Ok(pb::Candidacy::Never) => Candidacy::Never,
         Ok(pb::Candidacy::Witness) => Candidacy::Witness,
         Err(_) => return Err(WireError::Unknown { field: "report.candidacy", value: i64::from(candidacy) }),
     };
-    Ok(Profile { candidacy, bootstrap_expect, labels: self::labels(labels)? })
+    Ok(Profile { candidacy, bootstrap_expect, labels: self::labels(labels)?, features: Features(features) })
 }

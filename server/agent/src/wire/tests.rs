@@ -8,8 +8,9 @@ use proptest::prelude::*;
 use prost::Message;
 use quorate_core::{
     types::{
-        Address, Boot, Candidacy, Cause, CauseKind, ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Loss,
-        Member, Network, NodeId, NodeName, Profile, Sighting, Suffrage, ViewId, ViewRecord, Voter, VoterSets, WallTime,
+        Address, Boot, Candidacy, Cause, CauseKind, ClusterUid, Duration, Epoch, Features, Grant, Identity,
+        Incarnation, Loss, Member, Network, NodeId, NodeName, Profile, Sighting, Suffrage, ViewId, ViewRecord, Voter,
+        VoterSets, WallTime,
     },
     wire::{
         Beat, Eviction, Frame, Goodbye, Hello, Payload, Proposal, Refusal, RejectReason, Report, Stamp, Unreached,
@@ -52,7 +53,7 @@ fn hello(network_name: Option<&str>) -> Hello {
         identity: identity("n1"),
         endpoints: endpoints(),
         network: network_name.map(network),
-        features: u64::MAX,
+        features: Features(u64::MAX),
         promised: Incarnation(5),
         seat: Some(Epoch(7)),
         uid: network_name.map(|_| ClusterUid([5; 16])),
@@ -124,10 +125,12 @@ fn report() -> Arc<Report> {
         unresponsive: vec![name("n5")],
         cluster: Some(ClusterUid([3; 16])),
         suffrage: Suffrage::Witness,
+        features_used: Features(1 << 40),
         profile: Arc::new(Profile {
             candidacy: Candidacy::Witness,
             bootstrap_expect: 3,
             labels: vec![("rack".into(), "7".into()), ("zone".into(), "a".into())],
+            features: Features(u64::MAX),
         }),
     })
 }

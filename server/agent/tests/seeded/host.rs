@@ -217,7 +217,7 @@ impl Host {
 
     /// Holds and waits are kept short, so that the end of a run need not wait for long ones.
     fn settings(&self, identity: &Identity) -> Settings {
-        let profile = Profile { candidacy: Candidacy::Auto, bootstrap_expect: self.plan.expect, labels: Vec::new() };
+        let profile = Profile { candidacy: Candidacy::Auto, bootstrap_expect: self.plan.expect, ..Profile::default() };
         Settings {
             damping_min: Duration::from_secs(1),
             damping_max: Duration::from_secs(4),

@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeMap, format, string::String, sync::Arc};
 
 use crate::{
-    types::{Boot, ClusterUid, Epoch, Identity, Incarnation, NodeId, NodeName, ViewRecord},
+    types::{Boot, ClusterUid, Epoch, Features, Identity, Incarnation, NodeId, NodeName, ViewRecord},
     wire::{Hello, MAX_VERSION, MIN_VERSION, Refusal},
 };
 
@@ -21,6 +21,8 @@ pub struct Gate {
     pub evicted: BTreeMap<NodeName, String>,
     /// The view: its members hold their names.
     pub view: Option<Arc<ViewRecord>>,
+    /// The features that the cluster uses.
+    pub features_used: Features,
     /// Whether this node is on its way out.
     pub leaving: bool,
     /// Whether this node has quorum.
@@ -44,7 +46,8 @@ impl Gate {
     /// The gate of a node.
     pub fn new(cluster: Arc<str>, me: Identity) -> Self {
         let (evicted, past, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { cluster, me, uid: None, evicted, view: None, leaving: false, granted: false, past, seats }
+        let features_used = Features::default();
+        Self { cluster, me, uid: None, evicted, view: None, features_used, leaving: false, granted: false, past, seats }
     }
 
     /// Another view was installed here.
@@ -103,6 +106,11 @@ impl Gate {
                 "there are two clusters {name:?}, with uids {theirs} and {ours}: they were formed separately and never merge"
             );
             return Err((Refusal::ForeignCluster, text));
+        }
+        let lacking = self.features_used.without(hello.features);
+        if !lacking.is_empty() {
+            let text = format!("the cluster uses {lacking}, which {} does not support: upgrade it", peer.name);
+            return Err((Refusal::ProtocolVersion, text));
         }
         if *peer == self.me {
             return Err((Refusal::Myself, String::from("the address belongs to this agent itself")));
@@ -202,7 +210,7 @@ mod tests {
             identity,
             endpoints: vec![],
             network: None,
-            features: 0,
+            features: crate::types::Features::known(),
             seat: None,
         }
     }

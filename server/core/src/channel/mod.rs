@@ -93,7 +93,7 @@ impl Channels {
             identity: settings.identity.clone(),
             endpoints: settings.endpoints.clone(),
             network: None,
-            features: 0,
+            features: settings.profile.features,
             seat: settings.seat,
         };
         Self {

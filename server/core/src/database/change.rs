@@ -5,7 +5,7 @@ use alloc::{sync::Arc, vec::Vec};
 use crate::{
     access::AccessState,
     database::catalog::{Edit, Finished},
-    types::{Duration, Epoch, Identity, NodeName, Slot, ViewId, ViewRecord, VoterPolicy, WallTime},
+    types::{Duration, Epoch, Features, Identity, NodeName, Slot, ViewId, ViewRecord, VoterPolicy, WallTime},
     wire::Eviction,
 };
 
@@ -45,6 +45,8 @@ pub enum ChangeKind {
     },
     /// Replace the access rules. No effect unless they have the revision before this one.
     Access(Arc<AccessState>),
+    /// The cluster uses these features from now on.
+    Features(Features),
     /// A task has done its work.
     Finished {
         /// The instance, and its node if the task runs on every node.

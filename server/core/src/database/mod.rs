@@ -16,7 +16,7 @@ pub use record::{History, MAX_HISTORY_BYTES, MAX_NAMES, MAX_RECORDS, MAX_REFUSAL
 use crate::{
     access::{AccessState, Author},
     integration::Evictions,
-    types::{Duration, Epoch, Grant, ViewRecord, VoterPolicy, WallTime},
+    types::{Duration, Epoch, Features, Grant, ViewRecord, VoterPolicy, WallTime},
     wire::Eviction,
 };
 
@@ -57,6 +57,8 @@ pub struct Rules {
     pub catalog: Arc<Catalog>,
     /// Who may do what.
     pub access: Arc<AccessState>,
+    /// The features that the cluster uses.
+    pub features: Features,
 }
 
 impl Database {
@@ -101,6 +103,12 @@ impl Database {
                     self.note_by(wall, RecordKind::Action(format!("{ACCESS}{}", changes.join("; "))), author.clone());
                 }
                 self.rules.access = next;
+            }
+            ChangeKind::Features(features) => {
+                for one in features.without(self.rules.features).each() {
+                    self.note_by(wall, RecordKind::Action(format!("feature {one} started")), author.clone());
+                }
+                self.rules.features = self.rules.features | features;
             }
             ChangeKind::Finished { finished, version } => {
                 Arc::make_mut(&mut self.rules.catalog).finish(finished, version);

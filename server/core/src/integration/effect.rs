@@ -3,7 +3,9 @@
 use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 
 use crate::{
-    types::{Address, ClusterUid, Duration, Identity, Incarnation, Instant, Network, NodeName, ViewId, ViewRecord},
+    types::{
+        Address, ClusterUid, Duration, Features, Identity, Incarnation, Instant, Network, NodeName, ViewId, ViewRecord,
+    },
     wire::{Eviction, Payload},
 };
 
@@ -27,7 +29,11 @@ pub enum Effect {
         evictions: Vec<Eviction>,
         /// The cluster this node has become part of.
         cluster: Option<ClusterUid>,
+        /// The features that this cluster uses.
+        features_used: Features,
     },
+    /// The cluster uses more features than before: these.
+    FeaturesUsed(Features),
     /// The needed links, with the addresses of their peers and the nodes that may relay.
     Want {
         /// The peers.

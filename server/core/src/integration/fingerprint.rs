@@ -17,6 +17,7 @@ impl Hash for Integration {
             cluster,
             founding,
             suffrage,
+            features_used,
             profile: _,
             detect_timeout: _,
             heartbeat: _,
@@ -63,7 +64,7 @@ impl Hash for Integration {
         } = self;
         let looked = looked_at.as_ref() == Some(&self.map_inputs());
         (me, peers, reports, marks, unconnected, evictions, unresponsive, sought, watched).hash(state);
-        (cluster, founding, suffrage).hash(state);
+        (cluster, founding, suffrage, features_used).hash(state);
         (form_until, expected, urgent, silences_until, batch_due, leaving, departed).hash(state);
         (current, in_view, stable, promised, writes, durable, history, foreign).hash(state);
         (looked, map, order, stage, passed_over, resuming).hash(state);

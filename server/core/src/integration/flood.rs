@@ -52,6 +52,9 @@ impl Integration {
             if report.origin.name == self.me.name {
                 continue;
             }
+            if report.cluster.is_some() && report.cluster == self.cluster {
+                self.use_features(now, report.features_used, out);
+            }
             let origin = report.origin.clone();
             match self.reports.take(report, Some(from)) {
                 Taken::Old => {}
@@ -167,7 +170,8 @@ mod tests {
 
     /// `n0`, which has a link to each of `links` others.
     fn node(links: usize) -> Integration {
-        let mut node = Integration::new(&Settings::new("c", identity(0), vec![]), Incarnation(0), vec![], None);
+        let mut node =
+            Integration::new(&Settings::new("c", identity(0), vec![]), Incarnation(0), vec![], None, <_>::default());
         for other in (1..=links).map(identity) {
             node.peers.insert(other.name.clone(), Peer { close: node.is_close(&other), ..Peer::new(other, true) });
         }

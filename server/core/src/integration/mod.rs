@@ -37,8 +37,8 @@ use crate::{
     settings::Settings,
     status::ViewState,
     types::{
-        Address, ClusterUid, Duration, History, Identity, Incarnation, Instant, Loss, Network, NodeName, Now, Profile,
-        Suffrage, ViewId, ViewRecord,
+        Address, ClusterUid, Duration, Features, History, Identity, Incarnation, Instant, Loss, Network, NodeName, Now,
+        Profile, Suffrage, ViewId, ViewRecord,
     },
     wire::{Eviction, Hello, Payload, Report, Unreached},
 };
@@ -102,6 +102,7 @@ pub struct Integration {
     cluster: Option<ClusterUid>,
     founding: Option<ClusterUid>,
     suffrage: Suffrage,
+    features_used: Features,
     profile: Arc<Profile>,
     detect_timeout: Duration,
     heartbeat: Duration,
@@ -168,6 +169,7 @@ impl Integration {
         promised: Incarnation,
         evictions: Vec<Eviction>,
         cluster: Option<ClusterUid>,
+        features_used: Features,
     ) -> Self {
         Self {
             me: settings.identity.clone(),
@@ -175,6 +177,7 @@ impl Integration {
             cluster,
             founding: None,
             suffrage: Suffrage::default(),
+            features_used,
             profile: settings.profile.clone(),
             detect_timeout: settings.detect_timeout,
             heartbeat: settings.heartbeat,
@@ -330,6 +333,16 @@ impl Integration {
     /// Whether this node votes: voters come first in rank.
     pub fn set_suffrage(&mut self, now: Now, suffrage: Suffrage, out: Out<'_>) {
         if core::mem::replace(&mut self.suffrage, suffrage) != suffrage {
+            self.arm_batch(now, out);
+        }
+    }
+
+    /// The cluster uses these features. No feature ever stops being used.
+    pub fn use_features(&mut self, now: Now, features: Features, out: Out<'_>) {
+        if !self.features_used.contains(features) {
+            self.features_used = self.features_used | features;
+            self.persist(out);
+            out.push(Effect::FeaturesUsed(self.features_used));
             self.arm_batch(now, out);
         }
     }

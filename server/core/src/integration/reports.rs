@@ -283,6 +283,7 @@ mod tests {
             unresponsive: vec![],
             cluster: None,
             suffrage: Suffrage::default(),
+            features_used: <_>::default(),
             profile: Arc::default(),
         })
     }

@@ -8,7 +8,7 @@ use alloc::{
 
 use super::{Effect, Integration, Peer, Stage, Want, effect::Out, map::Picture, overlay::WATCHED, rank::Rank};
 use crate::{
-    types::{Duration, Instant, NodeName, Now},
+    types::{Duration, Features, Instant, NodeName, Now, Suffrage},
     wire::{Report, Unreached},
 };
 
@@ -184,6 +184,7 @@ impl Integration {
             unresponsive: self.unresponsive.keys().cloned().collect(),
             cluster: self.cluster.or(self.founding),
             suffrage: self.suffrage,
+            features_used: if self.suffrage == Suffrage::NonVoter { Features::default() } else { self.features_used },
             profile: self.profile.clone(),
         }
     }

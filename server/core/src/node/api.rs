@@ -10,8 +10,8 @@ use crate::{
     },
     recovery::{self, About, Call, Directive, NotDirected, ProcessFact, ProcessOrder, TicketRights},
     types::{
-        Address, ClusterUid, ConnId, Duration, Epoch, Identity, Incarnation, Instant, Loss, Network, NodeName, ViewId,
-        ViewRecord,
+        Address, ClusterUid, ConnId, Duration, Epoch, Features, Identity, Incarnation, Instant, Loss, Network,
+        NodeName, ViewId, ViewRecord,
     },
     wire::{Eviction, Frame, Phase, Refusal, Request},
 };
@@ -25,6 +25,8 @@ pub struct Durable {
     pub evictions: Vec<Eviction>,
     /// The cluster this node has become part of.
     pub cluster: Option<ClusterUid>,
+    /// The features that this cluster uses. An agent that lacks one must not use this node's data.
+    pub features_used: Features,
 }
 
 /// An event for the node.
@@ -311,6 +313,8 @@ pub enum Effect {
         /// Whether it is followed.
         outcome: Result<(), NotDirected>,
     },
+    /// The cluster uses these features, which this node does not support. The agent must stop.
+    Unsupported(Features),
     /// The data folder is older than its node in a cluster with quorum. The agent must stop, and start with a new
     /// folder.
     Outdated {

@@ -76,6 +76,9 @@ impl Node {
             Q::Access(rules) => {
                 self.coordination(|coordination, out| coordination.on_rules(now.at, rules, out));
             }
+            Q::Features(features) => {
+                self.integration(|integration, out| integration.use_features(now, features, out));
+            }
             Q::Catalog(catalog) => {
                 self.recovery(now, out, |recovery, out| recovery.on_catalog(now.at, catalog, out));
             }

@@ -9,6 +9,7 @@
 mod api;
 mod coordinate;
 mod departure;
+mod features;
 mod grant;
 mod networks;
 mod recover;
@@ -111,11 +112,18 @@ impl Node {
         let mut channels = Channels::new(&settings, random);
         channels.set_uid(durable.cluster);
         channels.set_promised(durable.promised);
+        channels.gate.features_used = durable.features_used;
         Ok(Self {
             discovery,
             channels,
             links: Links::new(networks, settings.first_number()),
-            integration: Integration::new(&settings, durable.promised, durable.evictions, durable.cluster),
+            integration: Integration::new(
+                &settings,
+                durable.promised,
+                durable.evictions,
+                durable.cluster,
+                durable.features_used,
+            ),
             quorum: Quorum::new(&settings, durable.cluster),
             recovery: Recovery::new(&settings),
             coordination: Coordination::new(&settings, durable.cluster, durable.promised),
@@ -451,10 +459,11 @@ impl Node {
             I::Send { peer, payload } => self.link(|links, out| {
                 links.send(now.at, &peer, payload, out);
             }),
-            I::Persist { number, promised, evictions, cluster } => {
+            I::Persist { number, promised, evictions, cluster, features_used } => {
                 self.channels.set_promised(promised);
-                out.push(Effect::Persist { number, durable: Durable { promised, evictions, cluster } });
+                out.push(Effect::Persist { number, durable: Durable { promised, evictions, cluster, features_used } });
             }
+            I::FeaturesUsed(features) => self.on_features_used(features, out),
             I::Want { links } => {
                 self.needs = links;
                 self.want(now.at);

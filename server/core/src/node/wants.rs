@@ -56,7 +56,7 @@ impl Node {
             identity: want.identity.clone(),
             endpoints: want.endpoints.clone(),
             network: None,
-            features: 0,
+            features: <_>::default(),
             seat: None,
         }
     }

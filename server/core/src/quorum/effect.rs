@@ -7,7 +7,7 @@ use crate::{
     access::AccessState,
     channel::Leases,
     database::catalog::Catalog,
-    types::{ClusterUid, Duration, Instant, NodeName, Suffrage},
+    types::{ClusterUid, Duration, Features, Instant, NodeName, Suffrage},
     wire::{Eviction, Payload, Word},
 };
 
@@ -44,6 +44,8 @@ pub enum Effect {
     LongestTtl(Duration),
     /// The access rules are these.
     Access(Arc<AccessState>),
+    /// The cluster uses these features.
+    Features(Features),
     /// The cluster's services are these.
     Catalog(Arc<Catalog>),
     /// A request for the leader arrived.

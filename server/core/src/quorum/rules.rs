@@ -29,6 +29,9 @@ impl Quorum {
         if rules.access.revision != self.rules.access.revision {
             out.push(Effect::Access(rules.access.clone()));
         }
+        if rules.features != self.rules.features {
+            out.push(Effect::Features(rules.features));
+        }
         let (new, old): (&Catalog, &Catalog) = (&rules.catalog, &self.rules.catalog);
         if new.revision != old.revision || new.finished.len() != old.finished.len() || new.kept != old.kept {
             out.push(Effect::Catalog(rules.catalog.clone()));

@@ -1,6 +1,7 @@
 //! Types that all layers share: time, identities, addresses, views, quorum, coordination, services.
 
 mod coordination;
+mod features;
 mod history;
 mod ids;
 mod loss;
@@ -11,6 +12,7 @@ mod time;
 mod view;
 
 pub use coordination::{MAX_LABEL, MAX_PATH, Path, PathError, Revision, Secret, SessionId, Token};
+pub use features::Features;
 pub use history::{History, Resume};
 pub use ids::{Address, Boot, ConnId, Identity, NameError, Network, NodeId, NodeName, ServiceName, Slot};
 pub use loss::Loss;

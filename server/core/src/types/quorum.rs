@@ -137,7 +137,7 @@ impl Default for VoterPolicy {
 }
 
 /// Fixed properties of a node, from its start to its end.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Profile {
     /// Whether it may vote.
     pub candidacy: Candidacy,
@@ -146,6 +146,15 @@ pub struct Profile {
     pub bootstrap_expect: u32,
     /// Labels, in order of their keys.
     pub labels: Vec<(String, String)>,
+    /// The features that it supports.
+    pub features: super::Features,
+}
+
+impl Default for Profile {
+    fn default() -> Self {
+        let (candidacy, bootstrap_expect, labels) = <_>::default();
+        Self { candidacy, bootstrap_expect, labels, features: super::Features::known() }
+    }
 }
 
 impl Profile {

@@ -117,7 +117,7 @@ impl World {
             };
             let zone = ("zone".to_owned(), format!("z{}", host.number % zones));
             let labels = if zones > 1 { vec![zone] } else { Vec::new() };
-            host.profile = Arc::new(Profile { candidacy, bootstrap_expect: expect, labels });
+            host.profile = Arc::new(Profile { candidacy, bootstrap_expect: expect, labels, ..Profile::default() });
         }
     }
 

@@ -57,7 +57,8 @@ impl Host {
     /// Starts the agent on what the disk holds.
     pub fn start(&mut self, blame: bool) -> Vec<Effect> {
         self.identity = identity(self.number, self.identity.boot.count + 1);
-        self.node = Some(Integration::new(&settings(&self.identity, blame), self.durable, Vec::new(), None));
+        self.node =
+            Some(Integration::new(&settings(&self.identity, blame), self.durable, Vec::new(), None, <_>::default()));
         self.token = 0;
         self.act(|node, out| node.on_start(NOW, out)).unwrap_or_default()
     }
@@ -106,7 +107,7 @@ impl Host {
             identity: self.identity.clone(),
             endpoints: Vec::new(),
             network: None,
-            features: 0,
+            features: <_>::default(),
             seat: None,
         }
     }

@@ -4,6 +4,7 @@
 
 mod access;
 mod common;
+mod features;
 mod golden;
 mod seeds;
 mod sites;

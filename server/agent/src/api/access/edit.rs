@@ -6,15 +6,12 @@ use prost::Message;
 use quorate_core::{
     access::{AccessMode, AccessState, MAX_ENTRIES, Need, Right},
     database::{Applied, ChangeKind},
+    types::Features,
 };
 use quorate_proto::store::v1::access_request::Kind as Question;
 
 use crate::{
-    access::{
-        Permit,
-        questions::{NoAnswer, ask_members},
-        records,
-    },
+    access::{Permit, questions::ask_members, records},
     api::shared::{context::Context, deadline::in_time, error::ApiError, leader::PATIENCE},
     clock::wall,
 };
@@ -34,7 +31,7 @@ impl Context {
         edit: impl Fn(&mut AccessState) -> Result<(), ApiError> + Send,
     ) -> Result<(Arc<AccessState>, Vec<String>), ApiError> {
         self.handle.cluster().ok_or_else(ApiError::unformed)?;
-        self.check_members_support_rules().await?;
+        self.check_features(Features::ACCESS_RULES).await?;
         let mut least = 0;
         for _ in 0..TRIES {
             let before = self.gate.rules.current(least).await?;
@@ -56,6 +53,7 @@ impl Context {
                 self.await_rules(before.revision).await?;
                 return Ok((before, changes));
             }
+            self.use_features(Features::ACCESS_RULES).await?;
             let next = Arc::new(AccessState { revision: before.revision + 1, ..next });
             match self.change(ChangeKind::Access(next.clone())).await? {
                 Applied::Done => {
@@ -85,15 +83,6 @@ impl Context {
             Permit::default().scope(seen).await.ok()?.0.filter(|seen| *seen >= revision)
         };
         in_time(PATIENCE, committed).await.flatten().map(drop).ok_or(ApiError::OutcomeUnknown)
-    }
-
-    /// An agent without access rules would let everybody in.
-    async fn check_members_support_rules(&self) -> Result<(), ApiError> {
-        let answers = ask_members(&self.handle, Question::Supported(true), MEMBERS).await;
-        match answers.into_iter().find(|(_, answer)| *answer == Err(NoAnswer::TooOld)) {
-            Some((name, _)) => Err(ApiError::TooOld { name: name.to_string(), feature: "access rules" }),
-            None => Ok(()),
-        }
     }
 
     /// A caller cannot lock itself out (A5).

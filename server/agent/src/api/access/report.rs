@@ -22,8 +22,7 @@ pub(super) async fn gather(context: &Context) -> GetAccessReportResponse {
         std::cmp::max_by_key(a, b, |time: &Option<prost_types::Timestamp>| time.map(|time| (time.seconds, time.nanos)))
     };
     for (name, answer) in ask_members(&context.handle, Question::Report(rules.revision), PATIENCE).await {
-        let Some(report) =
-            answer.ok().and_then(|answer| GetAccessReportResponse::decode(answer.report.as_slice()).ok())
+        let Some(report) = answer.and_then(|answer| GetAccessReportResponse::decode(answer.report.as_slice()).ok())
         else {
             all.silent_nodes.push(name.to_string());
             continue;

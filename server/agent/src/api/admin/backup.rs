@@ -161,9 +161,11 @@ impl Restore {
         }
         file.extend(self.take(length - file.len().min(length)).await?);
         let backup = self.check(&file, &context.about.cluster, here)?;
+        context.check_features(backup.database.rules.features).await?;
         let id = Uuid::new_v4().as_u64_pair().0;
         let values = self.values(context, id).await?;
         if !self.dry_run {
+            context.use_features(backup.database.rules.features).await?;
             for piece in backup::restoring(&file, id, (backup.uid == here, values.is_some()), wall()) {
                 if context.propose(piece).await? == Applied::Unknown {
                     return Err(ApiError::Conflict("another restore started at the same time").into());

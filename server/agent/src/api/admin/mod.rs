@@ -1,15 +1,16 @@
-//! `AdminService`: the answering agent itself, settings, backup and restore.
+//! `AdminService`: the answering agent itself, upgrades, settings, backup and restore.
 
 mod backup;
+mod upgrade;
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::wire::{MAX_VERSION, MIN_VERSION};
 use quorate_proto::v1::{
-    Agent, AgentProblem, BackupRequest, BackupResponse, GetAgentRequest, GetAgentResponse, ListSettingsRequest,
-    ListSettingsResponse, RestoreRequest, RestoreResponse, SetSettingRequest, SetSettingResponse,
-    admin_service_server::AdminService,
+    Agent, AgentProblem, BackupRequest, BackupResponse, GetAgentRequest, GetAgentResponse, GetUpgradeRequest,
+    GetUpgradeResponse, ListSettingsRequest, ListSettingsResponse, RestartAgentRequest, RestartAgentResponse,
+    RestoreRequest, RestoreResponse, SetSettingRequest, SetSettingResponse, admin_service_server::AdminService,
 };
 use tonic::{Request, Response, Status, Streaming};
 
@@ -62,6 +63,18 @@ impl AdminService for Admin {
     async fn restore(&self, request: Request<Streaming<RestoreRequest>>) -> Result<Response<RestoreResponse>, Status> {
         let restore = Restore::begin(request.into_inner()).await?;
         Ok(Response::new(restore.carry_out(&self.0).await?))
+    }
+
+    async fn get_upgrade(&self, request: Request<GetUpgradeRequest>) -> Result<Response<GetUpgradeResponse>, Status> {
+        Ok(Response::new(upgrade::get(&self.0, &request.into_inner().node_name).await?))
+    }
+
+    async fn restart_agent(
+        &self,
+        request: Request<RestartAgentRequest>,
+    ) -> Result<Response<RestartAgentResponse>, Status> {
+        upgrade::restart(&self.0, request.into_inner()).await?;
+        Ok(Response::new(RestartAgentResponse { header: self.0.header() }))
     }
 
     async fn get_agent(&self, _: Request<GetAgentRequest>) -> Result<Response<GetAgentResponse>, Status> {

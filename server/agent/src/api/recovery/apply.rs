@@ -10,7 +10,7 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, Edit, Fault, MAX_SERVICES},
     },
-    types::{Duration, ServiceName, service::Service},
+    types::{Duration, Features, ServiceName, service::Service},
 };
 use quorate_proto::{
     store::v1::{CatalogChange, recovery_request::Kind as Asked},
@@ -26,6 +26,9 @@ impl Recoveries {
         let services = read(&request.services)?;
         suit_level(services.values(), self.0.about.level)?;
         let most = self.0.handle.look(|access| access.loss_times().most).await?;
+        let has_tickets = services.values().any(|service| service.ticket.is_some());
+        let features = if has_tickets { Features::TICKETS } else { Features::default() };
+        self.0.check_features(features).await?;
         let mut described = BTreeMap::new();
         for _ in 0..TRIES {
             let database = self.0.database().await?;
@@ -60,6 +63,7 @@ impl Recoveries {
             if request.dry_run {
                 return Ok(response);
             }
+            self.0.use_features(features).await?;
             let expected = catalog.revision;
             match self.0.change(ChangeKind::Catalog { edits, expected }).await? {
                 Applied::Done => {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use quorate_core::types::Features;
 use quorate_core::{
     coordination::AbortReason,
     wire::{Denial, Mode, NameKind},
@@ -131,12 +132,20 @@ pub enum ApiError {
     #[error("{0}")]
     Access(#[from] AccessError),
     /// A member does not support what the call needs. Nothing was changed.
-    #[error("member '{name}' is too old for {feature}: upgrade it first")]
+    #[error("member '{name}' does not support {features}: upgrade it, or check its disabled_features")]
     TooOld {
         /// The member.
         name: String,
         /// What it lacks.
-        feature: &'static str,
+        features: Features,
+    },
+    /// A member cannot restart with its installed program. Nothing was changed.
+    #[error("member '{name}' cannot restart: {why}")]
+    CannotRestart {
+        /// The member.
+        name: String,
+        /// The reason.
+        why: String,
     },
     /// A fault of the agent itself.
     #[error("{0}")]
@@ -273,7 +282,9 @@ impl ApiError {
             Self::EvictionState { .. } => (Code::FailedPrecondition, ErrorReason::EvictionState),
             Self::QuorumLost | Self::NoSeat => (Code::Unavailable, ErrorReason::QuorumLost),
             Self::OutcomeUnknown => (Code::Unavailable, ErrorReason::OutcomeUnknown),
-            Self::ClusterState { .. } | Self::TooOld { .. } => (Code::FailedPrecondition, ErrorReason::ClusterState),
+            Self::ClusterState { .. } | Self::TooOld { .. } | Self::CannotRestart { .. } => {
+                (Code::FailedPrecondition, ErrorReason::ClusterState)
+            }
             Self::BadBackup(_) => (Code::InvalidArgument, ErrorReason::BadBackup),
             Self::Conflict(_) => (Code::Aborted, ErrorReason::Conflict),
             Self::Access(AccessError::Denied { .. }) => (Code::PermissionDenied, ErrorReason::AccessDenied),
@@ -310,7 +321,12 @@ impl ApiError {
             Self::Access(AccessError::Limit(what, limit)) => {
                 vec![("limit_of", (*what).to_owned()), ("limit", limit.to_string())]
             }
-            Self::TooOld { name, .. } => vec![("state", "too_old".to_owned()), ("node_name", name.clone())],
+            Self::TooOld { name, features } => {
+                vec![("state", "too_old".to_owned()), ("node_name", name.clone()), ("feature", features.to_string())]
+            }
+            Self::CannotRestart { name, .. } => {
+                vec![("state", "cannot_restart".to_owned()), ("node_name", name.clone())]
+            }
             Self::Denied(denial) => metadata_of(denial),
             Self::HostNotAllowed { host } => vec![("host", host.clone())],
             Self::OriginNotAllowed { origin } => vec![("origin", origin.clone())],

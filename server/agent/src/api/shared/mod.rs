@@ -8,6 +8,7 @@ pub mod database;
 pub mod deadline;
 pub mod error;
 pub mod events;
+mod features;
 pub mod follower;
 pub mod implicit;
 pub mod leader;

@@ -59,7 +59,7 @@ fn conditions(all: Vec<v1::ValueCondition>) -> Result<(Vec<Condition>, Vec<HeldN
     for v1::ValueCondition { path: text, condition } in all {
         let path = readable("conditions.path", &text)?;
         if !matches!(condition, Some(Kind::HeldUnder(_))) {
-            visible::check_own(&text)?;
+            check_own(&text)?;
         }
         match condition.ok_or_else(|| ApiError::bad_request("conditions.condition", "is missing"))? {
             Kind::ModifiedRevision(revision) => on_values.push(Condition::Modified { path, revision }),

@@ -358,7 +358,7 @@ impl Integration {
         self.writes += 1;
         let evictions = self.evictions.all();
         let (number, promised, cluster) = (self.writes, self.promised, self.cluster);
-        out.push(Effect::Persist { number, promised, evictions, cluster });
+        out.push(Effect::Persist { number, promised, evictions, cluster, features_used: self.features_used });
         self.writes
     }
 

@@ -1,0 +1,25 @@
+//! The programs of the members, and restarts for an upgrade.
+
+use quorate_proto::v1;
+
+use crate::client::Client;
+use crate::error::Error;
+
+impl Client {
+    /// The programs that the members run and have installed, or that of one member, and the features of the cluster.
+    ///
+    /// Blocks for up to 4 s for a silent member. Repeated when needed. Reasons: `NO_VIEW`, `NODE_NOT_FOUND`.
+    pub async fn programs(&self, node: Option<&str>) -> Result<v1::GetUpgradeResponse, Error> {
+        let message = v1::GetUpgradeRequest { node_name: node.unwrap_or_default().to_owned() };
+        self.ask(message, |a, r| async move { a.admin().get_upgrade(r).await }).await
+    }
+
+    /// Has a member leave the cluster and start again with its installed program, if it still has this boot id.
+    ///
+    /// Returns when the restart begins. Repeated when needed. Reasons: `BAD_REQUEST`, `NO_VIEW`, `NODE_NOT_FOUND` (also
+    /// while the member restarts), `CLUSTER_STATE`, `OUTCOME_UNKNOWN`.
+    pub async fn restart_agent(&self, node: &str, boot_id: &str) -> Result<v1::RestartAgentResponse, Error> {
+        let message = v1::RestartAgentRequest { node_name: node.to_owned(), boot_id: boot_id.to_owned() };
+        self.ask(message, |a, r| async move { a.admin().restart_agent(r).await }).await
+    }
+}

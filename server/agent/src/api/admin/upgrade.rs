@@ -1,0 +1,70 @@
+//! The programs and features of the members, and restarts.
+
+use prost::Message;
+use quorate_core::types::{Features, NodeName};
+use quorate_proto::{
+    store::v1::{ProgramRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked},
+    v1::{ClusterFeature, GetUpgradeResponse, NodeProgram, RestartAgentRequest},
+};
+use uuid::Uuid;
+
+use crate::{
+    api::shared::{context::Context, error::ApiError},
+    members::{ask_member, ask_members},
+    upgrade::PATIENCE,
+};
+
+fn request(for_node: String, restart_boot_id: &str) -> Asked {
+    Asked::Program(ProgramRequest { for_node, restart_boot_id: restart_boot_id.to_owned() })
+}
+
+fn read(answer: Option<Answered>) -> Option<NodeProgram> {
+    if let Answered::Program(bytes) = answer? { NodeProgram::decode(&*bytes).ok() } else { None }
+}
+
+fn member(context: &Context, text: &str) -> Result<NodeName, ApiError> {
+    let view = context.handle.view().view.ok_or(ApiError::NoView)?;
+    let name = NodeName::new(text).map_err(|why| ApiError::bad_request("node_name", why.to_string()))?;
+    view.member(&name).map(|_| name.clone()).ok_or_else(|| ApiError::NodeNotFound { name: text.to_owned() })
+}
+
+pub(super) async fn get(context: &Context, only: &str) -> Result<GetUpgradeResponse, ApiError> {
+    let question = |for_node| request(for_node, "");
+    let answers = if only.is_empty() {
+        context.handle.view().view.ok_or(ApiError::NoView)?;
+        ask_members(&context.handle, question, PATIENCE).await
+    } else {
+        let name = member(context, only)?;
+        vec![(name.clone(), ask_member(&context.handle, &name, question, PATIENCE).await)]
+    };
+    let program = |(name, answer): (NodeName, _)| {
+        let silent = || NodeProgram { problem: "it does not answer".to_owned(), ..NodeProgram::default() };
+        NodeProgram { node_name: name.to_string(), ..read(answer).unwrap_or_else(silent) }
+    };
+    let mut programs: Vec<_> = answers.into_iter().map(program).collect();
+    programs.sort_by(|a, b| a.node_name.cmp(&b.node_name));
+    let (used, members) = context.handle.look(|access| (access.features_used(), access.member_features())).await?;
+    let feature = |one: Features| ClusterFeature {
+        name: one.to_string(),
+        in_use: used.contains(one),
+        lacking_nodes: members.iter().filter(|(_, has)| !has.contains(one)).map(|(name, _)| name.to_string()).collect(),
+    };
+    let all = members.iter().fold(Features::known(), |all, (_, has)| all | *has);
+    Ok(GetUpgradeResponse { header: context.header(), programs, features: all.each().map(feature).collect() })
+}
+
+pub(super) async fn restart(context: &Context, asked: RestartAgentRequest) -> Result<(), ApiError> {
+    let RestartAgentRequest { node_name, boot_id } = asked;
+    let boot_id = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?.to_string();
+    let name = member(context, &node_name)?;
+    let answer = ask_member(&context.handle, &name, |for_node| request(for_node, &boot_id), PATIENCE).await;
+    let program = read(answer).ok_or(ApiError::OutcomeUnknown)?;
+    if program.boot_id != boot_id {
+        return Ok(());
+    }
+    if !program.problem.is_empty() {
+        return Err(ApiError::CannotRestart { name: node_name, why: program.problem });
+    }
+    context.audit(format!("restart of {name} from {} to {}", program.version, program.installed_version));
+    Ok(())
+}

@@ -1,0 +1,106 @@
+//! The installed program: the file at the path from which this agent was started. An upgrade replaces that file.
+
+use std::{
+    env, fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    process::Stdio,
+    sync::OnceLock,
+    time::Duration,
+};
+
+use quorate_core::{
+    types::Features,
+    wire::{MAX_VERSION, MIN_VERSION},
+};
+use serde::{Deserialize, Serialize};
+use tokio::{process::Command, time::timeout};
+
+use crate::{config::Config, level::VERSION, own_program::OWN_PROGRAM};
+
+/// How long the installed program may take to describe itself.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// Most characters of its error message that are passed on.
+const MAX_ERROR: usize = 300;
+
+/// What `quorated --describe` prints, as JSON. Adjacent releases read it from each other: only add optional fields.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Description {
+    pub(super) version: String,
+    min_protocol_version: u32,
+    max_protocol_version: u32,
+    features: u64,
+}
+
+impl Description {
+    /// Of this program with this configuration.
+    #[must_use]
+    pub fn of(config: &Config) -> Self {
+        let (version, features) = (VERSION.to_owned(), config.features().0);
+        Self { version, min_protocol_version: MIN_VERSION, max_protocol_version: MAX_VERSION, features }
+    }
+
+    /// Why the program could not join a cluster of agents like this one that uses these features.
+    pub(super) fn misfit(&self, used: Features) -> Option<String> {
+        let (version, lacking) = (&self.version, used.without(Features(self.features)));
+        if self.min_protocol_version > MAX_VERSION || self.max_protocol_version < MIN_VERSION {
+            return Some(format!("{version} and {VERSION} have no common protocol version: go one release at a time"));
+        }
+        (!lacking.is_empty()).then(|| format!("the cluster uses {lacking}, which {version} lacks or has disabled"))
+    }
+}
+
+/// The path of the installed program. Symbolic links are kept, since an upgrade may change their targets.
+pub fn path() -> &'static Path {
+    static PATH: OnceLock<PathBuf> = OnceLock::new();
+    PATH.get_or_init(|| {
+        let name = PathBuf::from(env::args_os().next().unwrap_or_default());
+        let found = if name.components().count() > 1 {
+            std::path::absolute(&name).ok()
+        } else {
+            let folders = env::var_os("PATH").unwrap_or_default();
+            env::split_paths(&folders).map(|folder| folder.join(&name)).find(|path| path.is_file())
+        };
+        found.or_else(|| env::current_exe().ok()).unwrap_or(name)
+    })
+}
+
+/// Whether another file is at the path than the one that runs.
+pub(super) fn is_replaced(path: &Path) -> bool {
+    let file = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    file(path) != file(Path::new(OWN_PROGRAM))
+}
+
+/// Has the program read this agent's configuration, and describe itself. The error is one sentence.
+pub(super) async fn describe(path: &Path) -> Result<Description, String> {
+    let mut command = Command::new(path);
+    command.args(env::args_os().skip(1)).arg("--describe").stdin(Stdio::null()).kill_on_drop(true);
+    let shown = path.display();
+    let output = match timeout(PATIENCE, command.output()).await {
+        Ok(output) => output.map_err(|why| format!("{shown} cannot be run: {why}"))?,
+        Err(_) => return Err(format!("{shown} did not check the configuration within {PATIENCE:?}")),
+    };
+    serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success()).ok_or_else(|| {
+        let (errors, status) = (String::from_utf8_lossy(&output.stderr), output.status.to_string());
+        let error: String = errors.lines().next().unwrap_or(&status).chars().take(MAX_ERROR).collect();
+        format!("{shown} would not start: {error}")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_fits_with_a_common_protocol_and_all_features_in_use() {
+        let misfit = |least: u32, used| {
+            let text = format!(
+                r#"{{"version": "9.0.0", "min_protocol_version": {least}, "max_protocol_version": 99, "features": 1, "later": 1}}"#
+            );
+            serde_json::from_str::<Description>(&text).unwrap().misfit(used).unwrap_or_default()
+        };
+        assert_eq!(misfit(MAX_VERSION, Features::ACCESS_RULES), "");
+        assert!(misfit(MAX_VERSION, Features::known()).contains("uses tickets"));
+        assert!(misfit(MAX_VERSION + 1, Features::default()).contains("one release at a time"));
+    }
+}

@@ -1,0 +1,70 @@
+//! The agent's part in an upgrade: it reports the program that is installed, and restarts with it on request.
+
+mod children;
+pub mod installed;
+
+use std::{sync::Arc, time::Duration};
+
+pub use children::reap_inherited;
+use prost::Message;
+use quorate_core::types::NodeName;
+use quorate_proto::{
+    store::v1::{ProgramRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked},
+    v1::NodeProgram,
+};
+use tokio::{sync::Mutex, time::sleep};
+use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
+
+use crate::{api::Context, driver::Questions, members};
+
+/// How long a member may take to answer.
+pub const PATIENCE: Duration = Duration::from_secs(4);
+/// Time for the answer to leave before the restart begins.
+const ANSWER_TIME: Duration = Duration::from_millis(100);
+
+/// Answers questions about the program of this agent. Cancels `restart` when the agent is to restart.
+pub async fn serve(context: Arc<Context>, mut questions: Questions<ProgramRequest>, restart: CancellationToken) {
+    let turn = Arc::new(Mutex::new(()));
+    while let Some((ProgramRequest { for_node, restart_boot_id }, reply)) = questions.recv().await {
+        let (context, restart, turn) = (context.clone(), restart.clone(), turn.clone());
+        tokio::spawn(async move {
+            if let Ok(node) = NodeName::new(&for_node) {
+                let asked = Asked::Program(ProgramRequest { for_node: String::new(), restart_boot_id });
+                let answer = members::ask(&context.handle, Some(node), asked, PATIENCE).await;
+                return drop(reply.send(answer.unwrap_or(Answered::Unknown(true))));
+            }
+            // One check runs at a time, however many callers ask.
+            let _turn = turn.lock().await;
+            let program = program(&context).await;
+            let restarts = program.boot_id == restart_boot_id && program.problem.is_empty();
+            // The driver may have stopped.
+            let _ = reply.send(Answered::Program(program.encode_to_vec()));
+            if restarts {
+                tracing::info!(path = program.path, version = program.installed_version, "the agent restarts");
+                sleep(ANSWER_TIME).await;
+                restart.cancel();
+            }
+        });
+    }
+}
+
+async fn program(context: &Context) -> NodeProgram {
+    let about = &context.about;
+    let running = NodeProgram {
+        boot_id: Uuid::from_bytes(about.identity.boot.id).to_string(),
+        version: about.version.to_owned(),
+        ..NodeProgram::default()
+    };
+    if about.level > 0 {
+        return NodeProgram { problem: "it is a site: upgrade its agents, without --at".to_owned(), ..running };
+    }
+    let path = installed::path();
+    let used = context.handle.look(|access| access.features_used()).await.unwrap_or_default();
+    let (installed_version, problem) = match installed::describe(path).await {
+        Ok(described) => (described.version.clone(), described.misfit(used).unwrap_or_default()),
+        Err(why) => (String::new(), why),
+    };
+    let (replaced, path) = (installed::is_replaced(path), path.display().to_string());
+    NodeProgram { path, installed_version, replaced, problem, ..running }
+}

@@ -1,0 +1,39 @@
+//! Which features the members support, and which the cluster uses.
+//!
+//! ```text
+//!   cluster database --> voters --reports--> all members --> data folder; the handshake refuses nodes that lack one
+//! ```
+
+use alloc::vec::Vec;
+
+use super::{Effect, Node};
+use crate::types::{Features, NodeName};
+
+impl Node {
+    /// A member that lacks a feature in use stops by itself. It joined while the feature started.
+    pub(super) fn on_features_used(&mut self, used: Features, out: &mut Vec<Effect>) {
+        self.channels.gate.features_used = used;
+        let lacking = used.without(self.settings.profile.features);
+        if !lacking.is_empty() {
+            out.push(Effect::Unsupported(lacking));
+        }
+    }
+
+    /// The features that the cluster uses, as far as this node knows.
+    #[must_use]
+    pub fn features_used(&self) -> Features {
+        self.channels.gate.features_used
+    }
+
+    /// The members of the view, each with the features that it supports. A member without a report supports none.
+    #[must_use]
+    pub fn member_features(&self) -> Vec<(NodeName, Features)> {
+        let (view, _) = self.integration.view();
+        let features = |name: &NodeName| match self.integration.report(name) {
+            _ if *name == self.settings.identity.name => self.settings.profile.features,
+            report => report.map(|report| report.profile.features).unwrap_or_default(),
+        };
+        let names = view.into_iter().flat_map(|view| &view.members).map(|member| &member.identity.name);
+        names.map(|name| (name.clone(), features(name))).collect()
+    }
+}

@@ -1,0 +1,91 @@
+//! Features: capabilities that all members must have before a cluster uses them.
+
+use alloc::{string::String, vec::Vec};
+use core::{fmt, ops::BitOr};
+
+/// A set of features, one bit each. It may contain features of later releases.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Features(pub u64);
+
+/// The features of this release and their names. A bit and its name never change, and are never used again.
+const NAMED: [(Features, &str); 2] = [(Features::ACCESS_RULES, "access-rules"), (Features::TICKETS, "tickets")];
+
+impl Features {
+    /// Access rules, modes and keys in the cluster database. An agent without it would let everybody in.
+    pub const ACCESS_RULES: Self = Self(1);
+    /// Services that need a ticket. An agent without it would run them in every site.
+    pub const TICKETS: Self = Self(1 << 1);
+
+    /// All features of this release.
+    #[must_use]
+    pub fn known() -> Self {
+        NAMED.into_iter().fold(Self::default(), |all, (feature, _)| all | feature)
+    }
+
+    /// The feature of this name, if this release has it.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        NAMED.into_iter().find(|(_, known)| *known == name).map(|(feature, _)| feature)
+    }
+
+    /// Whether the set has no feature.
+    #[must_use]
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    /// Whether the set has all of these features.
+    #[must_use]
+    pub fn contains(self, others: Self) -> bool {
+        others.without(self).is_empty()
+    }
+
+    /// The set without these features.
+    #[must_use]
+    pub fn without(self, others: Self) -> Self {
+        Self(self.0 & !others.0)
+    }
+
+    /// The features that both sets have.
+    #[must_use]
+    pub fn shared_with(self, others: Self) -> Self {
+        Self(self.0 & others.0)
+    }
+
+    /// Each feature as a set of its own.
+    pub fn each(self) -> impl Iterator<Item = Self> {
+        (0..u64::BITS).map(|bit| Self(1 << bit)).filter(move |one| self.contains(*one))
+    }
+}
+
+impl BitOr for Features {
+    type Output = Self;
+
+    fn bitor(self, others: Self) -> Self {
+        Self(self.0 | others.0)
+    }
+}
+
+/// The names, with commas. A feature of a later release has its number instead, as in `feature-7`.
+impl fmt::Display for Features {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = |one: Self| match NAMED.into_iter().find(|(feature, _)| *feature == one) {
+            Some((_, name)) => String::from(name),
+            None => alloc::format!("feature-{}", one.0.trailing_zeros()),
+        };
+        f.write_str(&self.each().map(name).collect::<Vec<_>>().join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::Features;
+
+    #[test]
+    fn released_bits_keep_their_names_and_later_ones_have_numbers() {
+        assert_eq!(Features(0b11 | 1 << 63).to_string(), "access-rules, tickets, feature-63");
+        assert_eq!((Features::named("tickets"), Features::named("later")), (Some(Features(2)), None));
+    }
+}

@@ -1,0 +1,94 @@
+//! Hosts go back and forth between two releases, between faults of all kinds. The later release has one more feature.
+
+use quorate_core::types::{Duration, Features};
+use quorate_sim::{fault::Fault, network::Network, run, world::World};
+
+use crate::common::S;
+
+/// The feature of the later release.
+const NEW: Features = Features(1 << 40);
+
+fn has_new(world: &World, host: usize) -> bool {
+    world.hosts[host].profile.features.contains(NEW)
+}
+
+/// Stops a host, and starts it with the later release or the earlier one.
+fn change_release(world: &mut World, host: usize, later: bool) {
+    world.crash(host);
+    world.install(host, if later { Features::known() | NEW } else { Features::known() });
+    world.start(host);
+}
+
+/// Ends all faults, and waits until exactly these hosts have one view.
+fn settle(world: &mut World, seed: u64, hosts: &[usize]) {
+    run::mend(world);
+    assert!(
+        world.run_while(S * 300, |world| world.agree(hosts)),
+        "seed {seed}: {hosts:?}: {:?}",
+        world.check.violation()
+    );
+    world.run_for(S * 6);
+}
+
+/// The checkers of all other invariants run too.
+#[test]
+fn g1_g2_g3_mixed_releases_work_together_until_a_feature_starts() {
+    let seeds = std::env::var("QUORATE_FEATURE_SEEDS").map_or(12, |count| count.parse().unwrap());
+    let mut races = 0;
+    for seed in 0..seeds {
+        let (size, network) =
+            (3 + seed as usize % 6, Network::new(1, Duration::from_micros(50), Duration::from_millis(2)));
+        let mut world = World::new(seed, size, network, run::tune);
+        let all: Vec<usize> = (0..size).collect();
+        world.enfranchise();
+        world.employ(6);
+        world.start_all();
+        for _ in 0..12 {
+            let (pause, host, later) =
+                (world.dice.span(Duration::ZERO, S * 3), world.dice.below(size), world.dice.chance(0.7));
+            world.run_for(pause);
+            change_release(&mut world, host, later);
+            Fault::draw(&mut world).apply(&mut world);
+        }
+        // G1: any mix of releases forms one cluster. G2: the feature starts only when all members have it.
+        settle(&mut world, seed, &all);
+        let is_complete = all.iter().all(|host| has_new(&world, *host));
+        assert!(all.iter().all(|host| world.allows(*host, NEW) == is_complete), "seed {seed}");
+        for host in all.iter().copied().filter(|host| !has_new(&world, *host)).collect::<Vec<_>>() {
+            change_release(&mut world, host, true);
+            settle(&mut world, seed, &all);
+        }
+        assert!(world.allows(0, NEW), "seed {seed}");
+
+        // G3: a host that is downgraded between the check and the start of the feature, or later, stays out.
+        let (old, is_early) = (world.dice.below(size), seed % 2 == 0);
+        if is_early {
+            change_release(&mut world, old, false);
+            let pause = world.dice.span(Duration::ZERO, S * 3);
+            world.run_for(pause);
+        } else {
+            world.crash(old);
+        }
+        while !world.use_features(NEW) {
+            assert!(
+                world.time < quorate_sim::host::Time::ZERO + S * 10_000,
+                "seed {seed}: {:?}",
+                world.check.violation()
+            );
+            world.start(old);
+            world.run_for(S);
+        }
+        races += u64::from(world.hosts[old].node.is_some());
+        world.run_for(S);
+        if has_new(&world, old) {
+            change_release(&mut world, old, false);
+        }
+        let others: Vec<usize> = all.iter().copied().filter(|host| *host != old).collect();
+        settle(&mut world, seed, &others);
+        assert!(world.run_while(S * 60, |world| world.agree(&others)), "seed {seed}: {:?}", world.check.violation());
+        change_release(&mut world, old, true);
+        settle(&mut world, seed, &all);
+        assert_eq!(world.check.violation(), None, "seed {seed}");
+    }
+    assert!(races > seeds / 4, "only {races} old hosts ran while the feature started");
+}
