@@ -5,6 +5,9 @@ mod admission;
 mod coordination;
 mod examples;
 mod services;
+#[cfg(test)]
+mod tests;
+mod upgrade;
 mod values;
 
 use std::ffi::OsString;
@@ -40,6 +43,8 @@ pub use self::services::{
     UndrainArgs, WhatIfArgs,
 };
 use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SERVICE_EXAMPLES};
+use self::upgrade::UPGRADE_EXAMPLES;
+pub use self::upgrade::UpgradeArgs;
 pub use self::values::{ConditionArgs, OnceArgs, PutArgs, TxnArgs, ValueAction, ValueArgs, changed_at, held_under};
 use self::values::{ONCE_EXAMPLES, VALUE_EXAMPLES};
 use crate::since::Since;
@@ -201,6 +206,9 @@ pub enum Command {
     /// Manage who may do what: accounts, rights, spaces and keys
     #[command(after_help = ACCESS_EXAMPLES)]
     Access(AccessArgs),
+    /// Show or run an upgrade: restart the agents one by one with their installed programs
+    #[command(after_help = UPGRADE_EXAMPLES)]
+    Upgrade(UpgradeArgs),
     /// Back up the cluster database to a file while the cluster runs
     #[command(after_help = BACKUP_EXAMPLES)]
     Backup(BackupArgs),
@@ -566,53 +574,4 @@ pub struct ManArgs {
     /// Write a page for each command into this folder, which is created if needed
     #[arg(long, value_name = "FOLDER")]
     pub all: Option<PathBuf>,
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    use super::*;
-
-    fn parse(line: &str) -> Result<Cli, clap::Error> {
-        Cli::try_parse_from(line.split_whitespace())
-    }
-
-    #[test]
-    fn the_definition_is_sound() {
-        Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn endpoints_may_be_repeated_or_listed_anywhere() {
-        let cli = parse("quorate status --endpoint a:1,b:2 --endpoint c:3").unwrap();
-        assert_eq!(cli.global.endpoints, ["a:1", "b:2", "c:3"]);
-        let cli = parse("quorate --endpoint a:1 status").unwrap();
-        assert_eq!(cli.global.endpoints, ["a:1"]);
-    }
-
-    #[test]
-    fn values_are_checked() {
-        assert!(parse("quorate status --timeout 5parsecs").is_err());
-        assert!(parse("quorate status -o xml").is_err());
-        assert!(parse("quorate evict n3").is_err(), "a reason must be given");
-        let cli = parse("quorate events --kind view,view_stable --timeout 250ms").unwrap();
-        assert_eq!(cli.global.timeout, Some(Duration::from_millis(250)));
-        let Command::Events(args) = cli.command else { panic!() };
-        assert_eq!(args.kinds, [Kind::View, Kind::ViewStable]);
-    }
-
-    #[test]
-    fn every_command_has_help_with_an_example() {
-        let command = Cli::command();
-        let help = command.clone().render_long_help().to_string();
-        for expected in ["Exit codes:", "QUORATE_ENDPOINTS", "--color", "127.0.0.1:7403", "NO_COLOR"] {
-            assert!(help.contains(expected), "{expected} is missing in:\n{help}");
-        }
-        for sub in command.get_subcommands() {
-            let help = sub.clone().render_long_help().to_string();
-            assert!(help.contains("Examples:\n  quorate"), "no example in:\n{help}");
-            assert!(sub.get_about().is_some());
-        }
-    }
 }

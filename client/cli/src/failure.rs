@@ -36,6 +36,12 @@ pub enum Failure {
     /// Quorum would end, and only `--yes` was given.
     #[error("{0} Nothing was done: add nodes first, or add --end-quorum")]
     EndsQuorum(String),
+    /// An upgrade cannot begin.
+    #[error("nothing was restarted: {0}")]
+    Blocked(String),
+    /// An upgrade stopped at a node.
+    #[error("{0}")]
+    Stopped(String),
     /// The other members did not confirm a departure in time.
     #[error("{0} left, but the other members did not confirm it in time")]
     Unconfirmed(String),
@@ -148,13 +154,13 @@ impl Failure {
             Self::Call(error) | Self::Outdated(error) => call_exit_code(error),
             Self::Usage(_) => 2,
             Self::NotFound(_) => 4,
-            Self::EndsQuorum(_) => 5,
+            Self::EndsQuorum(_) | Self::Blocked(_) => 5,
             Self::Unconfirmed(_) | Self::NotRecovered(_) => 6,
             Self::NoQuorum => 7,
             Self::NotGranted(_) | Self::Taken(_) => 8,
             Self::Lost(_) => 9,
             Self::NotRunning | Self::Unsound(_) => 10,
-            Self::Unhealthy => 11,
+            Self::Unhealthy | Self::Stopped(_) => 11,
             Self::NotAllowed => 12,
             Self::CannotRun { found: true, .. } => 126,
             Self::CannotRun { found: false, .. } => 127,

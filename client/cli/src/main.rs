@@ -27,6 +27,7 @@ mod signals;
 mod since;
 mod standing;
 mod text;
+mod upgrade;
 mod words;
 
 use std::process::ExitCode;

@@ -14,4 +14,5 @@ pub mod recovery;
 pub mod services;
 pub mod sites;
 pub mod status;
+pub mod upgrade;
 pub mod values;

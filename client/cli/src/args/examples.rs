@@ -13,7 +13,7 @@ Exit codes:
   8  not granted: another session holds it, or not within --wait
   9  a lock, election or name was lost, and the command was stopped
   10 a service does not run (quorate service why, service apply --wait)
-  11 quorum, but another problem (quorate status --check)
+  11 quorum, but another problem (quorate status --check, upgrade --run)
   12 access denied, or a bad access key
   With a command after --: the exit code of the command; 126 and 127 when it cannot be run.
 

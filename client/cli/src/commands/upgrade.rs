@@ -1,0 +1,206 @@
+//! `quorate upgrade`: shows the plan, and on request restarts one agent after the other.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use quorate::{Reason, v1};
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+
+use super::recovered::{Goal, Up, follow, timed};
+use super::status::look;
+use crate::app::App;
+use crate::args::{FollowArgs, ScopeArgs, UpgradeArgs};
+use crate::confirm::confirm;
+use crate::failure::Failure;
+use crate::health::Health;
+use crate::text;
+use crate::upgrade::{Facts, Plan, Step};
+use crate::words::{clean, count, short_duration};
+
+/// The reason of the maintenance that an upgrade begins. A later run ends such a maintenance when its node is healthy.
+const REASON: &str = "quorate upgrade";
+/// Pause between two looks at the cluster.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// One line of the output of `--run`.
+#[derive(Serialize)]
+struct Restarted<'a> {
+    node_name: &'a str,
+    version: &'a str,
+    seconds: f64,
+}
+
+/// The state of the cluster before the upgrade, to which it must return after each restart.
+struct Baseline {
+    members: BTreeSet<String>,
+    voters: usize,
+    problems: BTreeSet<String>,
+}
+
+impl Baseline {
+    fn of(health: &Health) -> Self {
+        Self {
+            members: health.best().members().into_iter().map(str::to_owned).collect(),
+            voters: health.best().voters.iter().filter(|voter| voter.present).count(),
+            problems: health.problems.iter().map(|problem| problem.text.clone()).collect(),
+        }
+    }
+
+    /// What is worse now.
+    fn shortfall(&self, health: &Health) -> Option<String> {
+        let now = Self::of(health);
+        let missing = || self.members.difference(&now.members).next().map(|name| format!("{name} is not a member"));
+        let voters =
+            || (now.voters < self.voters).then(|| format!("{} of {} voters are there", now.voters, self.voters));
+        let problem = || now.problems.difference(&self.problems).next().cloned();
+        let no_quorum = (!health.best().has_quorum()).then(|| "there is no quorum".to_owned());
+        no_quorum.or_else(missing).or_else(voters).or_else(problem)
+    }
+}
+
+pub async fn run(mut app: App, args: UpgradeArgs) -> Result<(), Failure> {
+    let health = look(&app).await?;
+    let plan = plan(&app, &health, &args).await?;
+    let restarts = plan.restarts().count();
+    if !args.run {
+        let next = match (restarts, plan.obstacles.is_empty()) {
+            (_, false) => String::new(),
+            (0, true) => "\nNothing to do: these agents run their installed programs.\n".to_owned(),
+            _ => format!("\nAdd --run to restart {}, in this order.\n", count(restarts, "agent")),
+        };
+        return Ok(app.out.show(&plan, |paint| text::upgrade::plan(&plan, paint) + &next)?);
+    }
+    if !plan.obstacles.is_empty() {
+        return Err(Failure::Blocked(plan.obstacles.join("; ")));
+    }
+    if !app.out.is_json() {
+        app.out.text(&(text::upgrade::plan(&plan, app.out.paint()) + "\n"))?;
+    }
+    if restarts > 0 {
+        confirm(&format!("This restarts {}.", count(restarts, "agent")), args.yes)?;
+    }
+    // An earlier run was interrupted, and its node is back.
+    for left in health.maintenance().iter().filter(|one| one.reason == REASON) {
+        if health.best().members().contains(&left.node_name.as_str()) {
+            end_maintenance(&app, &left.node_name, args.wait).await?;
+        }
+    }
+    let baseline = Baseline::of(&health);
+    for (done, step) in plan.restarts().enumerate() {
+        let begun = Instant::now();
+        let name = &step.node_name;
+        let version = restart(&app, step, &baseline, args.wait).await.map_err(|why| {
+            Failure::Stopped(format!(
+                "the upgrade stopped at {name}, after {done} of {restarts} agents: {why}. {name} may still be in maintenance. \
+                 Look at `quorate status` and at its log, then run this command again"
+            ))
+        })?;
+        let line = format!("{name} runs {version}, and the cluster is healthy ({})", short_duration(begun.elapsed()));
+        let restarted = Restarted { node_name: name, version: &version, seconds: begun.elapsed().as_secs_f64() };
+        app.report_line(&restarted, &clean(&line))?;
+    }
+    if !app.out.is_json() {
+        app.out.text(&format!("Done: {} restarted.\n", count(restarts, "agent")))?;
+    }
+    Ok(())
+}
+
+async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Failure> {
+    let services = health.services.as_ref();
+    let facts = Facts {
+        programs: app.client.programs(None).await?,
+        voters: &health.best().voters,
+        defined: services.map_or(&[], |all| &all.defined.services),
+        instances: services.map_or(&[], |all| &all.recovery.instances),
+    };
+    let mut plan = Plan::new(facts, args);
+    if !health.best().has_quorum() {
+        plan.obstacles.push("the cluster has no quorum".to_owned());
+        return Ok(plan);
+    }
+    let mut obstacles = Vec::new();
+    for step in plan.restarts().filter(|step| step.role != crate::upgrade::Role::NonVoter && !args.end_quorum) {
+        let request = v1::ExplainQuorumRequest { leaving_nodes: vec![step.node_name.clone()], ..<_>::default() };
+        if !app.client.explain_quorum(request).await?.kept {
+            obstacles.push(format!("quorum ends while {} restarts (--end-quorum accepts that)", step.node_name));
+        }
+    }
+    if !args.ignore_problems && plan.restarts().next().is_some() {
+        obstacles.extend(health.problems.iter().map(|one| format!("{} (--ignore-problems accepts that)", one.text)));
+    }
+    plan.obstacles.extend(obstacles);
+    Ok(plan)
+}
+
+/// Takes one node through maintenance and restart. Returns the version that it runs then.
+async fn restart(app: &App, step: &Step, baseline: &Baseline, limit: Duration) -> Result<String, Failure> {
+    let name = step.node_name.as_str();
+    let healthy = async || baseline.shortfall(&look(app).await.map_err(|why| why.to_string())?).map_or(Ok(()), Err);
+    until(limit, healthy).await?;
+    // A maintenance that an operator began stays as it is.
+    let is_own =
+        !app.client.services().await?.maintenance.iter().any(|one| one.node_name == name && one.service.is_empty());
+    let scope = ScopeArgs { node: name.to_owned(), service: String::new() };
+    if is_own {
+        say(app, &format!("{name} goes into maintenance"));
+        let answer = app.client.maintain(maintenance(name)).await?;
+        follow(app, FollowArgs { wait: Some(Some(limit)) }, Goal::unattended(answer.revision, &scope)).await?;
+    }
+    say(app, &format!("{name} restarts"));
+    match app.client.restart_agent(name, &step.boot_id).await {
+        Err(why) if matches!(why.reason(), Some(Reason::ClusterState | Reason::AccessDenied)) => return Err(why.into()),
+        // After any other error the restart may have begun.
+        _ => {}
+    }
+    let back = async || {
+        let answer = app.client.programs(Some(name)).await.map_err(|_| format!("{name} has not joined again"))?;
+        match answer.programs.into_iter().next().unwrap_or_default() {
+            program if program.boot_id.is_empty() => Err(format!("{name} does not answer")),
+            program if program.boot_id == step.boot_id => Err(format!("{name} has not restarted")),
+            program if program.replaced => Err(format!("{name} does not run its installed program")),
+            program => Ok(program.version),
+        }
+    };
+    let version = until(limit, back).await?;
+    if is_own {
+        until(limit, async || {
+            let health = look(app).await.map_err(|why| why.to_string())?;
+            health.best().has_quorum().then_some(()).ok_or_else(|| "there is no quorum".to_owned())
+        })
+        .await?;
+        end_maintenance(app, name, limit).await?;
+    }
+    until(limit, healthy).await?;
+    Ok(version)
+}
+
+fn maintenance(node: &str) -> v1::Maintenance {
+    v1::Maintenance { node_name: node.to_owned(), service: String::new(), reason: REASON.to_owned() }
+}
+
+async fn end_maintenance(app: &App, node: &str, limit: Duration) -> Result<(), Failure> {
+    say(app, &format!("the maintenance of {node} ends"));
+    let answer = app.client.end_maintenance(v1::Maintenance { reason: String::new(), ..maintenance(node) }).await?;
+    follow(app, FollowArgs { wait: Some(Some(limit)) }, Goal::after(answer.revision, Up::Nothing)).await.map(drop)
+}
+
+/// Waits until a condition holds. Its error says why it does not.
+async fn until<T>(limit: Duration, condition: impl AsyncFn() -> Result<T, String>) -> Result<T, Failure> {
+    let begun = Instant::now();
+    loop {
+        match condition().await {
+            Ok(found) => return Ok(found),
+            Err(why) if begun.elapsed() >= limit => {
+                return Err(Failure::NotRecovered(format!("{why} after {}", short_duration(limit))));
+            }
+            Err(_) => sleep(PAUSE).await,
+        }
+    }
+}
+
+fn say(app: &App, progress: &str) {
+    if !app.out.is_json() {
+        eprintln!("{}", timed(&clean(progress)));
+    }
+}

@@ -1,0 +1,53 @@
+//! The plan of an upgrade.
+
+use std::collections::BTreeSet;
+
+use crate::output::{Paint, Tone, lines};
+use crate::upgrade::{Feature, Plan, Role, Step};
+use crate::words::{clean, names};
+
+/// The members, the features, and the obstacles.
+pub fn plan(plan: &Plan, paint: Paint) -> String {
+    let mut nodes = paint.table(["NODE", "ROLE", "RUNS", "INSTALLED", "PLAN"]);
+    for step in &plan.nodes {
+        let role = match step.role {
+            Role::NonVoter => "non-voter",
+            Role::Voter => "voter",
+            Role::Leader => "leader",
+        };
+        let [runs, installed] = [&step.version, &step.installed_version].map(|known| known.as_deref().unwrap_or("-"));
+        let cells = [step.node_name.as_str(), role, runs, installed, &action(step)];
+        nodes.add_row(cells.map(|text| paint.cell(clean(text), Tone::Plain)));
+    }
+    let mut features = paint.table(["FEATURE", "STATE"]);
+    for one in &plan.features {
+        features.add_row([one.name.clone(), state(one)].map(|text| paint.cell(clean(&text), Tone::Plain)));
+    }
+    let obstacles =
+        plan.obstacles.iter().map(|text| format!("{} {}\n", paint.text("Obstacle:", Tone::Bad), clean(text)));
+    let obstacles: String = obstacles.collect();
+    let gap = if obstacles.is_empty() { "" } else { "\n" };
+    format!("{}\n{}{gap}{obstacles}", lines(&nodes), lines(&features))
+}
+
+fn listed<'a>(all: impl IntoIterator<Item = &'a String>) -> String {
+    names(&all.into_iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+fn action(step: &Step) -> String {
+    let part = |what: &str, services: &BTreeSet<String>| {
+        if services.is_empty() { String::new() } else { format!("; {what} {}", listed(services)) }
+    };
+    match step.restarts {
+        true => format!("restart{}{}", part("keep", &step.kept_services), part("move", &step.moved_services)),
+        false => "-".to_owned(),
+    }
+}
+
+fn state(feature: &Feature) -> String {
+    match feature {
+        Feature { in_use: true, .. } => "in use: agents without it cannot join".to_owned(),
+        Feature { lacking_nodes, .. } if lacking_nodes.is_empty() => "available, not in use".to_owned(),
+        Feature { lacking_nodes, .. } => format!("not supported by {}", listed(lacking_nodes)),
+    }
+}

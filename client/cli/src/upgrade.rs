@@ -1,0 +1,106 @@
+//! The plan of an upgrade, computed from the answers of agents. It is also the JSON output of `quorate upgrade`.
+
+use std::collections::BTreeSet;
+
+use quorate::v1;
+use serde::Serialize;
+
+use crate::args::UpgradeArgs;
+
+/// What an upgrade would do.
+#[derive(Debug, Serialize)]
+pub struct Plan {
+    /// All members: first those that restart, in their order.
+    pub nodes: Vec<Step>,
+    pub features: Vec<Feature>,
+    /// Why the upgrade cannot run; empty if it can.
+    pub obstacles: Vec<String>,
+}
+
+/// What happens to one member.
+#[derive(Debug, Serialize)]
+pub struct Step {
+    pub node_name: String,
+    pub role: Role,
+    pub version: Option<String>,
+    pub installed_version: Option<String>,
+    pub restarts: bool,
+    /// Services that run on while the agent restarts.
+    pub kept_services: BTreeSet<String>,
+    /// Services that move to another node, since maintenance does not cover those with a ticket.
+    pub moved_services: BTreeSet<String>,
+    #[serde(skip)]
+    pub boot_id: String,
+}
+
+/// The part of a member in quorum, in the order of restarts: the leader goes last, so it changes only once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Role {
+    NonVoter,
+    Voter,
+    Leader,
+}
+
+/// A feature, and whether the cluster can use it.
+#[derive(Debug, Serialize)]
+pub struct Feature {
+    pub name: String,
+    pub in_use: bool,
+    pub lacking_nodes: Vec<String>,
+}
+
+/// The answers from which a plan is made.
+pub struct Facts<'a> {
+    pub programs: v1::GetUpgradeResponse,
+    pub voters: &'a [v1::Voter],
+    pub defined: &'a [v1::DefinedService],
+    pub instances: &'a [v1::ServiceInstance],
+}
+
+impl Plan {
+    pub fn new(facts: Facts<'_>, args: &UpgradeArgs) -> Self {
+        let programs = &facts.programs.programs;
+        let is_chosen = |one: &v1::NodeProgram| args.nodes.is_empty() || args.nodes.contains(&one.node_name);
+        let unknown = args.nodes.iter().filter(|name| programs.iter().all(|one| one.node_name != **name));
+        let mut obstacles: Vec<_> = unknown.map(|name| format!("{name} is not a member")).collect();
+        let unfit = programs.iter().filter(|one| is_chosen(one) && !one.problem.is_empty());
+        obstacles.extend(unfit.map(|one| format!("{} cannot restart: {}", one.node_name, one.problem)));
+        let step = |one| facts.step(one, is_chosen(one) && (args.all || one.replaced));
+        let mut nodes: Vec<Step> = programs.iter().map(step).collect();
+        nodes.sort_by_key(|step| (!step.restarts, step.restarts.then_some(step.role)));
+        let feature = |v1::ClusterFeature { name, in_use, lacking_nodes }| Feature { name, in_use, lacking_nodes };
+        Self { nodes, features: facts.programs.features.into_iter().map(feature).collect(), obstacles }
+    }
+
+    /// The members that restart, in their order.
+    pub fn restarts(&self) -> impl Iterator<Item = &Step> {
+        self.nodes.iter().filter(|step| step.restarts)
+    }
+}
+
+impl Facts<'_> {
+    fn step(&self, program: &v1::NodeProgram, restarts: bool) -> Step {
+        let voter = self.voters.iter().find(|voter| voter.node_name == program.node_name);
+        let has_ticket = |name: &String| {
+            let mut services = self.defined.iter().filter_map(|defined| defined.service.as_ref());
+            services.any(|service| service.name == *name && !service.ticket.is_empty())
+        };
+        let runs_here = |one: &&v1::ServiceInstance| {
+            restarts && one.node_name == program.node_name && one.state() == v1::InstanceState::Ready
+        };
+        let (moved_services, kept_services) =
+            self.instances.iter().filter(runs_here).map(|one| one.service.clone()).partition(has_ticket);
+        let known = |text: &String| (!text.is_empty()).then(|| text.clone());
+        Step {
+            node_name: program.node_name.clone(),
+            role: voter.map_or(Role::NonVoter, |voter| if voter.leader { Role::Leader } else { Role::Voter }),
+            version: known(&program.version),
+            installed_version: known(&program.installed_version),
+            restarts,
+            kept_services,
+            moved_services,
+            boot_id: program.boot_id.clone(),
+        }
+    }
+}
