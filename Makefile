@@ -39,6 +39,9 @@ GENERATORS := $(BUF) $(VENV)/installed
 RELEASED := proto/released.binpb
 # The SDKs of the released baseline (tests/released), taken from the history of this clone.
 BASELINE := $(TARGET)/released
+# The release from which `make check-upgrade` upgrades, and its programs.
+FROM_COMMIT ?= $(shell cat tests/upgrade/previous)
+PREVIOUS = $(TARGET)/previous/$(FROM_COMMIT)
 # Flags for `quorated dev` and the benchmark, as in: make dev ARGS='--nodes 5'
 ARGS ?=
 # For `make page-dev`: the HTTP address of an agent, by default the first one of `make dev`.
@@ -237,9 +240,9 @@ check-tests: ## Unit, API, SDK and process tests, doc tests, and the fixed seeds
 	@cargo test --locked --workspace --exclude quorate-tests
 
 .PHONY: check-all-tests
-check-all-tests: check-machine $(BUF) $(VENV)/installed $(TS_BUILT) $(JAVA_BUILT) $(BASELINE)/built
+check-all-tests: check-machine $(BUF) $(VENV)/installed $(TS_BUILT) $(JAVA_BUILT) $(BASELINE)/built $(PREVIOUS)/built
 	$(call say,Tests of all crates and whole-system tests)
-	@QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug .ci/all-tests
+	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug .ci/all-tests
 	$(go-driver)
 	$(check-sdks)
 	$(check-released)
@@ -272,6 +275,11 @@ conformance: build drivers ## Plays tests/conformance with every SDK (two minute
 .PHONY: check-released
 check-released: build drivers check-released-apis ## What was made for the released baseline works: SDKs, commands, configuration, data (root)
 	$(check-released)
+
+.PHONY: check-upgrade
+check-upgrade: $(PREVIOUS)/built ## Builds the previous release, and takes running clusters to this one and back; FROM_COMMIT=b8a8264 ARGS=all_agents_stop
+	$(call say,Clusters go from the previous release to this one and back)
+	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) cargo test --locked --workspace --test upgrade -- $(ARGS)
 
 .PHONY: check-monitoring
 check-monitoring: build ## Every alert of server/monitoring fires on real agents, and the dashboard shows their metrics (a minute)
@@ -454,6 +462,10 @@ $(TS_BUILT): $(TS_INSTALLED) $(shell find $(TS_SDK)/src $(TS_SDK)/conformance/*.
 $(BASELINE)/built: tests/released/build tests/released/commit | $(VENV)/installed $(TS_INSTALLED)
 	$(call say,Building the SDKs of the released baseline)
 	@tests/released/build $(BASELINE)
+
+$(PREVIOUS)/built: tests/upgrade/build
+	$(call say,Building the previous release)
+	@tests/upgrade/build $(PREVIOUS) $(FROM_COMMIT)
 
 $(JAVA_BUILT): $(JAVA_SDK)/pom.xml $(wildcard proto/quorate/v1/*.proto) \
     $(shell find $(JAVA_SDK)/{src,conformance,tools} -name '*.java' 2>/dev/null)

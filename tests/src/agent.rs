@@ -46,6 +46,8 @@ pub struct Spec {
     pub tls: Option<TlsOptions>,
     /// A program with arguments that runs the agent, which comes after them, and is replaced by it.
     pub launcher: Vec<String>,
+    /// The path by which it is started, if that is not the program under test. See [`Spec::install`].
+    pub program: Option<PathBuf>,
     /// The network namespace to run in, and where tests reach the API and HTTP from outside.
     pub inside: Option<Inside>,
 }
@@ -78,6 +80,17 @@ impl Spec {
         let file = self.data.with_extension("toml");
         fs::write(&file, text).expect("the folder of the cluster can be written");
         self.flags.push(format!("--config={}", file.display()));
+    }
+
+    /// Puts a program at the path by which the agent is started, as a package does. A running agent stays as it is.
+    ///
+    /// # Panics
+    /// When the folder of the cluster cannot be written.
+    pub fn install(&mut self, program: &Path) {
+        let (path, next) = (self.data.with_extension("quorated"), self.data.with_extension("next"));
+        std::os::unix::fs::symlink(program, &next).expect("the folder of the cluster can be written");
+        fs::rename(next, &path).expect("the link can be renamed");
+        self.program = Some(path);
     }
 }
 
@@ -254,7 +267,7 @@ impl Spec {
     }
 
     fn command(&self) -> Command {
-        let program = &binaries().quorated;
+        let program = self.program.as_ref().unwrap_or(&binaries().quorated);
         let mut command = match &self.inside {
             Some(inside) => in_namespace(&inside.namespace, program),
             None => launched(&self.launcher, program),

@@ -25,6 +25,27 @@ pub fn build_programs() {
     binaries();
 }
 
+/// The agent under test.
+#[must_use]
+pub fn agent_program() -> &'static Path {
+    &binaries().quorated
+}
+
+/// Puts `quorated` and `quorate` of the previous release into a folder. `make check-upgrade` builds them, and names their folder in
+/// `QUORATE_PREVIOUS_PROGRAMS`. Without that variable, copies of the programs under test take their place.
+///
+/// # Panics
+/// When they cannot be copied.
+pub fn copy_previous_programs(folder: &Path) {
+    let given = env::var_os("QUORATE_PREVIOUS_PROGRAMS").map(PathBuf::from);
+    for (name, own) in [("quorated", &binaries().quorated), ("quorate", &binaries().quorate)] {
+        let from = given.as_ref().map_or_else(|| own.clone(), |given| given.join(name));
+        // Another process writes the copy: a file that this one has open for writing could not be executed.
+        let copied = Command::new("cp").arg(&from).arg(folder).status();
+        assert!(copied.is_ok_and(|status| status.success()), "{} cannot be copied", from.display());
+    }
+}
+
 /// The programs, fresh.
 ///
 /// # Panics

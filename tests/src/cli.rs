@@ -1,5 +1,6 @@
 //! Running the command line client `quorate`.
 
+use std::path::PathBuf;
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -16,6 +17,7 @@ use crate::{binaries::binaries, wait::LIMIT};
 #[derive(Debug, Clone)]
 pub struct Cli {
     endpoints: Vec<String>,
+    program: Option<PathBuf>,
 }
 
 /// What a command said, and how it ended.
@@ -32,11 +34,17 @@ pub struct Output {
 impl Cli {
     /// With these endpoints.
     pub fn new(endpoints: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        Self { endpoints: endpoints.into_iter().map(Into::into).collect() }
+        Self { endpoints: endpoints.into_iter().map(Into::into).collect(), program: None }
+    }
+
+    /// The same with another `quorate` than the one under test.
+    #[must_use]
+    pub fn program(self, program: PathBuf) -> Self {
+        Self { program: Some(program), ..self }
     }
 
     fn command(&self, args: &[&str]) -> Command {
-        let mut command = Command::new(&binaries().quorate);
+        let mut command = Command::new(self.program.as_ref().unwrap_or(&binaries().quorate));
         command.args(args).env("QUORATE_ENDPOINTS", self.endpoints.join(",")).env("NO_COLOR", "1");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         command

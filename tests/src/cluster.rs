@@ -49,6 +49,7 @@ impl Plan {
                 seeds: Vec::new(),
                 flags: Vec::new(),
                 launcher: Vec::new(),
+                program: None,
                 tls: None,
                 inside: None,
             }

@@ -93,6 +93,13 @@ impl Sites {
         Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, None).await
     }
 
+    /// The same with agents that have this program installed.
+    pub async fn form_with_program(sites: &[(&str, usize)], program: &std::path::Path) -> Self {
+        let mut plans: Vec<_> = sites.iter().map(|(_, size)| Plan::new(*size)).collect();
+        plans.iter_mut().flat_map(Plan::specs).for_each(|spec| spec.install(program));
+        Self::start(sites, plans, None, None).await
+    }
+
     /// The same with TLS between sites.
     pub async fn form_with_tls(sites: &[(&str, usize)], authority: &Certificates) -> Self {
         Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, Some(authority)).await

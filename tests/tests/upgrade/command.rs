@@ -1,0 +1,118 @@
+//! `quorate upgrade`.
+
+use std::fs;
+
+use quorate::v1;
+use quorate_tests::{
+    Plan, agent_program,
+    services::{PATIENT, Stage},
+    wait_until,
+};
+
+use crate::support::*;
+
+const NODES: [&str; 3] = ["n1", "n2", "n3"];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_endpoint_upgrades_all_nodes_and_the_leader_goes_last() {
+    let (previous, stage) = (Previous::new(), Stage::default());
+    let mut cluster = previous.form(3).await;
+    let (cli, client) = (cluster.cli(&["n1"]), client(&cluster));
+    let services = vec![stage.everywhere("web")];
+    client.apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    let started = stage.wrote(3).await;
+    cli.stdout(&["recovery", "--wait"]).await;
+    assert!(cli.stdout(&["upgrade"]).await.contains("Nothing to do"));
+
+    NODES.iter().for_each(|node| cluster.agent_mut(node).spec_mut().install(agent_program()));
+    let plan = cli.json(&["upgrade"]).await;
+    assert_eq!(
+        (&plan["nodes"][2]["role"], &plan["nodes"][0]["kept_services"][0]),
+        (&"leader".into(), &"web".into()),
+        "{plan}"
+    );
+    assert_eq!(running_program(&cluster, "n1"), previous.file("quorated"), "a plan restarts nothing");
+    let restarted = cli.json_lines(&RUN).await;
+    let names = |all: &[serde_json::Value]| all.iter().map(|one| one["node_name"].clone()).collect::<Vec<_>>();
+    assert_eq!(names(&restarted), names(plan["nodes"].as_array().unwrap()));
+    assert!(NODES.iter().all(|node| running_program(&cluster, node) == agent_program().canonicalize().unwrap()));
+    assert_eq!((stage.lines(), client.services().await.unwrap().maintenance), (started, vec![]));
+
+    // The runners were started by the previous program, and are still children of its process.
+    cli.stdout(&["service", "stop", "--wait", "web"]).await;
+    let children = |pid| fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap();
+    wait_until("no zombie is left", async || cluster.agents().iter().all(|agent| children(agent.pid()).is_empty()))
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_restarts_with_a_bad_configuration_a_bad_program_or_a_missing_voter() {
+    let mut plan = Plan::new(3).flags(&PATIENT).quorate();
+    plan.specs().iter_mut().for_each(|spec| spec.install(agent_program()));
+    plan.specs()[1].configure("");
+    let mut cluster = plan.start();
+    cluster.quorum_all().await;
+    let (cli, client) = (cli(&cluster), client(&cluster));
+    let refused = async |words: &str| {
+        let output = cli.run(&[&RUN[..], &["--all"]].concat()).await;
+        assert!(output.code == 5 && output.stderr.contains(words), "{output:?}");
+    };
+    let before = client.programs(None).await.unwrap().programs;
+
+    let file = cluster.agent("n2").spec().data.with_extension("toml");
+    fs::write(&file, "no_such_key = 1").unwrap();
+    refused("no_such_key").await;
+    let why = client.restart_agent("n2", &before[1].boot_id).await.unwrap_err();
+    assert_eq!(why.reason(), Some(&quorate::Reason::ClusterState), "{why}");
+    fs::write(&file, "").unwrap();
+
+    cluster.agent_mut("n2").spec_mut().install("/bin/false".as_ref());
+    refused("would not start").await;
+    cluster.agent_mut("n2").spec_mut().install(agent_program());
+
+    // A repeated request names a run that is over.
+    client.restart_agent("n2", &before[0].boot_id).await.unwrap();
+    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.quorum_all().await;
+    refused("n3").await;
+    assert_eq!(client.programs(None).await.unwrap().programs, before[..2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_stops_at_a_node_that_does_not_return_and_a_later_run_completes_it() {
+    let mut plan = Plan::new(3).flags(&PATIENT).quorate();
+    plan.specs().iter_mut().for_each(|spec| spec.install(agent_program()));
+    let mut cluster = plan.start();
+    cluster.quorum_all().await;
+    let (cli, client) = (cli(&cluster), client(&cluster));
+    let first = cli.json(&["upgrade", "--all"]).await["nodes"][0]["node_name"].as_str().unwrap().to_owned();
+    // This program passes the check, and fails when it is to run.
+    let broken = cluster.agent(&first).spec().data.with_extension("sh");
+    let script =
+        format!("#!/bin/sh\ncase \"$*\" in *--describe) exec {} \"$@\";; esac\nexit 1\n", agent_program().display());
+    fs::write(broken.with_extension("txt"), script).unwrap();
+    assert!(
+        std::process::Command::new("install")
+            .arg(broken.with_extension("txt"))
+            .arg(&broken)
+            .status()
+            .unwrap()
+            .success()
+    );
+    cluster.agent_mut(&first).spec_mut().install(&broken);
+    let others = async || {
+        let all = client.programs(None).await.unwrap().programs;
+        all.into_iter().filter(|one| one.node_name != first).map(|one| one.boot_id).collect::<Vec<_>>()
+    };
+    let before = others().await;
+
+    let output = cli.run(&[&RUN[..], &["--all", "--wait=10s"]].concat()).await;
+    assert!(output.code == 11 && output.stderr.contains(&format!("stopped at {first}")), "{output:?}");
+    assert_eq!((others().await, cluster.agent_mut(&first).exit().await.code()), (before, Some(1)));
+
+    cluster.agent_mut(&first).spec_mut().install(agent_program());
+    cluster.agent_mut(&first).restart();
+    cluster.quorum_all().await;
+    cli.stdout(&RUN).await;
+    assert_eq!(client.services().await.unwrap().maintenance, []);
+}

@@ -1,0 +1,78 @@
+//! Clients that work all the time, and check the promises of locks and watches.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering::SeqCst},
+};
+
+use futures_util::StreamExt;
+use quorate::{Client, SessionOptions, ValueWatchOptions, v1};
+use quorate_tests::{LIMIT, wait_until};
+use tokio::task::JoinSet;
+
+/// Two writers that count in turns, each under a lock, and a reader that watches the count. No call of theirs may fail.
+pub struct Load {
+    tasks: JoinSet<()>,
+    /// The last count that the reader saw.
+    seen: Arc<AtomicU64>,
+}
+
+fn number(bytes: &[u8]) -> u64 {
+    str::from_utf8(bytes).unwrap().parse().unwrap()
+}
+
+/// S1: nobody else holds the lock meanwhile, and its tokens rise.
+async fn write(client: Client, holders: Arc<AtomicU64>, last_token: Arc<std::sync::Mutex<(u64, u64)>>) {
+    let session = client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+    loop {
+        let token =
+            session.acquire(v1::LockClaim { path: "turn".into(), ..<_>::default() }).await.unwrap().token.unwrap();
+        assert_eq!(holders.fetch_add(1, SeqCst), 0, "two holders");
+        let before = std::mem::replace(&mut *last_token.lock().unwrap(), (token.epoch, token.counter));
+        assert!(before < (token.epoch, token.counter), "{token:?} after {before:?}");
+        let count = number(&client.value("count").await.unwrap().unwrap().value);
+        client.put_value("count", (count + 1).to_string()).await.unwrap();
+        holders.fetch_sub(1, SeqCst);
+        session.release("turn").await.unwrap();
+    }
+}
+
+/// E1: each count comes once, in order.
+async fn read(client: Client, seen: Arc<AtomicU64>, begun: tokio::sync::oneshot::Sender<()>) {
+    let mut watch = client.watch_values(ValueWatchOptions::new("count")).unwrap();
+    watch.next().await.unwrap().unwrap();
+    begun.send(()).unwrap();
+    loop {
+        match watch.next().await.unwrap().unwrap().message.unwrap() {
+            v1::watch_values_response::Message::Put(value) => {
+                assert_eq!(number(&value.value), seen.fetch_add(1, SeqCst) + 1);
+            }
+            v1::watch_values_response::Message::Bookmark(_) => {}
+            other => panic!("the watch did not resume: {other:?}"),
+        }
+    }
+}
+
+impl Load {
+    pub async fn start(client: &Client) -> Self {
+        client.put_value("count", "0").await.unwrap();
+        let (mut tasks, seen) = (JoinSet::new(), Arc::<AtomicU64>::default());
+        let (begun, has_begun) = tokio::sync::oneshot::channel();
+        tasks.spawn(read(client.clone(), seen.clone(), begun));
+        has_begun.await.unwrap();
+        let (holders, token) = (Arc::default(), Arc::default());
+        for _ in 0..2 {
+            tasks.spawn(write(client.clone(), Arc::clone(&holders), Arc::clone(&token)));
+        }
+        Self { tasks, seen }
+    }
+
+    /// Waits until the count has gone on. Fails if a client has failed.
+    pub async fn goes_on(&mut self) {
+        let before = self.seen.load(SeqCst);
+        tokio::select! {
+            ended = self.tasks.join_next() => panic!("a client failed: {ended:?}"),
+            () = wait_until("the count goes on", async || self.seen.load(SeqCst) > before + 2) => {}
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! Upgrades and downgrades of running clusters, and features that start when all members support them.
+
+#![allow(clippy::unwrap_used)]
+
+mod command;
+mod features;
+mod load;
+mod releases;
+mod support;

@@ -1,0 +1,122 @@
+//! The previous release and this one in one cluster.
+
+use std::path::Path;
+
+use quorate::{SessionOptions, v1};
+use quorate_tests::{
+    Cli, Cluster, LIMIT, Probe, StreamChecker, agent_program,
+    services::{Stage, ready},
+    shop::Shop,
+    sites::Sites,
+    wait_until,
+};
+
+use crate::{load::Load, support::*};
+
+const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
+
+/// Installs a program on one node, and restarts its agent. The other nodes keep quorum (Q4), and no answers contradict (Q1).
+async fn change(cluster: &mut Cluster, cli: &Cli, probe: &Probe, node: &str, program: &Path) {
+    cluster.agent_mut(node).spec_mut().install(program);
+    cli.stdout(&[&RUN[..], &[node]].concat()).await;
+    assert_eq!(running_program(cluster, node), program.canonicalize().unwrap());
+    cluster.quorum_all().await;
+    probe.without_a_gap(&NODES.into_iter().filter(|other| *other != node).collect::<Vec<_>>());
+}
+
+/// Kills an agent that runs none of these services, and starts it again when the others have gone on without it.
+async fn crash(cluster: &mut Cluster, probe: &Probe) {
+    let hosts = ready(&cluster.recovered(&NODES, |_| Ok(())).await);
+    let leader = cluster.holder().await;
+    let is_free = |node: &&str| *node != "n1" && *node != "n2" && !hosts["db"].contains(&(*node).to_owned());
+    let victim = std::iter::once(leader.as_str()).chain(NODES).find(is_free).unwrap();
+    cluster.agent_mut(victim).kill_dash_nine();
+    cluster.quorum_all().await;
+    cluster.agent_mut(victim).restart();
+    cluster.quorum_all().await;
+    wait_until("the cluster is healthy", async || cli(cluster).run(&["status", "--check"]).await.code == 0).await;
+    probe.without_a_gap(&NODES.into_iter().filter(|other| *other != victim).collect::<Vec<_>>());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
+    let previous = Previous::new();
+    let (old, new) = (previous.file("quorated"), agent_program());
+    let mut sites = Sites::form_with_program(&[("berlin", 5), ("paris", 1), ("rome", 1)], &old).await;
+    let (stage, shop, client) = (Stage::default(), Shop::default(), client(sites.site("berlin")));
+    shop.open(&sites, &["berlin", "paris"]).await;
+    shop.allow(&cli(sites.site("paris")), "sites = [\"berlin\", \"paris\"]\n").await;
+    shop.runs_in("berlin").await;
+    let on = |name: &str, node: &str| {
+        let placement = v1::Placement { preferred: vec![node.into()], ..<_>::default() };
+        v1::Service { placement: Some(placement), ..stage.single(name) }
+    };
+    let services = vec![on("store", "n1"), v1::Service { requires: vec!["store".into()], ..on("web", "n2") }];
+    client.apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    let started = stage.wrote(2).await;
+
+    let session = async |client: &quorate::Client| client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+    let (holder, global, late) =
+        (session(&client).await, session(&sites.client("paris")).await, session(&client).await);
+    let claim = || v1::LockClaim { path: "held".into(), no_wait: true, ..<_>::default() };
+    let token = holder.acquire(claim()).await.unwrap().token;
+    global.acquire(claim()).await.unwrap();
+    let plan = || v1::BarrierPlan { parties: Some(v1::barrier_plan::Parties::Count(2)), ..<_>::default() };
+    let above = sites.quorum().await;
+    let mut load = Load::start(&client).await;
+    let streams = StreamChecker::follow(sites.site("berlin")).await;
+    let probe = Probe::with_streams(std::time::Duration::from_millis(50), sites.site("berlin"));
+
+    let (early, ()) = tokio::join!(holder.enter_barrier("gate", plan()), async {
+        // Each CLI takes the cluster to its own release, so each meets agents of both.
+        let berlin = sites.site_mut("berlin");
+        for (program, cli) in [(new, cli(berlin)), (&old, cli(berlin).program(previous.file("quorate")))] {
+            for node in NODES {
+                change(berlin, &cli, &probe, node, program).await;
+                if node == "n3" {
+                    crash(berlin, &probe).await;
+                }
+                load.goes_on().await;
+            }
+        }
+        late.enter_barrier("gate", plan()).await.unwrap();
+    });
+    early.unwrap();
+
+    assert_eq!(stage.lines(), started, "U1: no service without a ticket was stopped or started");
+    assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
+    assert!(holder.is_live() && global.is_live());
+    shop.runs_in("berlin").await;
+    assert_eq!(
+        (shop.sites(), sites.quorum().await),
+        (vec!["berlin".to_owned()], above),
+        "the site kept its place and its ticket"
+    );
+    shop.ran_one_at_a_time();
+    streams.verify(sites.site("berlin"), &[]).await;
+}
+
+/// The way for agents of 0.1.0. `make check-upgrade FROM_COMMIT=b8a8264` runs it with those.
+#[tokio::test(flavor = "multi_thread")]
+async fn all_agents_stop_and_start_as_this_release_with_their_data() {
+    let (previous, stage) = (Previous::new(), Stage::default());
+    let mut cluster = previous.form(3).await;
+    let client = client(&cluster);
+    client.set_setting("voter_grace", "2m").await.unwrap();
+    let services = vec![stage.single("db")];
+    client.apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    stage.wrote(1).await;
+    let (epoch, uid) = (cluster.quorum_all().await, cluster.quorum("n1").await.cluster_uid);
+
+    cluster.agents().iter().for_each(quorate_tests::Agent::sigterm);
+    for node in &NODES[..3] {
+        assert!(cluster.agent_mut(node).exit().await.success());
+        cluster.agent_mut(node).spec_mut().install(agent_program());
+    }
+    NODES[..3].iter().for_each(|node| cluster.agent_mut(node).restart());
+
+    assert!(cluster.quorum_all().await > epoch);
+    assert_eq!(cluster.quorum("n1").await.cluster_uid, uid);
+    assert_eq!(client.settings().await.unwrap().settings[0].value, "2m");
+    cluster.recovered(&NODES[..3], |now| ready(now).contains_key("db").then_some(()).ok_or_else(|| "db".into())).await;
+}

@@ -1,0 +1,53 @@
+//! The programs of two releases, and clusters that run them.
+
+use std::path::PathBuf;
+
+use quorate::{Client, ClientOptions};
+use quorate_tests::{Cli, Cluster, LIMIT, Plan, copy_previous_programs, services::PATIENT};
+use tempfile::TempDir;
+
+/// Restarts agents without a question.
+pub const RUN: [&str; 4] = ["upgrade", "--run", "--yes", "--timeout=30s"];
+
+/// The programs of the previous release.
+pub struct Previous(TempDir);
+
+impl Previous {
+    pub fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        copy_previous_programs(folder.path());
+        Self(folder)
+    }
+
+    pub fn file(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// A cluster of this release in which all nodes vote.
+    pub async fn form(&self, size: usize) -> Cluster {
+        let mut plan = Plan::new(size).flags(&PATIENT).quorate();
+        plan.specs().iter_mut().for_each(|spec| spec.install(&self.file("quorated")));
+        let cluster = plan.start();
+        cluster.quorum_all().await;
+        cluster
+    }
+}
+
+fn endpoints(cluster: &Cluster) -> impl Iterator<Item = &str> {
+    cluster.agents().iter().map(|agent| agent.api())
+}
+
+/// The CLI with all agents.
+pub fn cli(cluster: &Cluster) -> Cli {
+    Cli::new(endpoints(cluster))
+}
+
+/// A patient client of all agents.
+pub fn client(cluster: &Cluster) -> Client {
+    Client::new(ClientOptions::new(endpoints(cluster)).call_timeout(LIMIT).rounds(100)).unwrap()
+}
+
+/// The file that the process of an agent runs.
+pub fn running_program(cluster: &Cluster, node: &str) -> PathBuf {
+    std::fs::read_link(format!("/proc/{}/exe", cluster.agent(node).pid())).unwrap()
+}
