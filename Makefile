@@ -45,6 +45,10 @@ ARGS ?=
 AGENT ?= 127.0.0.1:7601
 # For `make packages`: a folder with quorated and quorate, ready built.
 PROGRAMS ?=
+PACKAGES ?= $(TARGET)/packages
+# The release command, and where its tools are installed.
+RELEASE := server/packaging/release
+RELEASE_TOOLS := .tools/release
 # Programs that are linked to no library of the system.
 STATIC := $(shell uname -m)-unknown-linux-musl
 # For `make campaign`.
@@ -132,7 +136,7 @@ check: check-static check-tests ## verify, without the tests of tests/, which ne
 
 # What the tools of other languages do waits for the network as much as it computes, so Rust is compiled meanwhile.
 .PHONY: check-static
-check-static: check-lock check-format ## All that is checked without running anything
+check-static: check-version check-lock check-format ## All that is checked without running anything
 	$(call say,Clippy and docs and the SDKs by their own tools: all shown when it has ended)
 	@sdk-bindings/tools/at-once '$(MAKE) check-lint check-core check-docs' '$(MAKE) check-api check-stubs check-bindings check-released-apis'
 
@@ -140,6 +144,11 @@ check-static: check-lock check-format ## All that is checked without running any
 check-machine: ## This machine can run the tests of tests/; installs iproute2 on Debian when `ip` is missing
 	$(call say,This machine can make network namespaces)
 	@.ci/need-namespaces
+
+.PHONY: check-version
+check-version: ## All manifests, lock files and SDKs name the same version
+	$(call say,All places name the same version)
+	@$(RELEASE)/versions.py $(call or-else,"make version VERSION=..." sets the version of the source everywhere)
 
 .PHONY: check-lock
 check-lock: ## Cargo.lock fits the manifests
@@ -178,10 +187,12 @@ check-python: $(VENV)/installed ## The Python SDK: format, lint, types, unit tes
 	@cd $(PYTHON_SDK) && .venv/bin/ruff check --quiet . $(call or-else,"make fix" mends what can be mended safely)
 	@cd $(PYTHON_SDK) && .venv/bin/mypy $(call or-else,mend the types named above)
 	@# They are commands, so they may print.
-	@$(VENV)/bin/ruff check --quiet --config $(PYTHON_SDK)/pyproject.toml --ignore T201 tests/monitoring tests/pages \
+	@$(VENV)/bin/ruff check --quiet --config $(PYTHON_SDK)/pyproject.toml --ignore T201 tests/monitoring tests/pages $(RELEASE) \
 	  $(call or-else,mend what is named above)
 	@cd tests/monitoring && $(abspath $(VENV))/bin/mypy --strict check *.py $(call or-else,mend the types named above)
 	@cd tests/pages && $(abspath $(VENV))/bin/mypy --strict *.py $(call or-else,mend the types named above)
+	@cd $(RELEASE) && $(abspath $(VENV))/bin/mypy --strict *.py $(call or-else,mend the types named above)
+	@$(VENV)/bin/pytest --quiet $(RELEASE)
 	@cd $(PYTHON_SDK) && .venv/bin/pytest --quiet tests/unit
 	@# It warns of types in the generated stubs that only type checkers know.
 	@cd $(PYTHON_SDK) && .venv/bin/python -W ignore -m pdoc --output-directory build/docs quorate
@@ -405,7 +416,7 @@ release-api: $(BUF) ## At a release: makes the present schema the one that later
 .PHONY: packages
 packages: $(if $(PROGRAMS),,static-programs) ## Debian packages, an archive for any Linux, and symbols, in target/packages; PROGRAMS=DIR packs ready programs
 	$(call say,Packing)
-	@server/packaging/build $(or $(PROGRAMS),$(TARGET)/$(STATIC)/dist) $(TARGET)/packages
+	@server/packaging/build $(or $(PROGRAMS),$(TARGET)/$(STATIC)/dist) $(PACKAGES)
 
 # The C parts, ring and mimalloc, are compiled for musl, too.
 .PHONY: static-programs
@@ -420,7 +431,33 @@ static-programs:
 .PHONY: check-packages
 check-packages: packages ## Installs, upgrades and removes the packages in a Debian of their own, with systemd (root); PROGRAMS=DIR
 	$(call say,The packages work)
-	@server/packaging/check $(TARGET)/packages
+	@server/packaging/check $(PACKAGES)
+
+##@ Releasing
+
+# docs/internals/releases.md describes these targets. Variables of the command line reach the scripts through the environment.
+.PHONY: release
+release: ## Checks, packs, commits and tags VERSION=1.2.0, then starts NEXT=1.3.0; pushes nothing; PROGRAMS=DIR, SKIP=CHECK,...
+	@TARGET='$(TARGET)' $(RELEASE)/release.py
+
+.PHONY: check-dependencies
+check-dependencies: release-tools ## Everything that is shipped has an allowed licence and no known vulnerability; RUSTSEC_DB=DIR, OSV_DB=DIR
+	$(call say,Checking licences and known vulnerabilities)
+	@$(RELEASE)/checks.py
+
+.PHONY: version
+version: ## Sets VERSION=1.2.0 in all manifests, lock files and SDKs
+	@$(RELEASE)/versions.py '$(VERSION)'
+
+.PHONY: release-tools
+release-tools: $(RELEASE_TOOLS)/installed $(TS_INSTALLED)
+
+$(RELEASE_TOOLS)/installed: $(RELEASE)/tools.yml
+	$(call say,Installing the tools of the release command)
+	@command -v micromamba >/dev/null || { echo 'micromamba was not found: install it from mamba.readthedocs.io' >&2; exit 1; }
+	rm -rf $(RELEASE_TOOLS)
+	micromamba create --quiet --yes --prefix $(abspath $(RELEASE_TOOLS)) --file $<
+	@touch $@
 
 ##@ Tools
 
@@ -464,4 +501,4 @@ $(JAVA_BUILT): $(JAVA_SDK)/pom.xml $(wildcard proto/quorate/v1/*.proto) \
 .PHONY: clean
 clean: ## Removes what was built and installed
 	cargo clean
-	rm -rf $(TOOLS)/node_modules $(VENV) $(TS_SDK)/{node_modules,dist,build,conformance/dist} $(JAVA_SDK)/target
+	rm -rf $(TOOLS)/node_modules $(RELEASE_TOOLS) $(VENV) $(TS_SDK)/{node_modules,dist,build,conformance/dist} $(JAVA_SDK)/target
