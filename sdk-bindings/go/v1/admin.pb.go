@@ -23,6 +23,381 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Request message for GetUpgrade.
+type GetUpgradeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only ask this member; empty for all members.
+	NodeName      string `protobuf:"bytes,1,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetUpgradeRequest) Reset() {
+	*x = GetUpgradeRequest{}
+	mi := &file_quorate_v1_admin_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetUpgradeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetUpgradeRequest) ProtoMessage() {}
+
+func (x *GetUpgradeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_admin_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetUpgradeRequest.ProtoReflect.Descriptor instead.
+func (*GetUpgradeRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *GetUpgradeRequest) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+// Response message for GetUpgrade.
+type GetUpgradeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The programs of the members, sorted by node name.
+	Programs []*NodeProgram `protobuf:"bytes,2,rep,name=programs,proto3" json:"programs,omitempty"`
+	// The features that any member supports.
+	Features      []*ClusterFeature `protobuf:"bytes,3,rep,name=features,proto3" json:"features,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetUpgradeResponse) Reset() {
+	*x = GetUpgradeResponse{}
+	mi := &file_quorate_v1_admin_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetUpgradeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetUpgradeResponse) ProtoMessage() {}
+
+func (x *GetUpgradeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_admin_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetUpgradeResponse.ProtoReflect.Descriptor instead.
+func (*GetUpgradeResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GetUpgradeResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetUpgradeResponse) GetPrograms() []*NodeProgram {
+	if x != nil {
+		return x.Programs
+	}
+	return nil
+}
+
+func (x *GetUpgradeResponse) GetFeatures() []*ClusterFeature {
+	if x != nil {
+		return x.Features
+	}
+	return nil
+}
+
+// The program of a member.
+type NodeProgram struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the node.
+	NodeName string `protobuf:"bytes,1,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Identity of this run of its agent (a UUID); empty if the member did not answer.
+	BootId string `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	// Version that runs; empty if the member did not answer.
+	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Path of the installed program, which a restart would run.
+	Path string `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
+	// Version of the installed program; empty if it is unknown.
+	InstalledVersion string `protobuf:"bytes,5,opt,name=installed_version,json=installedVersion,proto3" json:"installed_version,omitempty"`
+	// True if the installed program is another file than the one that runs.
+	Replaced bool `protobuf:"varint,6,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// Why the member cannot restart, in one sentence; empty if it can.
+	Problem       string `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeProgram) Reset() {
+	*x = NodeProgram{}
+	mi := &file_quorate_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeProgram) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeProgram) ProtoMessage() {}
+
+func (x *NodeProgram) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeProgram.ProtoReflect.Descriptor instead.
+func (*NodeProgram) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NodeProgram) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *NodeProgram) GetBootId() string {
+	if x != nil {
+		return x.BootId
+	}
+	return ""
+}
+
+func (x *NodeProgram) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *NodeProgram) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *NodeProgram) GetInstalledVersion() string {
+	if x != nil {
+		return x.InstalledVersion
+	}
+	return ""
+}
+
+func (x *NodeProgram) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
+func (x *NodeProgram) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+// A capability that all members must support before the cluster uses it.
+type ClusterFeature struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the feature. A feature of a later release than that of the answering agent has a number, as in "feature-7".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// True if the cluster uses the feature. Agents without it cannot join any more.
+	InUse bool `protobuf:"varint,2,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`
+	// Names of the members that do not support it.
+	LackingNodes  []string `protobuf:"bytes,3,rep,name=lacking_nodes,json=lackingNodes,proto3" json:"lacking_nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterFeature) Reset() {
+	*x = ClusterFeature{}
+	mi := &file_quorate_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterFeature) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterFeature) ProtoMessage() {}
+
+func (x *ClusterFeature) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterFeature.ProtoReflect.Descriptor instead.
+func (*ClusterFeature) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ClusterFeature) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ClusterFeature) GetInUse() bool {
+	if x != nil {
+		return x.InUse
+	}
+	return false
+}
+
+func (x *ClusterFeature) GetLackingNodes() []string {
+	if x != nil {
+		return x.LackingNodes
+	}
+	return nil
+}
+
+// Request message for RestartAgent.
+type RestartAgentRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the member. Required.
+	NodeName string `protobuf:"bytes,1,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Identity of the run that is to end, as returned by GetUpgrade. Required.
+	BootId        string `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartAgentRequest) Reset() {
+	*x = RestartAgentRequest{}
+	mi := &file_quorate_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartAgentRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartAgentRequest) ProtoMessage() {}
+
+func (x *RestartAgentRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartAgentRequest.ProtoReflect.Descriptor instead.
+func (*RestartAgentRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RestartAgentRequest) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *RestartAgentRequest) GetBootId() string {
+	if x != nil {
+		return x.BootId
+	}
+	return ""
+}
+
+// Response message for RestartAgent.
+type RestartAgentResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header        *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartAgentResponse) Reset() {
+	*x = RestartAgentResponse{}
+	mi := &file_quorate_v1_admin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartAgentResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartAgentResponse) ProtoMessage() {}
+
+func (x *RestartAgentResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_admin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartAgentResponse.ProtoReflect.Descriptor instead.
+func (*RestartAgentResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RestartAgentResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
 // Request message for GetAgent.
 type GetAgentRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -32,7 +407,7 @@ type GetAgentRequest struct {
 
 func (x *GetAgentRequest) Reset() {
 	*x = GetAgentRequest{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[0]
+	mi := &file_quorate_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -44,7 +419,7 @@ func (x *GetAgentRequest) String() string {
 func (*GetAgentRequest) ProtoMessage() {}
 
 func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[0]
+	mi := &file_quorate_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -57,7 +432,7 @@ func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentRequest.ProtoReflect.Descriptor instead.
 func (*GetAgentRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{0}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 // Response message for GetAgent.
@@ -73,7 +448,7 @@ type GetAgentResponse struct {
 
 func (x *GetAgentResponse) Reset() {
 	*x = GetAgentResponse{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[1]
+	mi := &file_quorate_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -85,7 +460,7 @@ func (x *GetAgentResponse) String() string {
 func (*GetAgentResponse) ProtoMessage() {}
 
 func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[1]
+	mi := &file_quorate_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -98,7 +473,7 @@ func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentResponse.ProtoReflect.Descriptor instead.
 func (*GetAgentResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{1}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetAgentResponse) GetHeader() *ResponseHeader {
@@ -159,7 +534,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[2]
+	mi := &file_quorate_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +546,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[2]
+	mi := &file_quorate_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +559,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Agent) GetVersion() string {
@@ -321,7 +696,7 @@ type AgentProblem struct {
 
 func (x *AgentProblem) Reset() {
 	*x = AgentProblem{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[3]
+	mi := &file_quorate_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -333,7 +708,7 @@ func (x *AgentProblem) String() string {
 func (*AgentProblem) ProtoMessage() {}
 
 func (x *AgentProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[3]
+	mi := &file_quorate_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -346,7 +721,7 @@ func (x *AgentProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentProblem.ProtoReflect.Descriptor instead.
 func (*AgentProblem) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AgentProblem) GetSubject() string {
@@ -381,7 +756,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[4]
+	mi := &file_quorate_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +768,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[4]
+	mi := &file_quorate_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +781,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Setting) GetName() string {
@@ -446,7 +821,7 @@ type ListSettingsRequest struct {
 
 func (x *ListSettingsRequest) Reset() {
 	*x = ListSettingsRequest{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[5]
+	mi := &file_quorate_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +833,7 @@ func (x *ListSettingsRequest) String() string {
 func (*ListSettingsRequest) ProtoMessage() {}
 
 func (x *ListSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[5]
+	mi := &file_quorate_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +846,7 @@ func (x *ListSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSettingsRequest.ProtoReflect.Descriptor instead.
 func (*ListSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 // Response message for ListSettings.
@@ -487,7 +862,7 @@ type ListSettingsResponse struct {
 
 func (x *ListSettingsResponse) Reset() {
 	*x = ListSettingsResponse{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[6]
+	mi := &file_quorate_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +874,7 @@ func (x *ListSettingsResponse) String() string {
 func (*ListSettingsResponse) ProtoMessage() {}
 
 func (x *ListSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[6]
+	mi := &file_quorate_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +887,7 @@ func (x *ListSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSettingsResponse.ProtoReflect.Descriptor instead.
 func (*ListSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListSettingsResponse) GetHeader() *ResponseHeader {
@@ -542,7 +917,7 @@ type SetSettingRequest struct {
 
 func (x *SetSettingRequest) Reset() {
 	*x = SetSettingRequest{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[7]
+	mi := &file_quorate_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +929,7 @@ func (x *SetSettingRequest) String() string {
 func (*SetSettingRequest) ProtoMessage() {}
 
 func (x *SetSettingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[7]
+	mi := &file_quorate_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +942,7 @@ func (x *SetSettingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettingRequest.ProtoReflect.Descriptor instead.
 func (*SetSettingRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SetSettingRequest) GetName() string {
@@ -595,7 +970,7 @@ type SetSettingResponse struct {
 
 func (x *SetSettingResponse) Reset() {
 	*x = SetSettingResponse{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[8]
+	mi := &file_quorate_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +982,7 @@ func (x *SetSettingResponse) String() string {
 func (*SetSettingResponse) ProtoMessage() {}
 
 func (x *SetSettingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[8]
+	mi := &file_quorate_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +995,7 @@ func (x *SetSettingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettingResponse.ProtoReflect.Descriptor instead.
 func (*SetSettingResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetSettingResponse) GetHeader() *ResponseHeader {
@@ -639,7 +1014,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[9]
+	mi := &file_quorate_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +1026,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[9]
+	mi := &file_quorate_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +1039,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 // One message of the Backup stream.
@@ -682,7 +1057,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[10]
+	mi := &file_quorate_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -694,7 +1069,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[10]
+	mi := &file_quorate_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -707,7 +1082,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BackupResponse) GetHeader() *ResponseHeader {
@@ -746,7 +1121,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[11]
+	mi := &file_quorate_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +1133,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[11]
+	mi := &file_quorate_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +1146,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RestoreRequest) GetChunk() []byte {
@@ -818,7 +1193,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_quorate_v1_admin_proto_msgTypes[12]
+	mi := &file_quorate_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +1205,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_admin_proto_msgTypes[12]
+	mi := &file_quorate_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +1218,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RestoreResponse) GetHeader() *ResponseHeader {
@@ -900,7 +1275,30 @@ var File_quorate_v1_admin_proto protoreflect.FileDescriptor
 const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/admin.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x11\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"0\n" +
+	"\x11GetUpgradeRequest\x12\x1b\n" +
+	"\tnode_name\x18\x01 \x01(\tR\bnodeName\"\xb5\x01\n" +
+	"\x12GetUpgradeResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x123\n" +
+	"\bprograms\x18\x02 \x03(\v2\x17.quorate.v1.NodeProgramR\bprograms\x126\n" +
+	"\bfeatures\x18\x03 \x03(\v2\x1a.quorate.v1.ClusterFeatureR\bfeatures\"\xd4\x01\n" +
+	"\vNodeProgram\x12\x1b\n" +
+	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x17\n" +
+	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x12\n" +
+	"\x04path\x18\x04 \x01(\tR\x04path\x12+\n" +
+	"\x11installed_version\x18\x05 \x01(\tR\x10installedVersion\x12\x1a\n" +
+	"\breplaced\x18\x06 \x01(\bR\breplaced\x12\x18\n" +
+	"\aproblem\x18\a \x01(\tR\aproblem\"`\n" +
+	"\x0eClusterFeature\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
+	"\x06in_use\x18\x02 \x01(\bR\x05inUse\x12#\n" +
+	"\rlacking_nodes\x18\x03 \x03(\tR\flackingNodes\"K\n" +
+	"\x13RestartAgentRequest\x12\x1b\n" +
+	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x17\n" +
+	"\aboot_id\x18\x02 \x01(\tR\x06bootId\"J\n" +
+	"\x14RestartAgentResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x11\n" +
 	"\x0fGetAgentRequest\"o\n" +
 	"\x10GetAgentResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
@@ -964,14 +1362,17 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\frecord_count\x18\x05 \x01(\rR\vrecordCount\x12'\n" +
 	"\x0fprogram_version\x18\x06 \x01(\tR\x0eprogramVersion\x12\x1f\n" +
 	"\vvalue_count\x18\a \x01(\x04R\n" +
-	"valueCount2\x9c\x03\n" +
+	"valueCount2\xc8\x04\n" +
 	"\fAdminService\x12K\n" +
 	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +
 	"\n" +
 	"SetSetting\x12\x1d.quorate.v1.SetSettingRequest\x1a\x1e.quorate.v1.SetSettingResponse\"\x04\xe8\xe0\x18\x05\x12G\n" +
 	"\x06Backup\x12\x19.quorate.v1.BackupRequest\x1a\x1a.quorate.v1.BackupResponse\"\x04\xe8\xe0\x18\b0\x01\x12J\n" +
-	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse\"\x04\xe8\xe0\x18\b(\x01B\x96\x01\n" +
+	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse\"\x04\xe8\xe0\x18\b(\x01\x12Q\n" +
+	"\n" +
+	"GetUpgrade\x12\x1d.quorate.v1.GetUpgradeRequest\x1a\x1e.quorate.v1.GetUpgradeResponse\"\x04\xe8\xe0\x18\x05\x12W\n" +
+	"\fRestartAgent\x12\x1f.quorate.v1.RestartAgentRequest\x1a .quorate.v1.RestartAgentResponse\"\x04\xe8\xe0\x18\x05B\x96\x01\n" +
 	"\rio.quorate.v1B\n" +
 	"AdminProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
@@ -989,55 +1390,69 @@ func file_quorate_v1_admin_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_admin_proto_rawDescData
 }
 
-var file_quorate_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_quorate_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_quorate_v1_admin_proto_goTypes = []any{
-	(*GetAgentRequest)(nil),       // 0: quorate.v1.GetAgentRequest
-	(*GetAgentResponse)(nil),      // 1: quorate.v1.GetAgentResponse
-	(*Agent)(nil),                 // 2: quorate.v1.Agent
-	(*AgentProblem)(nil),          // 3: quorate.v1.AgentProblem
-	(*Setting)(nil),               // 4: quorate.v1.Setting
-	(*ListSettingsRequest)(nil),   // 5: quorate.v1.ListSettingsRequest
-	(*ListSettingsResponse)(nil),  // 6: quorate.v1.ListSettingsResponse
-	(*SetSettingRequest)(nil),     // 7: quorate.v1.SetSettingRequest
-	(*SetSettingResponse)(nil),    // 8: quorate.v1.SetSettingResponse
-	(*BackupRequest)(nil),         // 9: quorate.v1.BackupRequest
-	(*BackupResponse)(nil),        // 10: quorate.v1.BackupResponse
-	(*RestoreRequest)(nil),        // 11: quorate.v1.RestoreRequest
-	(*RestoreResponse)(nil),       // 12: quorate.v1.RestoreResponse
-	(*ResponseHeader)(nil),        // 13: quorate.v1.ResponseHeader
-	(*NetworkAddress)(nil),        // 14: quorate.v1.NetworkAddress
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
+	(*GetUpgradeRequest)(nil),     // 0: quorate.v1.GetUpgradeRequest
+	(*GetUpgradeResponse)(nil),    // 1: quorate.v1.GetUpgradeResponse
+	(*NodeProgram)(nil),           // 2: quorate.v1.NodeProgram
+	(*ClusterFeature)(nil),        // 3: quorate.v1.ClusterFeature
+	(*RestartAgentRequest)(nil),   // 4: quorate.v1.RestartAgentRequest
+	(*RestartAgentResponse)(nil),  // 5: quorate.v1.RestartAgentResponse
+	(*GetAgentRequest)(nil),       // 6: quorate.v1.GetAgentRequest
+	(*GetAgentResponse)(nil),      // 7: quorate.v1.GetAgentResponse
+	(*Agent)(nil),                 // 8: quorate.v1.Agent
+	(*AgentProblem)(nil),          // 9: quorate.v1.AgentProblem
+	(*Setting)(nil),               // 10: quorate.v1.Setting
+	(*ListSettingsRequest)(nil),   // 11: quorate.v1.ListSettingsRequest
+	(*ListSettingsResponse)(nil),  // 12: quorate.v1.ListSettingsResponse
+	(*SetSettingRequest)(nil),     // 13: quorate.v1.SetSettingRequest
+	(*SetSettingResponse)(nil),    // 14: quorate.v1.SetSettingResponse
+	(*BackupRequest)(nil),         // 15: quorate.v1.BackupRequest
+	(*BackupResponse)(nil),        // 16: quorate.v1.BackupResponse
+	(*RestoreRequest)(nil),        // 17: quorate.v1.RestoreRequest
+	(*RestoreResponse)(nil),       // 18: quorate.v1.RestoreResponse
+	(*ResponseHeader)(nil),        // 19: quorate.v1.ResponseHeader
+	(*NetworkAddress)(nil),        // 20: quorate.v1.NetworkAddress
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 22: google.protobuf.Duration
 }
 var file_quorate_v1_admin_proto_depIdxs = []int32{
-	13, // 0: quorate.v1.GetAgentResponse.header:type_name -> quorate.v1.ResponseHeader
-	2,  // 1: quorate.v1.GetAgentResponse.agent:type_name -> quorate.v1.Agent
-	14, // 2: quorate.v1.Agent.peer_listen_addresses:type_name -> quorate.v1.NetworkAddress
-	14, // 3: quorate.v1.Agent.peer_advertise_addresses:type_name -> quorate.v1.NetworkAddress
-	15, // 4: quorate.v1.Agent.start_time:type_name -> google.protobuf.Timestamp
-	16, // 5: quorate.v1.Agent.uptime:type_name -> google.protobuf.Duration
-	3,  // 6: quorate.v1.Agent.problems:type_name -> quorate.v1.AgentProblem
-	13, // 7: quorate.v1.ListSettingsResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 8: quorate.v1.ListSettingsResponse.settings:type_name -> quorate.v1.Setting
-	13, // 9: quorate.v1.SetSettingResponse.header:type_name -> quorate.v1.ResponseHeader
-	13, // 10: quorate.v1.BackupResponse.header:type_name -> quorate.v1.ResponseHeader
-	13, // 11: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ResponseHeader
-	15, // 12: quorate.v1.RestoreResponse.made_time:type_name -> google.protobuf.Timestamp
-	0,  // 13: quorate.v1.AdminService.GetAgent:input_type -> quorate.v1.GetAgentRequest
-	5,  // 14: quorate.v1.AdminService.ListSettings:input_type -> quorate.v1.ListSettingsRequest
-	7,  // 15: quorate.v1.AdminService.SetSetting:input_type -> quorate.v1.SetSettingRequest
-	9,  // 16: quorate.v1.AdminService.Backup:input_type -> quorate.v1.BackupRequest
-	11, // 17: quorate.v1.AdminService.Restore:input_type -> quorate.v1.RestoreRequest
-	1,  // 18: quorate.v1.AdminService.GetAgent:output_type -> quorate.v1.GetAgentResponse
-	6,  // 19: quorate.v1.AdminService.ListSettings:output_type -> quorate.v1.ListSettingsResponse
-	8,  // 20: quorate.v1.AdminService.SetSetting:output_type -> quorate.v1.SetSettingResponse
-	10, // 21: quorate.v1.AdminService.Backup:output_type -> quorate.v1.BackupResponse
-	12, // 22: quorate.v1.AdminService.Restore:output_type -> quorate.v1.RestoreResponse
-	18, // [18:23] is the sub-list for method output_type
-	13, // [13:18] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	19, // 0: quorate.v1.GetUpgradeResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 1: quorate.v1.GetUpgradeResponse.programs:type_name -> quorate.v1.NodeProgram
+	3,  // 2: quorate.v1.GetUpgradeResponse.features:type_name -> quorate.v1.ClusterFeature
+	19, // 3: quorate.v1.RestartAgentResponse.header:type_name -> quorate.v1.ResponseHeader
+	19, // 4: quorate.v1.GetAgentResponse.header:type_name -> quorate.v1.ResponseHeader
+	8,  // 5: quorate.v1.GetAgentResponse.agent:type_name -> quorate.v1.Agent
+	20, // 6: quorate.v1.Agent.peer_listen_addresses:type_name -> quorate.v1.NetworkAddress
+	20, // 7: quorate.v1.Agent.peer_advertise_addresses:type_name -> quorate.v1.NetworkAddress
+	21, // 8: quorate.v1.Agent.start_time:type_name -> google.protobuf.Timestamp
+	22, // 9: quorate.v1.Agent.uptime:type_name -> google.protobuf.Duration
+	9,  // 10: quorate.v1.Agent.problems:type_name -> quorate.v1.AgentProblem
+	19, // 11: quorate.v1.ListSettingsResponse.header:type_name -> quorate.v1.ResponseHeader
+	10, // 12: quorate.v1.ListSettingsResponse.settings:type_name -> quorate.v1.Setting
+	19, // 13: quorate.v1.SetSettingResponse.header:type_name -> quorate.v1.ResponseHeader
+	19, // 14: quorate.v1.BackupResponse.header:type_name -> quorate.v1.ResponseHeader
+	19, // 15: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ResponseHeader
+	21, // 16: quorate.v1.RestoreResponse.made_time:type_name -> google.protobuf.Timestamp
+	6,  // 17: quorate.v1.AdminService.GetAgent:input_type -> quorate.v1.GetAgentRequest
+	11, // 18: quorate.v1.AdminService.ListSettings:input_type -> quorate.v1.ListSettingsRequest
+	13, // 19: quorate.v1.AdminService.SetSetting:input_type -> quorate.v1.SetSettingRequest
+	15, // 20: quorate.v1.AdminService.Backup:input_type -> quorate.v1.BackupRequest
+	17, // 21: quorate.v1.AdminService.Restore:input_type -> quorate.v1.RestoreRequest
+	0,  // 22: quorate.v1.AdminService.GetUpgrade:input_type -> quorate.v1.GetUpgradeRequest
+	4,  // 23: quorate.v1.AdminService.RestartAgent:input_type -> quorate.v1.RestartAgentRequest
+	7,  // 24: quorate.v1.AdminService.GetAgent:output_type -> quorate.v1.GetAgentResponse
+	12, // 25: quorate.v1.AdminService.ListSettings:output_type -> quorate.v1.ListSettingsResponse
+	14, // 26: quorate.v1.AdminService.SetSetting:output_type -> quorate.v1.SetSettingResponse
+	16, // 27: quorate.v1.AdminService.Backup:output_type -> quorate.v1.BackupResponse
+	18, // 28: quorate.v1.AdminService.Restore:output_type -> quorate.v1.RestoreResponse
+	1,  // 29: quorate.v1.AdminService.GetUpgrade:output_type -> quorate.v1.GetUpgradeResponse
+	5,  // 30: quorate.v1.AdminService.RestartAgent:output_type -> quorate.v1.RestartAgentResponse
+	24, // [24:31] is the sub-list for method output_type
+	17, // [17:24] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_admin_proto_init() }
@@ -1053,7 +1468,7 @@ func file_quorate_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_admin_proto_rawDesc), len(file_quorate_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

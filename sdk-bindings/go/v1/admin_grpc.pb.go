@@ -24,13 +24,16 @@ const (
 	AdminService_SetSetting_FullMethodName   = "/quorate.v1.AdminService/SetSetting"
 	AdminService_Backup_FullMethodName       = "/quorate.v1.AdminService/Backup"
 	AdminService_Restore_FullMethodName      = "/quorate.v1.AdminService/Restore"
+	AdminService_GetUpgrade_FullMethodName   = "/quorate.v1.AdminService/GetUpgrade"
+	AdminService_RestartAgent_FullMethodName = "/quorate.v1.AdminService/RestartAgent"
 )
 
 // AdminServiceClient is the client API for AdminService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Describes the answering agent, and manages the cluster database: settings, backup and restore.
+// Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+// and restore.
 type AdminServiceClient interface {
 	// Returns the answering agent's version, identity, addresses, uptime, configuration and current problems.
 	//
@@ -67,6 +70,19 @@ type AdminServiceClient interface {
 	// again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
 	// cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
 	Restore(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[RestoreRequest, RestoreResponse], error)
+	// Returns the program that each member runs and has installed, and the features of the cluster.
+	//
+	// Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+	// Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+	// member.
+	GetUpgrade(ctx context.Context, in *GetUpgradeRequest, opts ...grpc.CallOption) (*GetUpgradeResponse, error)
+	// Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+	// to other nodes unless the node is in maintenance.
+	//
+	// Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+	// Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+	// the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+	RestartAgent(ctx context.Context, in *RestartAgentRequest, opts ...grpc.CallOption) (*RestartAgentResponse, error)
 }
 
 type adminServiceClient struct {
@@ -139,11 +155,32 @@ func (c *adminServiceClient) Restore(ctx context.Context, opts ...grpc.CallOptio
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type AdminService_RestoreClient = grpc.ClientStreamingClient[RestoreRequest, RestoreResponse]
 
+func (c *adminServiceClient) GetUpgrade(ctx context.Context, in *GetUpgradeRequest, opts ...grpc.CallOption) (*GetUpgradeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetUpgradeResponse)
+	err := c.cc.Invoke(ctx, AdminService_GetUpgrade_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) RestartAgent(ctx context.Context, in *RestartAgentRequest, opts ...grpc.CallOption) (*RestartAgentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestartAgentResponse)
+	err := c.cc.Invoke(ctx, AdminService_RestartAgent_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AdminServiceServer is the server API for AdminService service.
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
 //
-// Describes the answering agent, and manages the cluster database: settings, backup and restore.
+// Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+// and restore.
 type AdminServiceServer interface {
 	// Returns the answering agent's version, identity, addresses, uptime, configuration and current problems.
 	//
@@ -180,6 +217,19 @@ type AdminServiceServer interface {
 	// again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
 	// cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
 	Restore(grpc.ClientStreamingServer[RestoreRequest, RestoreResponse]) error
+	// Returns the program that each member runs and has installed, and the features of the cluster.
+	//
+	// Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+	// Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+	// member.
+	GetUpgrade(context.Context, *GetUpgradeRequest) (*GetUpgradeResponse, error)
+	// Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+	// to other nodes unless the node is in maintenance.
+	//
+	// Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+	// Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+	// the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+	RestartAgent(context.Context, *RestartAgentRequest) (*RestartAgentResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }
 
@@ -204,6 +254,12 @@ func (UnimplementedAdminServiceServer) Backup(*BackupRequest, grpc.ServerStreami
 }
 func (UnimplementedAdminServiceServer) Restore(grpc.ClientStreamingServer[RestoreRequest, RestoreResponse]) error {
 	return status.Error(codes.Unimplemented, "method Restore not implemented")
+}
+func (UnimplementedAdminServiceServer) GetUpgrade(context.Context, *GetUpgradeRequest) (*GetUpgradeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetUpgrade not implemented")
+}
+func (UnimplementedAdminServiceServer) RestartAgent(context.Context, *RestartAgentRequest) (*RestartAgentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestartAgent not implemented")
 }
 func (UnimplementedAdminServiceServer) mustEmbedUnimplementedAdminServiceServer() {}
 func (UnimplementedAdminServiceServer) testEmbeddedByValue()                      {}
@@ -298,6 +354,42 @@ func _AdminService_Restore_Handler(srv interface{}, stream grpc.ServerStream) er
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type AdminService_RestoreServer = grpc.ClientStreamingServer[RestoreRequest, RestoreResponse]
 
+func _AdminService_GetUpgrade_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetUpgradeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).GetUpgrade(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_GetUpgrade_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).GetUpgrade(ctx, req.(*GetUpgradeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_RestartAgent_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestartAgentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).RestartAgent(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_RestartAgent_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).RestartAgent(ctx, req.(*RestartAgentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AdminService_ServiceDesc is the grpc.ServiceDesc for AdminService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -316,6 +408,14 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetSetting",
 			Handler:    _AdminService_SetSetting_Handler,
+		},
+		{
+			MethodName: "GetUpgrade",
+			Handler:    _AdminService_GetUpgrade_Handler,
+		},
+		{
+			MethodName: "RestartAgent",
+			Handler:    _AdminService_RestartAgent_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

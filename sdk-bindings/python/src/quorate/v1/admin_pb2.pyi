@@ -22,6 +22,192 @@ else:
 DESCRIPTOR: _descriptor.FileDescriptor
 
 @_typing.final
+class GetUpgradeRequest(_message.Message):
+    """Request message for GetUpgrade."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    node_name: _builtins.str
+    """Only ask this member; empty for all members."""
+    def __init__(
+        self,
+        *,
+        node_name: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["node_name", b"node_name"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GetUpgradeRequest: _TypeAlias = GetUpgradeRequest  # noqa: Y015
+
+@_typing.final
+class GetUpgradeResponse(_message.Message):
+    """Response message for GetUpgrade."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    PROGRAMS_FIELD_NUMBER: _builtins.int
+    FEATURES_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    @_builtins.property
+    def programs(self) -> _containers.RepeatedCompositeFieldContainer[Global___NodeProgram]:
+        """The programs of the members, sorted by node name."""
+
+    @_builtins.property
+    def features(self) -> _containers.RepeatedCompositeFieldContainer[Global___ClusterFeature]:
+        """The features that any member supports."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        programs: _abc.Iterable[Global___NodeProgram] | None = ...,
+        features: _abc.Iterable[Global___ClusterFeature] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["features", b"features", "header", b"header", "programs", b"programs"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GetUpgradeResponse: _TypeAlias = GetUpgradeResponse  # noqa: Y015
+
+@_typing.final
+class NodeProgram(_message.Message):
+    """The program of a member."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    BOOT_ID_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    PATH_FIELD_NUMBER: _builtins.int
+    INSTALLED_VERSION_FIELD_NUMBER: _builtins.int
+    REPLACED_FIELD_NUMBER: _builtins.int
+    PROBLEM_FIELD_NUMBER: _builtins.int
+    node_name: _builtins.str
+    """Name of the node."""
+    boot_id: _builtins.str
+    """Identity of this run of its agent (a UUID); empty if the member did not answer."""
+    version: _builtins.str
+    """Version that runs; empty if the member did not answer."""
+    path: _builtins.str
+    """Path of the installed program, which a restart would run."""
+    installed_version: _builtins.str
+    """Version of the installed program; empty if it is unknown."""
+    replaced: _builtins.bool
+    """True if the installed program is another file than the one that runs."""
+    problem: _builtins.str
+    """Why the member cannot restart, in one sentence; empty if it can."""
+    def __init__(
+        self,
+        *,
+        node_name: _builtins.str = ...,
+        boot_id: _builtins.str = ...,
+        version: _builtins.str = ...,
+        path: _builtins.str = ...,
+        installed_version: _builtins.str = ...,
+        replaced: _builtins.bool = ...,
+        problem: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["boot_id", b"boot_id", "installed_version", b"installed_version", "node_name", b"node_name", "path", b"path", "problem", b"problem", "replaced", b"replaced", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___NodeProgram: _TypeAlias = NodeProgram  # noqa: Y015
+
+@_typing.final
+class ClusterFeature(_message.Message):
+    """A capability that all members must support before the cluster uses it."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: _builtins.int
+    IN_USE_FIELD_NUMBER: _builtins.int
+    LACKING_NODES_FIELD_NUMBER: _builtins.int
+    name: _builtins.str
+    """Name of the feature. A feature of a later release than that of the answering agent has a number, as in "feature-7"."""
+    in_use: _builtins.bool
+    """True if the cluster uses the feature. Agents without it cannot join any more."""
+    @_builtins.property
+    def lacking_nodes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Names of the members that do not support it."""
+
+    def __init__(
+        self,
+        *,
+        name: _builtins.str = ...,
+        in_use: _builtins.bool = ...,
+        lacking_nodes: _abc.Iterable[_builtins.str] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["in_use", b"in_use", "lacking_nodes", b"lacking_nodes", "name", b"name"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ClusterFeature: _TypeAlias = ClusterFeature  # noqa: Y015
+
+@_typing.final
+class RestartAgentRequest(_message.Message):
+    """Request message for RestartAgent."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    BOOT_ID_FIELD_NUMBER: _builtins.int
+    node_name: _builtins.str
+    """Name of the member. Required."""
+    boot_id: _builtins.str
+    """Identity of the run that is to end, as returned by GetUpgrade. Required."""
+    def __init__(
+        self,
+        *,
+        node_name: _builtins.str = ...,
+        boot_id: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["boot_id", b"boot_id", "node_name", b"node_name"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RestartAgentRequest: _TypeAlias = RestartAgentRequest  # noqa: Y015
+
+@_typing.final
+class RestartAgentResponse(_message.Message):
+    """Response message for RestartAgent."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RestartAgentResponse: _TypeAlias = RestartAgentResponse  # noqa: Y015
+
+@_typing.final
 class GetAgentRequest(_message.Message):
     """Request message for GetAgent."""
 

@@ -26,7 +26,8 @@ if _version_not_supported:
 
 
 class AdminServiceStub(object):
-    """Describes the answering agent, and manages the cluster database: settings, backup and restore.
+    """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    and restore.
     """
 
     def __init__(self, channel):
@@ -60,10 +61,21 @@ class AdminServiceStub(object):
                 request_serializer=quorate_dot_v1_dot_admin__pb2.RestoreRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_admin__pb2.RestoreResponse.FromString,
                 _registered_method=True)
+        self.GetUpgrade = channel.unary_unary(
+                '/quorate.v1.AdminService/GetUpgrade',
+                request_serializer=quorate_dot_v1_dot_admin__pb2.GetUpgradeRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_admin__pb2.GetUpgradeResponse.FromString,
+                _registered_method=True)
+        self.RestartAgent = channel.unary_unary(
+                '/quorate.v1.AdminService/RestartAgent',
+                request_serializer=quorate_dot_v1_dot_admin__pb2.RestartAgentRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_admin__pb2.RestartAgentResponse.FromString,
+                _registered_method=True)
 
 
 class AdminServiceServicer(object):
-    """Describes the answering agent, and manages the cluster database: settings, backup and restore.
+    """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    and restore.
     """
 
     def GetAgent(self, request, context):
@@ -126,6 +138,29 @@ class AdminServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetUpgrade(self, request, context):
+        """Returns the program that each member runs and has installed, and the features of the cluster.
+
+        Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+        Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+        member.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def RestartAgent(self, request, context):
+        """Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+        to other nodes unless the node is in maintenance.
+
+        Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+        Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+        the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_AdminServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -154,6 +189,16 @@ def add_AdminServiceServicer_to_server(servicer, server):
                     request_deserializer=quorate_dot_v1_dot_admin__pb2.RestoreRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_admin__pb2.RestoreResponse.SerializeToString,
             ),
+            'GetUpgrade': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetUpgrade,
+                    request_deserializer=quorate_dot_v1_dot_admin__pb2.GetUpgradeRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_admin__pb2.GetUpgradeResponse.SerializeToString,
+            ),
+            'RestartAgent': grpc.unary_unary_rpc_method_handler(
+                    servicer.RestartAgent,
+                    request_deserializer=quorate_dot_v1_dot_admin__pb2.RestartAgentRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_admin__pb2.RestartAgentResponse.SerializeToString,
+            ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
             'quorate.v1.AdminService', rpc_method_handlers)
@@ -163,7 +208,8 @@ def add_AdminServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class AdminService(object):
-    """Describes the answering agent, and manages the cluster database: settings, backup and restore.
+    """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    and restore.
     """
 
     @staticmethod
@@ -291,6 +337,60 @@ class AdminService(object):
             '/quorate.v1.AdminService/Restore',
             quorate_dot_v1_dot_admin__pb2.RestoreRequest.SerializeToString,
             quorate_dot_v1_dot_admin__pb2.RestoreResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetUpgrade(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.AdminService/GetUpgrade',
+            quorate_dot_v1_dot_admin__pb2.GetUpgradeRequest.SerializeToString,
+            quorate_dot_v1_dot_admin__pb2.GetUpgradeResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def RestartAgent(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.AdminService/RestartAgent',
+            quorate_dot_v1_dot_admin__pb2.RestartAgentRequest.SerializeToString,
+            quorate_dot_v1_dot_admin__pb2.RestartAgentResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -27,7 +27,9 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class AdminServiceStub:
-    """Describes the answering agent, and manages the cluster database: settings, backup and restore."""
+    """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    and restore.
+    """
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -73,10 +75,27 @@ class AdminServiceStub:
     again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
     cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
     """
+    GetUpgrade: _grpc.UnaryUnaryMultiCallable[_admin_pb2.GetUpgradeRequest, _admin_pb2.GetUpgradeResponse]
+    """Returns the program that each member runs and has installed, and the features of the cluster.
+
+    Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+    Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+    member.
+    """
+    RestartAgent: _grpc.UnaryUnaryMultiCallable[_admin_pb2.RestartAgentRequest, _admin_pb2.RestartAgentResponse]
+    """Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+    to other nodes unless the node is in maintenance.
+
+    Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+    Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+    the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+    """
 
 @_typing.type_check_only
 class AdminServiceAsyncStub(AdminServiceStub):
-    """Describes the answering agent, and manages the cluster database: settings, backup and restore."""
+    """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    and restore.
+    """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetAgent: _aio.UnaryUnaryMultiCallable[_admin_pb2.GetAgentRequest, _admin_pb2.GetAgentResponse]  # type: ignore[assignment]
@@ -119,9 +138,26 @@ class AdminServiceAsyncStub(AdminServiceStub):
     again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
     cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
     """
+    GetUpgrade: _aio.UnaryUnaryMultiCallable[_admin_pb2.GetUpgradeRequest, _admin_pb2.GetUpgradeResponse]  # type: ignore[assignment]
+    """Returns the program that each member runs and has installed, and the features of the cluster.
+
+    Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+    Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+    member.
+    """
+    RestartAgent: _aio.UnaryUnaryMultiCallable[_admin_pb2.RestartAgentRequest, _admin_pb2.RestartAgentResponse]  # type: ignore[assignment]
+    """Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+    to other nodes unless the node is in maintenance.
+
+    Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+    Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+    the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+    """
 
 class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Describes the answering agent, and manages the cluster database: settings, backup and restore."""
+    """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+    and restore.
+    """
 
     @_abc_1.abstractmethod
     def GetAgent(
@@ -191,6 +227,33 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         Blocks until a majority of the voters has stored everything on disk. Safe to retry: the same data is restored
         again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
         cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
+        """
+
+    @_abc_1.abstractmethod
+    def GetUpgrade(
+        self,
+        request: _admin_pb2.GetUpgradeRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_admin_pb2.GetUpgradeResponse, _abc.Awaitable[_admin_pb2.GetUpgradeResponse]]:
+        """Returns the program that each member runs and has installed, and the features of the cluster.
+
+        Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+        Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+        member.
+        """
+
+    @_abc_1.abstractmethod
+    def RestartAgent(
+        self,
+        request: _admin_pb2.RestartAgentRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_admin_pb2.RestartAgentResponse, _abc.Awaitable[_admin_pb2.RestartAgentResponse]]:
+        """Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+        to other nodes unless the node is in maintenance.
+
+        Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+        Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+        the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
         """
 
 def add_AdminServiceServicer_to_server(servicer: AdminServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -15,7 +15,210 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/admin.proto.
  */
 export const file_quorate_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL2FkbWluLnByb3RvEgpxdW9yYXRlLnYxIhEKD0dldEFnZW50UmVxdWVzdCJgChBHZXRBZ2VudFJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIAoFYWdlbnQYAiABKAsyES5xdW9yYXRlLnYxLkFnZW50IoEECgVBZ2VudBIPCgd2ZXJzaW9uGAEgASgJEhEKCW5vZGVfbmFtZRgCIAEoCRIPCgdub2RlX2lkGAMgASgJEg8KB2Jvb3RfaWQYBCABKAkSEgoKYm9vdF9jb3VudBgFIAEoBBILCgNwaWQYBiABKA0SEwoLYXBpX2FkZHJlc3MYByABKAkSFAoMaHR0cF9hZGRyZXNzGAggASgJEjkKFXBlZXJfbGlzdGVuX2FkZHJlc3NlcxgJIAMoCzIaLnF1b3JhdGUudjEuTmV0d29ya0FkZHJlc3MSPAoYcGVlcl9hZHZlcnRpc2VfYWRkcmVzc2VzGAogAygLMhoucXVvcmF0ZS52MS5OZXR3b3JrQWRkcmVzcxIuCgpzdGFydF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIpCgZ1cHRpbWUYDCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEwoLY29uZmlnX3RvbWwYDSABKAkSHAoUbWluX3Byb3RvY29sX3ZlcnNpb24YDiABKA0SHAoUbWF4X3Byb3RvY29sX3ZlcnNpb24YDyABKA0SFQoNc2VsZl9kaXN0cnVzdBgQIAEoDRIqCghwcm9ibGVtcxgRIAMoCzIYLnF1b3JhdGUudjEuQWdlbnRQcm9ibGVtIi0KDEFnZW50UHJvYmxlbRIPCgdzdWJqZWN0GAEgASgJEgwKBHRleHQYAiABKAkiTAoHU2V0dGluZxIMCgRuYW1lGAEgASgJEg0KBXZhbHVlGAIgASgJEg8KB2FsbG93ZWQYAyABKAkSEwoLZGVzY3JpcHRpb24YBCABKAkiFQoTTGlzdFNldHRpbmdzUmVxdWVzdCJpChRMaXN0U2V0dGluZ3NSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKCHNldHRpbmdzGAIgAygLMhMucXVvcmF0ZS52MS5TZXR0aW5nIjAKEVNldFNldHRpbmdSZXF1ZXN0EgwKBG5hbWUYASABKAkSDQoFdmFsdWUYAiABKAkiQAoSU2V0U2V0dGluZ1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXIiDwoNQmFja3VwUmVxdWVzdCJgCg5CYWNrdXBSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg0KBWNodW5rGAIgASgMEhMKC3RvdGFsX2J5dGVzGAMgASgEIkoKDlJlc3RvcmVSZXF1ZXN0Eg0KBWNodW5rGAEgASgMEhgKEGZyb21fY2x1c3Rlcl91aWQYAiABKAkSDwoHZHJ5X3J1bhgDIAEoCCLUAQoPUmVzdG9yZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISLQoJbWFkZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtjbHVzdGVyX3VpZBgDIAEoCRINCgVlcG9jaBgEIAEoBBIUCgxyZWNvcmRfY291bnQYBSABKA0SFwoPcHJvZ3JhbV92ZXJzaW9uGAYgASgJEhMKC3ZhbHVlX2NvdW50GAcgASgEMpwDCgxBZG1pblNlcnZpY2USSwoIR2V0QWdlbnQSGy5xdW9yYXRlLnYxLkdldEFnZW50UmVxdWVzdBocLnF1b3JhdGUudjEuR2V0QWdlbnRSZXNwb25zZSIE6OAYAxJXCgxMaXN0U2V0dGluZ3MSHy5xdW9yYXRlLnYxLkxpc3RTZXR0aW5nc1JlcXVlc3QaIC5xdW9yYXRlLnYxLkxpc3RTZXR0aW5nc1Jlc3BvbnNlIgTo4BgDElEKClNldFNldHRpbmcSHS5xdW9yYXRlLnYxLlNldFNldHRpbmdSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5TZXRTZXR0aW5nUmVzcG9uc2UiBOjgGAUSRwoGQmFja3VwEhkucXVvcmF0ZS52MS5CYWNrdXBSZXF1ZXN0GhoucXVvcmF0ZS52MS5CYWNrdXBSZXNwb25zZSIE6OAYCDABEkoKB1Jlc3RvcmUSGi5xdW9yYXRlLnYxLlJlc3RvcmVSZXF1ZXN0GhsucXVvcmF0ZS52MS5SZXN0b3JlUmVzcG9uc2UiBOjgGAgoAUKWAQoNaW8ucXVvcmF0ZS52MUIKQWRtaW5Qcm90b1ABWjBnaXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9zZGstYmluZGluZ3MvZ28vdjE7djGiAgNRWFiqAgpRdW9yYXRlLlYxygIKUXVvcmF0ZVxWMeICFlF1b3JhdGVcVjFcR1BCTWV0YWRhdGHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_rights]);
+  fileDesc("ChZxdW9yYXRlL3YxL2FkbWluLnByb3RvEgpxdW9yYXRlLnYxIiYKEUdldFVwZ3JhZGVSZXF1ZXN0EhEKCW5vZGVfbmFtZRgBIAEoCSKZAQoSR2V0VXBncmFkZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISKQoIcHJvZ3JhbXMYAiADKAsyFy5xdW9yYXRlLnYxLk5vZGVQcm9ncmFtEiwKCGZlYXR1cmVzGAMgAygLMhoucXVvcmF0ZS52MS5DbHVzdGVyRmVhdHVyZSKOAQoLTm9kZVByb2dyYW0SEQoJbm9kZV9uYW1lGAEgASgJEg8KB2Jvb3RfaWQYAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIMCgRwYXRoGAQgASgJEhkKEWluc3RhbGxlZF92ZXJzaW9uGAUgASgJEhAKCHJlcGxhY2VkGAYgASgIEg8KB3Byb2JsZW0YByABKAkiRQoOQ2x1c3RlckZlYXR1cmUSDAoEbmFtZRgBIAEoCRIOCgZpbl91c2UYAiABKAgSFQoNbGFja2luZ19ub2RlcxgDIAMoCSI5ChNSZXN0YXJ0QWdlbnRSZXF1ZXN0EhEKCW5vZGVfbmFtZRgBIAEoCRIPCgdib290X2lkGAIgASgJIkIKFFJlc3RhcnRBZ2VudFJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXIiEQoPR2V0QWdlbnRSZXF1ZXN0ImAKEEdldEFnZW50UmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIgCgVhZ2VudBgCIAEoCzIRLnF1b3JhdGUudjEuQWdlbnQigQQKBUFnZW50Eg8KB3ZlcnNpb24YASABKAkSEQoJbm9kZV9uYW1lGAIgASgJEg8KB25vZGVfaWQYAyABKAkSDwoHYm9vdF9pZBgEIAEoCRISCgpib290X2NvdW50GAUgASgEEgsKA3BpZBgGIAEoDRITCgthcGlfYWRkcmVzcxgHIAEoCRIUCgxodHRwX2FkZHJlc3MYCCABKAkSOQoVcGVlcl9saXN0ZW5fYWRkcmVzc2VzGAkgAygLMhoucXVvcmF0ZS52MS5OZXR3b3JrQWRkcmVzcxI8ChhwZWVyX2FkdmVydGlzZV9hZGRyZXNzZXMYCiADKAsyGi5xdW9yYXRlLnYxLk5ldHdvcmtBZGRyZXNzEi4KCnN0YXJ0X3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBnVwdGltZRgMIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhITCgtjb25maWdfdG9tbBgNIAEoCRIcChRtaW5fcHJvdG9jb2xfdmVyc2lvbhgOIAEoDRIcChRtYXhfcHJvdG9jb2xfdmVyc2lvbhgPIAEoDRIVCg1zZWxmX2Rpc3RydXN0GBAgASgNEioKCHByb2JsZW1zGBEgAygLMhgucXVvcmF0ZS52MS5BZ2VudFByb2JsZW0iLQoMQWdlbnRQcm9ibGVtEg8KB3N1YmplY3QYASABKAkSDAoEdGV4dBgCIAEoCSJMCgdTZXR0aW5nEgwKBG5hbWUYASABKAkSDQoFdmFsdWUYAiABKAkSDwoHYWxsb3dlZBgDIAEoCRITCgtkZXNjcmlwdGlvbhgEIAEoCSIVChNMaXN0U2V0dGluZ3NSZXF1ZXN0ImkKFExpc3RTZXR0aW5nc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJQoIc2V0dGluZ3MYAiADKAsyEy5xdW9yYXRlLnYxLlNldHRpbmciMAoRU2V0U2V0dGluZ1JlcXVlc3QSDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoCSJAChJTZXRTZXR0aW5nUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlciIPCg1CYWNrdXBSZXF1ZXN0ImAKDkJhY2t1cFJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISDQoFY2h1bmsYAiABKAwSEwoLdG90YWxfYnl0ZXMYAyABKAQiSgoOUmVzdG9yZVJlcXVlc3QSDQoFY2h1bmsYASABKAwSGAoQZnJvbV9jbHVzdGVyX3VpZBgCIAEoCRIPCgdkcnlfcnVuGAMgASgIItQBCg9SZXN0b3JlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchItCgltYWRlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2NsdXN0ZXJfdWlkGAMgASgJEg0KBWVwb2NoGAQgASgEEhQKDHJlY29yZF9jb3VudBgFIAEoDRIXCg9wcm9ncmFtX3ZlcnNpb24YBiABKAkSEwoLdmFsdWVfY291bnQYByABKAQyyAQKDEFkbWluU2VydmljZRJLCghHZXRBZ2VudBIbLnF1b3JhdGUudjEuR2V0QWdlbnRSZXF1ZXN0GhwucXVvcmF0ZS52MS5HZXRBZ2VudFJlc3BvbnNlIgTo4BgDElcKDExpc3RTZXR0aW5ncxIfLnF1b3JhdGUudjEuTGlzdFNldHRpbmdzUmVxdWVzdBogLnF1b3JhdGUudjEuTGlzdFNldHRpbmdzUmVzcG9uc2UiBOjgGAMSUQoKU2V0U2V0dGluZxIdLnF1b3JhdGUudjEuU2V0U2V0dGluZ1JlcXVlc3QaHi5xdW9yYXRlLnYxLlNldFNldHRpbmdSZXNwb25zZSIE6OAYBRJHCgZCYWNrdXASGS5xdW9yYXRlLnYxLkJhY2t1cFJlcXVlc3QaGi5xdW9yYXRlLnYxLkJhY2t1cFJlc3BvbnNlIgTo4BgIMAESSgoHUmVzdG9yZRIaLnF1b3JhdGUudjEuUmVzdG9yZVJlcXVlc3QaGy5xdW9yYXRlLnYxLlJlc3RvcmVSZXNwb25zZSIE6OAYCCgBElEKCkdldFVwZ3JhZGUSHS5xdW9yYXRlLnYxLkdldFVwZ3JhZGVSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5HZXRVcGdyYWRlUmVzcG9uc2UiBOjgGAUSVwoMUmVzdGFydEFnZW50Eh8ucXVvcmF0ZS52MS5SZXN0YXJ0QWdlbnRSZXF1ZXN0GiAucXVvcmF0ZS52MS5SZXN0YXJ0QWdlbnRSZXNwb25zZSIE6OAYBUKWAQoNaW8ucXVvcmF0ZS52MUIKQWRtaW5Qcm90b1ABWjBnaXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9zZGstYmluZGluZ3MvZ28vdjE7djGiAgNRWFiqAgpRdW9yYXRlLlYxygIKUXVvcmF0ZVxWMeICFlF1b3JhdGVcVjFcR1BCTWV0YWRhdGHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_rights]);
+
+/**
+ * Request message for GetUpgrade.
+ *
+ * @generated from message quorate.v1.GetUpgradeRequest
+ */
+export type GetUpgradeRequest = Message<"quorate.v1.GetUpgradeRequest"> & {
+  /**
+   * Only ask this member; empty for all members.
+   *
+   * @generated from field: string node_name = 1;
+   */
+  nodeName: string;
+};
+
+/**
+ * Describes the message quorate.v1.GetUpgradeRequest.
+ * Use `create(GetUpgradeRequestSchema)` to create a new message.
+ */
+export const GetUpgradeRequestSchema: GenMessage<GetUpgradeRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_admin, 0);
+
+/**
+ * Response message for GetUpgrade.
+ *
+ * @generated from message quorate.v1.GetUpgradeResponse
+ */
+export type GetUpgradeResponse = Message<"quorate.v1.GetUpgradeResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * The programs of the members, sorted by node name.
+   *
+   * @generated from field: repeated quorate.v1.NodeProgram programs = 2;
+   */
+  programs: NodeProgram[];
+
+  /**
+   * The features that any member supports.
+   *
+   * @generated from field: repeated quorate.v1.ClusterFeature features = 3;
+   */
+  features: ClusterFeature[];
+};
+
+/**
+ * Describes the message quorate.v1.GetUpgradeResponse.
+ * Use `create(GetUpgradeResponseSchema)` to create a new message.
+ */
+export const GetUpgradeResponseSchema: GenMessage<GetUpgradeResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_admin, 1);
+
+/**
+ * The program of a member.
+ *
+ * @generated from message quorate.v1.NodeProgram
+ */
+export type NodeProgram = Message<"quorate.v1.NodeProgram"> & {
+  /**
+   * Name of the node.
+   *
+   * @generated from field: string node_name = 1;
+   */
+  nodeName: string;
+
+  /**
+   * Identity of this run of its agent (a UUID); empty if the member did not answer.
+   *
+   * @generated from field: string boot_id = 2;
+   */
+  bootId: string;
+
+  /**
+   * Version that runs; empty if the member did not answer.
+   *
+   * @generated from field: string version = 3;
+   */
+  version: string;
+
+  /**
+   * Path of the installed program, which a restart would run.
+   *
+   * @generated from field: string path = 4;
+   */
+  path: string;
+
+  /**
+   * Version of the installed program; empty if it is unknown.
+   *
+   * @generated from field: string installed_version = 5;
+   */
+  installedVersion: string;
+
+  /**
+   * True if the installed program is another file than the one that runs.
+   *
+   * @generated from field: bool replaced = 6;
+   */
+  replaced: boolean;
+
+  /**
+   * Why the member cannot restart, in one sentence; empty if it can.
+   *
+   * @generated from field: string problem = 7;
+   */
+  problem: string;
+};
+
+/**
+ * Describes the message quorate.v1.NodeProgram.
+ * Use `create(NodeProgramSchema)` to create a new message.
+ */
+export const NodeProgramSchema: GenMessage<NodeProgram> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_admin, 2);
+
+/**
+ * A capability that all members must support before the cluster uses it.
+ *
+ * @generated from message quorate.v1.ClusterFeature
+ */
+export type ClusterFeature = Message<"quorate.v1.ClusterFeature"> & {
+  /**
+   * Name of the feature. A feature of a later release than that of the answering agent has a number, as in "feature-7".
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * True if the cluster uses the feature. Agents without it cannot join any more.
+   *
+   * @generated from field: bool in_use = 2;
+   */
+  inUse: boolean;
+
+  /**
+   * Names of the members that do not support it.
+   *
+   * @generated from field: repeated string lacking_nodes = 3;
+   */
+  lackingNodes: string[];
+};
+
+/**
+ * Describes the message quorate.v1.ClusterFeature.
+ * Use `create(ClusterFeatureSchema)` to create a new message.
+ */
+export const ClusterFeatureSchema: GenMessage<ClusterFeature> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_admin, 3);
+
+/**
+ * Request message for RestartAgent.
+ *
+ * @generated from message quorate.v1.RestartAgentRequest
+ */
+export type RestartAgentRequest = Message<"quorate.v1.RestartAgentRequest"> & {
+  /**
+   * Name of the member. Required.
+   *
+   * @generated from field: string node_name = 1;
+   */
+  nodeName: string;
+
+  /**
+   * Identity of the run that is to end, as returned by GetUpgrade. Required.
+   *
+   * @generated from field: string boot_id = 2;
+   */
+  bootId: string;
+};
+
+/**
+ * Describes the message quorate.v1.RestartAgentRequest.
+ * Use `create(RestartAgentRequestSchema)` to create a new message.
+ */
+export const RestartAgentRequestSchema: GenMessage<RestartAgentRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_admin, 4);
+
+/**
+ * Response message for RestartAgent.
+ *
+ * @generated from message quorate.v1.RestartAgentResponse
+ */
+export type RestartAgentResponse = Message<"quorate.v1.RestartAgentResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.RestartAgentResponse.
+ * Use `create(RestartAgentResponseSchema)` to create a new message.
+ */
+export const RestartAgentResponseSchema: GenMessage<RestartAgentResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_admin, 5);
 
 /**
  * Request message for GetAgent.
@@ -30,7 +233,7 @@ export type GetAgentRequest = Message<"quorate.v1.GetAgentRequest"> & {
  * Use `create(GetAgentRequestSchema)` to create a new message.
  */
 export const GetAgentRequestSchema: GenMessage<GetAgentRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 0);
+  messageDesc(file_quorate_v1_admin, 6);
 
 /**
  * Response message for GetAgent.
@@ -58,7 +261,7 @@ export type GetAgentResponse = Message<"quorate.v1.GetAgentResponse"> & {
  * Use `create(GetAgentResponseSchema)` to create a new message.
  */
 export const GetAgentResponseSchema: GenMessage<GetAgentResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 1);
+  messageDesc(file_quorate_v1_admin, 7);
 
 /**
  * An agent.
@@ -192,7 +395,7 @@ export type Agent = Message<"quorate.v1.Agent"> & {
  * Use `create(AgentSchema)` to create a new message.
  */
 export const AgentSchema: GenMessage<Agent> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 2);
+  messageDesc(file_quorate_v1_admin, 8);
 
 /**
  * A problem of an agent.
@@ -222,7 +425,7 @@ export type AgentProblem = Message<"quorate.v1.AgentProblem"> & {
  * Use `create(AgentProblemSchema)` to create a new message.
  */
 export const AgentProblemSchema: GenMessage<AgentProblem> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 3);
+  messageDesc(file_quorate_v1_admin, 9);
 
 /**
  * A setting of the whole cluster.
@@ -265,7 +468,7 @@ export type Setting = Message<"quorate.v1.Setting"> & {
  * Use `create(SettingSchema)` to create a new message.
  */
 export const SettingSchema: GenMessage<Setting> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 4);
+  messageDesc(file_quorate_v1_admin, 10);
 
 /**
  * Request message for ListSettings.
@@ -280,7 +483,7 @@ export type ListSettingsRequest = Message<"quorate.v1.ListSettingsRequest"> & {
  * Use `create(ListSettingsRequestSchema)` to create a new message.
  */
 export const ListSettingsRequestSchema: GenMessage<ListSettingsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 5);
+  messageDesc(file_quorate_v1_admin, 11);
 
 /**
  * Response message for ListSettings.
@@ -308,7 +511,7 @@ export type ListSettingsResponse = Message<"quorate.v1.ListSettingsResponse"> & 
  * Use `create(ListSettingsResponseSchema)` to create a new message.
  */
 export const ListSettingsResponseSchema: GenMessage<ListSettingsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 6);
+  messageDesc(file_quorate_v1_admin, 12);
 
 /**
  * Request message for SetSetting.
@@ -336,7 +539,7 @@ export type SetSettingRequest = Message<"quorate.v1.SetSettingRequest"> & {
  * Use `create(SetSettingRequestSchema)` to create a new message.
  */
 export const SetSettingRequestSchema: GenMessage<SetSettingRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 7);
+  messageDesc(file_quorate_v1_admin, 13);
 
 /**
  * Response message for SetSetting.
@@ -357,7 +560,7 @@ export type SetSettingResponse = Message<"quorate.v1.SetSettingResponse"> & {
  * Use `create(SetSettingResponseSchema)` to create a new message.
  */
 export const SetSettingResponseSchema: GenMessage<SetSettingResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 8);
+  messageDesc(file_quorate_v1_admin, 14);
 
 /**
  * Request message for Backup.
@@ -372,7 +575,7 @@ export type BackupRequest = Message<"quorate.v1.BackupRequest"> & {
  * Use `create(BackupRequestSchema)` to create a new message.
  */
 export const BackupRequestSchema: GenMessage<BackupRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 9);
+  messageDesc(file_quorate_v1_admin, 15);
 
 /**
  * One message of the Backup stream.
@@ -407,7 +610,7 @@ export type BackupResponse = Message<"quorate.v1.BackupResponse"> & {
  * Use `create(BackupResponseSchema)` to create a new message.
  */
 export const BackupResponseSchema: GenMessage<BackupResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 10);
+  messageDesc(file_quorate_v1_admin, 16);
 
 /**
  * One message of the client's stream to Restore.
@@ -442,7 +645,7 @@ export type RestoreRequest = Message<"quorate.v1.RestoreRequest"> & {
  * Use `create(RestoreRequestSchema)` to create a new message.
  */
 export const RestoreRequestSchema: GenMessage<RestoreRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 11);
+  messageDesc(file_quorate_v1_admin, 17);
 
 /**
  * Response message for Restore.
@@ -505,10 +708,11 @@ export type RestoreResponse = Message<"quorate.v1.RestoreResponse"> & {
  * Use `create(RestoreResponseSchema)` to create a new message.
  */
 export const RestoreResponseSchema: GenMessage<RestoreResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_admin, 12);
+  messageDesc(file_quorate_v1_admin, 18);
 
 /**
- * Describes the answering agent, and manages the cluster database: settings, backup and restore.
+ * Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
+ * and restore.
  *
  * @generated from service quorate.v1.AdminService
  */
@@ -587,6 +791,35 @@ export const AdminService: GenService<{
     methodKind: "client_streaming";
     input: typeof RestoreRequestSchema;
     output: typeof RestoreResponseSchema;
+  },
+  /**
+   * Returns the program that each member runs and has installed, and the features of the cluster.
+   *
+   * Any agent accepts the call and asks the members. Each member runs its installed program to check its configuration.
+   * Blocks for up to 4 s for a silent member. Safe to retry. Errors: NO_VIEW; NODE_NOT_FOUND if `node_name` is not a
+   * member.
+   *
+   * @generated from rpc quorate.v1.AdminService.GetUpgrade
+   */
+  getUpgrade: {
+    methodKind: "unary";
+    input: typeof GetUpgradeRequestSchema;
+    output: typeof GetUpgradeResponseSchema;
+  },
+  /**
+   * Has a member leave the cluster and start again with its installed program, in the same process. Its services move
+   * to other nodes unless the node is in maintenance.
+   *
+   * Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
+   * Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
+   * the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+   *
+   * @generated from rpc quorate.v1.AdminService.RestartAgent
+   */
+  restartAgent: {
+    methodKind: "unary";
+    input: typeof RestartAgentRequestSchema;
+    output: typeof RestartAgentResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_quorate_v1_admin, 0);
