@@ -40,7 +40,7 @@ RELEASED := proto/released.binpb
 # The SDKs of the released baseline (tests/released), taken from the history of this clone.
 BASELINE := $(TARGET)/released
 # The release from which `make check-upgrade` upgrades, and its programs.
-FROM_COMMIT ?= $(shell cat tests/upgrade/previous)
+FROM_COMMIT ?= $(file <tests/upgrade/previous)
 PREVIOUS = $(TARGET)/previous/$(FROM_COMMIT)
 # Flags for `quorated dev` and the benchmark, as in: make dev ARGS='--nodes 5'
 ARGS ?=

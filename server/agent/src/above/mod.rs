@@ -26,7 +26,7 @@ use quorate_proto::peer::v1::OpenTunnel;
 use tokio::{
     runtime::Handle as Runtime,
     sync::{mpsc, watch},
-    time::sleep,
+    time::{sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -42,6 +42,8 @@ use crate::{
 
 /// Pause before the seat is taken again after it failed.
 const PAUSE: Duration = Duration::from_secs(1);
+/// Time for the driver to notice that its right has expired.
+const SHORT_PAUSE: Duration = Duration::from_millis(20);
 
 /// What the agent has of its own cluster for this.
 #[derive(Clone, Debug)]
@@ -122,19 +124,18 @@ impl Above {
                     Err(_) => return,
                 },
             };
-            let reign = Reign { leading: below.handle.watch_leading(), epoch };
+            let mut reign = Reign { leading: below.handle.watch_leading(), epoch };
             let taken = seat::take(self, reign.clone(), &cancel).await;
             self.0.seat.send_replace(None);
-            match taken {
-                Ok(()) => below.problems.end(Subject::Above, &config.cluster),
-                // Whoever leads next says whether it goes better there.
-                Err(_) if !reign.lasts() => {}
-                Err(why) => {
-                    let text = format!("this cluster cannot take part in the cluster '{}': {why}", config.cluster);
-                    below.problems.begin(Subject::Above, &config.cluster, text);
-                }
+            if let Some(why) = taken.err().filter(|_| reign.lasts()) {
+                let text = format!("this cluster cannot take part in the cluster '{}': {why}", config.cluster);
+                below.problems.begin(Subject::Above, &config.cluster, text);
             }
-            sleep(PAUSE).await;
+            // Under the next grant the seat is taken at once. Whoever leads then says whether it goes better.
+            if timeout(PAUSE, reign.over()).await.is_ok() {
+                below.problems.end(Subject::Above, &config.cluster);
+                sleep(SHORT_PAUSE).await;
+            }
         }
     }
 

@@ -32,6 +32,7 @@ use crate::{
     consensus::Council,
     driver::{Ended, Keep, Reign, Site},
     level::{Beginning, Level, VERSION},
+    problems::Subject,
     tls::{Known, PeerTls},
     transport::Entrance,
 };
@@ -53,7 +54,11 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let in_words = |why: io::Error| why.to_string();
     let values = below.handle.own_values().ok_or("this agent keeps no durable values")?;
     let ground = Ground::enter(values.clone(), reign.clone(), below.consensus.clone(), cancel.clone());
-    let ground = ground.await.map_err(in_words)?;
+    let ground = match ground.await {
+        // The cluster database has the next grant already.
+        Err(why) if why.kind() == io::ErrorKind::NotConnected => return Ok(()),
+        entered => entered.map_err(in_words)?,
+    };
     let shelf: Arc<dyn Shelf> = Arc::new(ground);
     let root = format!("{PREFIX}/{}", config.cluster);
     let prefix = if config.rejoin == 0 { root.clone() } else { format!("{root}/{AGAIN}{}", config.rejoin) };
@@ -145,6 +150,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let (measured, traffic) = (level.handle.clone(), level.traffic.clone());
     let figures = metrics.clone();
     let sampling = AbortOnDropHandle::new(tokio::spawn(async move { figures.watch(&measured, &traffic).await }));
+    below.problems.end(Subject::Above, &config.cluster);
     tracing::info!(cluster = config.cluster, site = %config.node_name, "this agent represents its cluster");
     let next = config.above.as_deref().map(|next| {
         let (name, handle) = (config.node_name.clone(), level.handle.clone());

@@ -34,10 +34,12 @@ use crate::{
 
 /// How often the groups are looked at, and their session is renewed.
 const TICK: Duration = Duration::from_millis(250);
-/// How long the cluster keeps the names when nobody renews them. The next seat needs less to take them over.
-const TTL: Duration = Duration::from_secs(2);
+/// How long the cluster keeps the names when nobody renews them. It covers several changes of the seat in a row (H2).
+const TTL: Duration = Duration::from_secs(5);
 /// For how long the next seat renews the names of the last one, before it has a right of its own.
-const INHERITED: Duration = Duration::from_secs(2);
+const INHERITED: Duration = Duration::from_secs(5);
+/// How long before the end of its right a group is told to stop.
+const MARGIN: Duration = Duration::from_millis(500);
 /// Orders and facts that wait.
 const QUEUE: usize = 1024;
 /// Why a group has ended that was told to.
@@ -65,10 +67,10 @@ struct Group {
 }
 
 impl Group {
-    /// Whether its session may be renewed: what is renewed now may last for the whole time of the session.
+    /// Whether its right lasts beyond the next look.
     fn may_run_on(&self, now: Moment) -> bool {
         match self.right {
-            Right::Until(moment) => moment >= now.after(TTL),
+            Right::Until(moment) => moment >= now.after(MARGIN),
             Right::Forever => true,
         }
     }
@@ -78,7 +80,7 @@ impl Group {
         let until = match self.right {
             _ if self.is_inherited || self.has_lapsed => return None,
             Right::Until(moment) => moment,
-            Right::Forever => now.after(TTL + INHERITED),
+            Right::Forever => now.after(TTL),
         };
         Some(HeldTicket { name: self.service.name.clone(), until, stop_within: self.service.loss_timeout })
     }
@@ -145,7 +147,7 @@ impl Desk {
             return;
         }
         let (run, generation, level) = (record.run, record.generation, record.level);
-        let right = Right::Until(Moment::now().after(TTL + INHERITED));
+        let right = Right::Until(Moment::now().after(INHERITED));
         let adopted =
             ProcessFactKind::Adopted { service: service.clone(), generation, level, ready: true, kept: false };
         let is_bound = ending.is_none();

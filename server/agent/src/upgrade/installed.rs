@@ -82,7 +82,11 @@ pub(super) async fn describe(path: &Path) -> Result<Description, String> {
     };
     serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success()).ok_or_else(|| {
         let (errors, status) = (String::from_utf8_lossy(&output.stderr), output.status.to_string());
-        let error: String = errors.lines().next().unwrap_or(&status).chars().take(MAX_ERROR).collect();
+        // An error in a file has its place in the first line, and its cause in the last.
+        let mut lines = errors.lines().filter(|line| !line.trim().is_empty());
+        let (first, last) = (lines.next().unwrap_or(&status), lines.next_back());
+        let error: String =
+            last.map_or_else(|| first.to_owned(), |last| format!("{first}: {last}")).chars().take(MAX_ERROR).collect();
         format!("{shown} would not start: {error}")
     })
 }
