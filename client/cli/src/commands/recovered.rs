@@ -36,6 +36,8 @@ pub struct Goal<'a> {
     there: Option<(&'a str, u32, &'a str)>,
     /// What is in maintenance: all of it that is ready runs on without its agent.
     unattended: Option<&'a ScopeArgs>,
+    /// The services with a ticket, which maintenance does not cover.
+    uncovered: Vec<String>,
     /// What has to stay up.
     up: Up<'a>,
 }
@@ -116,7 +118,8 @@ impl<'a> Goal<'a> {
 
     /// Whether the state of an instance keeps the goal from being reached: the instance has to end, or still needs its agent.
     fn is_kept_by(&self, one: &v1::ServiceInstance) -> bool {
-        let needs_agent = one.state() == InstanceState::Ready && !one.unattended;
+        let needs_agent =
+            one.state() == InstanceState::Ready && !one.unattended && !self.uncovered.contains(&one.service);
         self.must_end(one) && !has_failed(one) || needs_agent && self.unattended.is_some_and(|scope| scope.has(one))
     }
 
@@ -163,8 +166,12 @@ fn has_failed(one: &v1::ServiceInstance) -> bool {
 }
 
 /// Waits as the flags say; none when they do not.
-pub async fn follow(app: &App, flags: FollowArgs, goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
+pub async fn follow(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
     let Some(limit) = flags.wait else { return Ok(None) };
+    if goal.unattended.is_some() {
+        let services = app.client.services().await?.services.into_iter().filter_map(|defined| defined.service);
+        goal.uncovered = services.filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect();
+    }
     if goal.decided.is_some()
         && let Some(held) = goal.held_by(&app.client.services().await?.maintenance)
     {

@@ -263,7 +263,7 @@ async fn maintenance_begins_when_services_run_on_without_their_agents() {
     let begun = json(&endpoints, "maintenance on --node n2 --reason disk").await;
     let instances = begun["recovery"]["instances"].as_array().unwrap();
     assert!(instances.iter().any(|one| one["node_name"] == "n2" && one["unattended"] == true), "{begun}");
-    assert_eq!(agent.calls(), ["Maintain n2/ disk", "WatchRecovery", "Maintain n2/ disk", "WatchRecovery"]);
+    assert_eq!(agent.calls(), ["Maintain n2/ disk", "ListServices", "WatchRecovery"].repeat(2));
 }
 
 #[tokio::test]
