@@ -86,7 +86,11 @@ type All = BTreeMap<(Subject, String), Known>;
 
 /// All that is wrong now; clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct Problems(Arc<Mutex<All>>);
+pub struct Problems {
+    own: Arc<Mutex<All>>,
+    /// Those of the seat in the cluster above, while this agent has it.
+    seat: Arc<Mutex<Option<Self>>>,
+}
 
 impl Problems {
     /// It has begun, or is as it was. `which` tells several of one subject apart.
@@ -118,8 +122,15 @@ impl Problems {
     /// What is wrong now.
     #[must_use]
     pub fn list(&self) -> Vec<Problem> {
+        let of_seat = self.seat.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(Self::list);
         let all = self.lock();
-        all.iter().map(|((subject, _), known)| Problem { subject: *subject, text: known.text.clone() }).collect()
+        let own = all.iter().map(|((subject, _), known)| Problem { subject: *subject, text: known.text.clone() });
+        own.chain(of_seat.unwrap_or_default()).collect()
+    }
+
+    /// Lists the problems of this seat too, instead of those of an earlier one.
+    pub fn set_seat(&self, seat: Option<Self>) {
+        *self.seat.lock().unwrap_or_else(PoisonError::into_inner) = seat;
     }
 
     fn put(&self, subject: Subject, which: &str, text: String, until: Option<Instant>) {
@@ -136,7 +147,7 @@ impl Problems {
     }
 
     fn lock(&self) -> MutexGuard<'_, All> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.own.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
         all.retain(|_, known| known.until.is_none_or(|until| until > now));
         all
@@ -163,5 +174,16 @@ mod tests {
         assert_eq!(problems.list(), [left]);
         problems.end_all(Subject::Listener, "");
         assert_eq!(problems.list(), []);
+    }
+
+    #[test]
+    fn the_problems_of_a_seat_end_with_it() {
+        let (agent, seat) = (Problems::default(), Problems::default());
+        agent.set_seat(Some(seat.clone()));
+        agent.begin(Subject::Database, "", "of the site".into());
+        seat.begin(Subject::Database, "", "above".into());
+        assert_eq!(agent.list().len(), 2);
+        agent.set_seat(None);
+        assert_eq!(agent.list(), [Problem { subject: Subject::Database, text: "of the site".into() }]);
     }
 }

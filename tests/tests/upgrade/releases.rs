@@ -18,7 +18,7 @@ const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 /// Installs a program on one node, and restarts its agent. The other nodes keep quorum (Q4), and no answers contradict (Q1).
 async fn change(cluster: &mut Cluster, cli: &Cli, probe: &Probe, node: &str, program: &Path) {
     cluster.agent_mut(node).spec_mut().install(program);
-    cli.stdout(&[&RUN[..], &[node]].concat()).await;
+    cli.stdout(&[&RUN[..], &["--wait=40s", node]].concat()).await;
     assert_eq!(running_program(cluster, node), program.canonicalize().unwrap());
     cluster.quorum_all().await;
     probe.without_a_gap(&NODES.into_iter().filter(|other| *other != node).collect::<Vec<_>>());

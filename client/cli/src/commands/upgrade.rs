@@ -22,6 +22,8 @@ use crate::words::{clean, count, short_duration};
 const REASON: &str = "quorate upgrade";
 /// Pause between two looks at the cluster.
 const PAUSE: Duration = Duration::from_millis(200);
+/// How often the user hears what the upgrade waits for.
+const REMINDER: Duration = Duration::from_secs(10);
 
 /// One line of the output of `--run`.
 #[derive(Serialize)]
@@ -137,7 +139,7 @@ async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Fa
 async fn restart(app: &App, step: &Step, baseline: &Baseline, limit: Duration) -> Result<String, Failure> {
     let name = step.node_name.as_str();
     let healthy = async || baseline.shortfall(&look(app).await.map_err(|why| why.to_string())?).map_or(Ok(()), Err);
-    until(limit, healthy).await?;
+    until(app, limit, healthy).await?;
     // A maintenance that an operator began stays as it is.
     let is_own =
         !app.client.services().await?.maintenance.iter().any(|one| one.node_name == name && one.service.is_empty());
@@ -162,16 +164,16 @@ async fn restart(app: &App, step: &Step, baseline: &Baseline, limit: Duration) -
             program => Ok(program.version),
         }
     };
-    let version = until(limit, back).await?;
+    let version = until(app, limit, back).await?;
     if is_own {
-        until(limit, async || {
+        until(app, limit, async || {
             let health = look(app).await.map_err(|why| why.to_string())?;
             health.best().has_quorum().then_some(()).ok_or_else(|| "there is no quorum".to_owned())
         })
         .await?;
         end_maintenance(app, name, limit).await?;
     }
-    until(limit, healthy).await?;
+    until(app, limit, healthy).await?;
     Ok(version)
 }
 
@@ -186,16 +188,21 @@ async fn end_maintenance(app: &App, node: &str, limit: Duration) -> Result<(), F
 }
 
 /// Waits until a condition holds. Its error says why it does not.
-async fn until<T>(limit: Duration, condition: impl AsyncFn() -> Result<T, String>) -> Result<T, Failure> {
-    let begun = Instant::now();
+async fn until<T>(app: &App, limit: Duration, condition: impl AsyncFn() -> Result<T, String>) -> Result<T, Failure> {
+    let (begun, mut remind_after) = (Instant::now(), REMINDER);
     loop {
-        match condition().await {
+        let why = match condition().await {
             Ok(found) => return Ok(found),
-            Err(why) if begun.elapsed() >= limit => {
-                return Err(Failure::NotRecovered(format!("{why} after {}", short_duration(limit))));
-            }
-            Err(_) => sleep(PAUSE).await,
+            Err(why) => why,
+        };
+        if begun.elapsed() >= limit {
+            return Err(Failure::NotRecovered(format!("{why} after {}", short_duration(limit))));
         }
+        if begun.elapsed() >= remind_after {
+            say(app, &format!("still waiting: {why}"));
+            remind_after += REMINDER;
+        }
+        sleep(PAUSE).await;
     }
 }
 

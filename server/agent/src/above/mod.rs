@@ -127,6 +127,7 @@ impl Above {
             let mut reign = Reign { leading: below.handle.watch_leading(), epoch };
             let taken = seat::take(self, reign.clone(), &cancel).await;
             self.0.seat.send_replace(None);
+            below.problems.set_seat(None);
             if let Some(why) = taken.err().filter(|_| reign.lasts()) {
                 let text = format!("this cluster cannot take part in the cluster '{}': {why}", config.cluster);
                 below.problems.begin(Subject::Above, &config.cluster, text);

@@ -32,7 +32,7 @@ use crate::{
     consensus::Council,
     driver::{Ended, Keep, Reign, Site},
     level::{Beginning, Level, VERSION},
-    problems::Subject,
+    problems::{Problems, Subject},
     tls::{Known, PeerTls},
     transport::Entrance,
 };
@@ -51,6 +51,8 @@ const CHANGES: usize = 64;
 /// Has the seat until the reign is over, or `cancel`.
 pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken) -> Result<(), String> {
     let (config, below) = (&above.0.config, &above.0.below);
+    let problems = Problems::default();
+    below.problems.set_seat(Some(problems.clone()));
     let in_words = |why: io::Error| why.to_string();
     let values = below.handle.own_values().ok_or("this agent keeps no durable values")?;
     let ground = Ground::enter(values.clone(), reign.clone(), below.consensus.clone(), cancel.clone());
@@ -87,14 +89,8 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let identity = Identity { name: config.node_name.clone(), id, boot };
     let volume = Volume::new(shelf, format!("{prefix}/disk"));
     let (lease, threads) = (config.quorum.lease, Threads::start().map_err(in_words)?);
-    let council = Council::open(
-        volume,
-        &identity,
-        kept.durable.cluster.is_some(),
-        lease,
-        threads.handle(),
-        below.problems.clone(),
-    );
+    let council =
+        Council::open(volume, &identity, kept.durable.cluster.is_some(), lease, threads.handle(), problems.clone());
     let council = council.await.map_err(|why| why.to_string())?;
 
     let mut settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
@@ -117,7 +113,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         api: None,
         known: (known, config.data_dir.clone()),
         metrics: metrics.clone(),
-        problems: below.problems.clone(),
+        problems: problems.clone(),
     };
     tokio::spawn(caretaker.run(ended.clone()));
     let beginning = Beginning {
@@ -141,7 +137,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         },
         tls: tls.clone(),
         metrics: metrics.clone(),
-        problems: below.problems.clone(),
+        problems: problems.clone(),
     };
     let level = Level::start(beginning, &ended, &stopping);
     let desk = AbortOnDropHandle::new(tokio::spawn(desk.run()));
@@ -154,7 +150,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     tracing::info!(cluster = config.cluster, site = %config.node_name, "this agent represents its cluster");
     let next = config.above.as_deref().map(|next| {
         let (name, handle) = (config.node_name.clone(), level.handle.clone());
-        let here = Below { name, handle, tls, metrics, ..below.clone() };
+        let here = Below { name, handle, tls, metrics, problems, ..below.clone() };
         Above::start(next.clone(), here, level.tunnels, &ended)
     });
     let calls = level_calls(&level.context, next.as_ref().map(|next| (next.names(), next.calls())));
