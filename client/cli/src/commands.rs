@@ -65,7 +65,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::History(args) => history::run(app, args).await,
         Command::Settings(args) => settings::run(app, args).await,
         Command::Access(args) => access::run(app, args.action).await,
-        Command::Upgrade(args) => upgrade::run(app, args).await,
+        Command::Upgrade(args) => upgrade::run(app, args, cli.global).await,
         Command::Backup(args) => backup::backup(app, args).await,
         Command::Restore(args) => backup::restore(app, args).await,
         Command::ForceNewCluster(args) => force::run(app, args).await,

@@ -85,7 +85,7 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
 
     assert_eq!(stage.lines(), started, "U1: no service without a ticket was stopped or started");
     assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
-    assert!(holder.is_live() && global.is_live());
+    assert_eq!((holder.is_live(), global.is_live()), (true, true), "the sessions in the site and above it");
     shop.runs_in("berlin").await;
     assert_eq!(
         (shop.sites(), sites.quorum().await),

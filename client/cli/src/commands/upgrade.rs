@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate::{Reason, v1};
+use quorate::{Client, Reason, v1};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use super::recovered::{Goal, Up, follow, timed};
 use super::status::look;
 use crate::app::App;
-use crate::args::{FollowArgs, ScopeArgs, UpgradeArgs};
+use crate::args::{FollowArgs, Global, ScopeArgs, UpgradeArgs};
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::health::Health;
@@ -61,7 +61,7 @@ impl Baseline {
     }
 }
 
-pub async fn run(mut app: App, args: UpgradeArgs) -> Result<(), Failure> {
+pub async fn run(mut app: App, args: UpgradeArgs, global: Global) -> Result<(), Failure> {
     let health = look(&app).await?;
     let plan = plan(&app, &health, &args).await?;
     let restarts = plan.restarts().count();
@@ -88,11 +88,11 @@ pub async fn run(mut app: App, args: UpgradeArgs) -> Result<(), Failure> {
             end_maintenance(&app, &left.node_name, args.wait).await?;
         }
     }
-    let baseline = Baseline::of(&health);
+    let (baseline, above) = (Baseline::of(&health), working_level_above(&app, global).await?);
     for (done, step) in plan.restarts().enumerate() {
         let begun = Instant::now();
         let name = &step.node_name;
-        let version = restart(&app, step, &baseline, args.wait).await.map_err(|why| {
+        let version = restart(&app, step, (&baseline, above.as_ref()), args.wait).await.map_err(|why| {
             Failure::Stopped(format!(
                 "the upgrade stopped at {name}, after {done} of {restarts} agents: {why}. {name} may still be in maintenance. \
                  Look at `quorate status` and at its log, then run this command again"
@@ -136,7 +136,12 @@ async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Fa
 }
 
 /// Takes one node through maintenance and restart. Returns the version that it runs then.
-async fn restart(app: &App, step: &Step, baseline: &Baseline, limit: Duration) -> Result<String, Failure> {
+async fn restart(
+    app: &App,
+    step: &Step,
+    (baseline, above): (&Baseline, Option<&Client>),
+    limit: Duration,
+) -> Result<String, Failure> {
     let name = step.node_name.as_str();
     let healthy = async || baseline.shortfall(&look(app).await.map_err(|why| why.to_string())?).map_or(Ok(()), Err);
     until(app, limit, healthy).await?;
@@ -174,7 +179,19 @@ async fn restart(app: &App, step: &Step, baseline: &Baseline, limit: Duration) -
         end_maintenance(app, name, limit).await?;
     }
     until(app, limit, healthy).await?;
+    if let Some(above) = above {
+        let led = async || above.recovery().await.map_err(|_| "the cluster of clusters has no primary".to_owned());
+        until(app, limit, led).await?;
+    }
     Ok(version)
+}
+
+/// A client of the cluster of clusters above this site, if that has a primary. Each restart in the leading site takes its
+/// primary away for some seconds, and restarts in a row must not add up.
+async fn working_level_above(app: &App, global: Global) -> Result<Option<Client>, Failure> {
+    let Some(level) = app.client.levels().await?.into_iter().nth(1) else { return Ok(None) };
+    let above = App::new(&Global { at: Some(level), ..global })?.client;
+    Ok(above.recovery().await.is_ok().then_some(above))
 }
 
 fn maintenance(node: &str) -> v1::Maintenance {
