@@ -39,6 +39,7 @@ type Shared = Arc<Mutex<Tape>>;
 #[derive(Debug, Default)]
 pub struct StreamChecker {
     readers: BTreeMap<String, Reader>,
+    skips_cursors: bool,
 }
 
 #[derive(Debug)]
@@ -63,6 +64,13 @@ impl StreamChecker {
         }
         checker.begun().await;
         checker
+    }
+
+    /// Checks only what the streams told. For long runs: to resume from every cursor takes the square of their length.
+    #[must_use]
+    pub fn without_cursors(mut self) -> Self {
+        self.skips_cursors = true;
+        self
     }
 
     /// One more, over a raw stub, of one agent alone: named "pinned " and its name. It has begun.
@@ -175,7 +183,9 @@ impl StreamChecker {
             if !found.is_empty() {
                 problems.push(format!("stream {name}: {}\n{tape}", found.join("; ")));
             }
-            problems.extend(cursors::check(name, &tape, history, cluster).await);
+            if !self.skips_cursors {
+                problems.extend(cursors::check(name, &tape, history, cluster).await);
+            }
         }
         problems
     }

@@ -64,7 +64,8 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
     let plan = || v1::BarrierPlan { parties: Some(v1::barrier_plan::Parties::Count(2)), ..<_>::default() };
     let above = sites.quorum().await;
     let mut load = Load::start(&client).await;
-    let streams = StreamChecker::follow(sites.site("berlin")).await;
+    // Each stream resumes at an agent of the other release when its own restarts.
+    let streams = StreamChecker::follow(sites.site("berlin")).await.without_cursors();
     let probe = Probe::with_streams(std::time::Duration::from_millis(50), sites.site("berlin"));
 
     let (early, ()) = tokio::join!(holder.enter_barrier("gate", plan()), async {
@@ -82,6 +83,7 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
         late.enter_barrier("gate", plan()).await.unwrap();
     });
     early.unwrap();
+    drop((load, probe));
 
     assert_eq!(stage.lines(), started, "U1: no service without a ticket was stopped or started");
     assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
