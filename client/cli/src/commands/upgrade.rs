@@ -171,11 +171,14 @@ async fn restart(
     };
     let version = until(app, limit, back).await?;
     if is_own {
-        until(app, limit, async || {
+        // Under the grant of an earlier view, the services of the node still count as absent.
+        let granted = async || {
             let health = look(app).await.map_err(|why| why.to_string())?;
-            health.best().has_quorum().then_some(()).ok_or_else(|| "there is no quorum".to_owned())
-        })
-        .await?;
+            let (quorum, view) = (health.best().quorum(), health.best().view());
+            let is_current = quorum.zip(view).is_some_and(|(quorum, view)| quorum.granted && quorum.view_id == view.id);
+            is_current.then_some(()).ok_or_else(|| format!("the view with {name} has no quorum"))
+        };
+        until(app, limit, granted).await?;
         end_maintenance(app, name, limit).await?;
     }
     until(app, limit, healthy).await?;
