@@ -139,7 +139,7 @@ check: check-static check-tests ## verify, without the tests of tests/, which ne
 
 # What the tools of other languages do waits for the network as much as it computes, so Rust is compiled meanwhile.
 .PHONY: check-static
-check-static: check-version check-lock check-format ## All that is checked without running anything
+check-static: check-version check-lock check-format check-mutants ## All that is checked without running anything
 	$(call say,Clippy and docs and the SDKs by their own tools: all shown when it has ended)
 	@sdk-bindings/tools/at-once '$(MAKE) check-lint check-core check-docs' '$(MAKE) check-api check-stubs check-bindings check-released-apis'
 
@@ -162,6 +162,11 @@ check-lock: ## Cargo.lock fits the manifests
 check-format: ## Rust code is formatted
 	$(call say,Rust code is formatted)
 	@cargo fmt --all --check $(call or-else,run "make fix")
+
+.PHONY: check-mutants
+check-mutants: ## The patches of "make mutants" still fit the core
+	$(call say,The mutants fit the core)
+	@printf '%s\n' server/sim/mutants/*.patch | xargs -n 1 git apply --check -C1 $(call or-else,update the mutants of these files)
 
 .PHONY: check-api
 check-api: $(BUF) ## The schema: lint, format, and nothing broken since the last release
