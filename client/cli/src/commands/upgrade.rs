@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate::{Client, Reason, v1};
+use quorate::{Client, Error, Reason, v1};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
@@ -151,7 +151,7 @@ async fn restart(
     let scope = ScopeArgs { node: name.to_owned(), service: String::new() };
     if is_own {
         say(app, &format!("{name} goes into maintenance"));
-        let answer = app.client.maintain(maintenance(name)).await?;
+        let answer = despite_conflicts(limit, async || app.client.maintain(maintenance(name)).await).await?;
         follow(app, FollowArgs { wait: Some(Some(limit)) }, Goal::unattended(answer.revision, &scope)).await?;
     }
     say(app, &format!("{name} restarts"));
@@ -203,8 +203,20 @@ fn maintenance(node: &str) -> v1::Maintenance {
 
 async fn end_maintenance(app: &App, node: &str, limit: Duration) -> Result<(), Failure> {
     say(app, &format!("the maintenance of {node} ends"));
-    let answer = app.client.end_maintenance(v1::Maintenance { reason: String::new(), ..maintenance(node) }).await?;
+    let end = async || app.client.end_maintenance(v1::Maintenance { reason: String::new(), ..maintenance(node) }).await;
+    let answer = despite_conflicts(limit, end).await?;
     follow(app, FollowArgs { wait: Some(Some(limit)) }, Goal::after(answer.revision, Up::Nothing)).await.map(drop)
+}
+
+/// Repeats a change while it conflicts with another. An agent of 0.2.0 also says so while it catches up after a restart.
+async fn despite_conflicts<T>(limit: Duration, change: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+    let begun = Instant::now();
+    loop {
+        match change().await {
+            Err(why) if why.reason() == Some(&Reason::Conflict) && begun.elapsed() < limit => sleep(PAUSE).await,
+            result => return result,
+        }
+    }
 }
 
 /// Waits until a condition holds. Its error says why it does not.

@@ -71,7 +71,7 @@ impl Recoveries {
                     response.header = self.0.header();
                     return Ok(response);
                 }
-                Applied::Stale { .. } => {}
+                Applied::Stale { revision } => self.catch_up(revision).await,
                 _ => return Err(ApiError::Internal("unexpected response to ApplyServices")),
             }
         }

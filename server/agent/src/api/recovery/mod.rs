@@ -77,6 +77,16 @@ impl Recoveries {
         Ok(self.0.database().await?.rules.catalog)
     }
 
+    /// Waits a while until this node has that revision of the catalog. The copy of a voter can lag, as after its restart.
+    async fn catch_up(&self, revision: u64) {
+        let has_it = async {
+            while self.catalog().await.is_ok_and(|catalog| catalog.revision < revision) {
+                sleep(PAUSE).await;
+            }
+        };
+        in_time(PATIENCE, has_it).await;
+    }
+
     /// Makes the changes that `decide` derives from the catalog, and returns the new revision. When another client changes the
     /// catalog at the same time, `decide` is asked again.
     async fn edit(&self, decide: impl Fn(&Catalog) -> Result<Vec<Edit>, ApiError> + Send) -> Result<u64, ApiError> {
@@ -89,7 +99,7 @@ impl Recoveries {
             let expected = catalog.revision;
             match self.0.change(ChangeKind::Catalog { edits, expected }).await? {
                 Applied::Done => return Ok(expected + 1),
-                Applied::Stale { .. } => {}
+                Applied::Stale { revision } => self.catch_up(revision).await,
                 _ => return Err(ApiError::Internal("unexpected response to a change of services")),
             }
         }
