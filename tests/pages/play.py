@@ -129,7 +129,8 @@ class Player:
                 self._do(replace(step, command=f"on {machine} bash -c {shlex.quote(step.command)}", is_root=False))
             return
         step = replace(step, command=self._translated(step.command))
-        if (cat := re.fullmatch(r"cat ([\w./-]+\.toml)", step.command)) and not Path(cat[1]).exists():
+        cat = re.fullmatch(r"(?:on \w+ )?cat ([\w./-]+\.toml)", step.command)
+        if cat and not Path(cat[1]).exists():
             Path(cat[1]).write_text("\n".join(step.shown) + "\n")
         shown = [line for line in step.shown if line.strip() and line != "^C"]
         if shown and shown[0].endswith("[y/N] y"):
