@@ -129,8 +129,10 @@ class Player:
                 self._do(replace(step, command=f"on {machine} bash -c {shlex.quote(step.command)}", is_root=False))
             return
         step = replace(step, command=self._translated(step.command))
-        cat = re.fullmatch(r"(?:on \w+ )?cat ([\w./-]+\.toml)", step.command)
-        if cat and not Path(cat[1]).exists():
+        if cat := re.fullmatch(r"(on \w+) cat ([\w./-]+\.toml)", step.command):
+            # Each machine has its own files.
+            step.command = f"printf '%s\\n' {shlex.join(step.shown)} | {cat[1]} tee {cat[2]}"
+        elif (cat := re.fullmatch(r"cat ([\w./-]+\.toml)", step.command)) and not Path(cat[1]).exists():
             Path(cat[1]).write_text("\n".join(step.shown) + "\n")
         shown = [line for line in step.shown if line.strip() and line != "^C"]
         if shown and shown[0].endswith("[y/N] y"):
