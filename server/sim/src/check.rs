@@ -163,7 +163,12 @@ impl Checkers {
                 self.recovered.left(host);
             }
             Publication::Stable { id, .. } => self.on_stable(time, host, hosts, id),
-            Publication::Quorum { granted, .. } => self.on_quorum(time, host, hosts, granted.as_ref()),
+            Publication::Quorum { granted, .. } => {
+                if let Some((epoch, _)) = granted {
+                    self.coordinated.on_grant(*epoch, hosts);
+                }
+                self.on_quorum(time, host, hosts, granted.as_ref());
+            }
             Publication::Coordination(update) => self.coordination(time, host, hosts, update),
             Publication::Recovery(_) => self.recovered.news(host),
             Publication::NodeChanged { .. } => {}

@@ -23,8 +23,11 @@ pub struct Coordinated {
     log: BTreeMap<(Epoch, Revision), Vec<News>>,
     /// The position of each host in the stream.
     places: BTreeMap<usize, (Epoch, Revision)>,
-    /// The states that ever began, each with how often each host had started by then.
-    origins: BTreeMap<Epoch, Vec<u64>>,
+    /// The states that ever began.
+    origins: BTreeSet<Epoch>,
+    /// How often each host had started when a grant began. A state begins before any agent tells of it, and a host that
+    /// restarts in between has lost it.
+    starts: BTreeMap<Epoch, Vec<u64>>,
     /// Who is at each generation of a barrier, and how it ended.
     generations: BTreeMap<(Epoch, Path, u64), Generation>,
     /// Up to where each state has changed without anybody telling how: before a member had a copy that was committed.
@@ -103,6 +106,11 @@ impl Coordinated {
         open.for_each(|(_, known)| known.unsure = true);
     }
 
+    /// A node has quorum under this epoch.
+    pub(super) fn on_grant(&mut self, epoch: Epoch, hosts: &[Host]) {
+        self.starts.entry(epoch).or_insert_with(|| hosts.iter().map(|host| host.starts).collect());
+    }
+
     /// Whether a barrier generation that is reported for the first time can have begun among changes that no agent reported.
     fn may_have_begun(&self, origin: Epoch, path: &Path, generation: u64) -> bool {
         let Some(untold) = self.untold.get(&origin).filter(|untold| **untold > Revision::default()) else {
@@ -138,11 +146,12 @@ impl Checkers {
             // It has none for now.
             return;
         }
-        let starts: Vec<u64> = hosts.iter().map(|host| host.starts).collect();
-        if self.coordinated.origins.contains_key(&origin) {
+        if self.coordinated.origins.contains(&origin) {
             return;
         }
-        if let Some((before, then)) = self.coordinated.origins.last_key_value() {
+        self.coordinated.on_grant(origin, hosts);
+        if let Some(before) = self.coordinated.origins.last() {
+            let then = &self.coordinated.starts[before];
             // Who is not in the view was given up, for it was away for longer than voters keep their place.
             let view = hosts[host].node.as_ref().and_then(|node| node.view().view);
             let away =
@@ -156,7 +165,7 @@ impl Checkers {
             // A voter whose data folder is no more is lost, too.
             let remembers = |voter: &&NodeId| {
                 let host = hosts.iter().position(|host| host.identity.id == **voter);
-                host.is_some_and(|number| starts[number] == then[number] && !away(number))
+                host.is_some_and(|number| hosts[number].starts == then[number] && !away(number))
             };
             let restarted = |set: &BTreeSet<NodeId>| set.len() - set.iter().filter(remembers).count();
             let is_lost = |set: &BTreeSet<NodeId>| restarted(set) >= majority(set.len());
@@ -170,7 +179,7 @@ impl Checkers {
             }
             self.coordinated.seen.lost += 1;
         }
-        self.coordinated.origins.insert(origin, starts);
+        self.coordinated.origins.insert(origin);
     }
 
     /// S2 and E1: all agents tell one history, each of them without a gap and in order.
