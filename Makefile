@@ -88,13 +88,14 @@ define check-sdks
 $(call say,The SDKs and their examples work with real agents)
 @$(SHARING) sdk-bindings/tools/check_packages $(TARGET)/debug
 $(call say,The page works in a browser; every SDK plays the conformance scenarios; what the docs say is what happens)
-@$(SHARING) sdk-bindings/tools/at-once \
+@$(SHARING) sdk-bindings/tools/at-once --again \
   '$(WITH_CLUSTER) $(TS_SDK)/tools/check_page' 'tests/pages/check $(TARGET)/debug' \
   'QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug $(TARGET)/debug/quorate-conformance'
 endef
 define check-released
 $(call say,Programs and data of the released baseline work with these agents; every alert fires)
-@$(SHARING) sdk-bindings/tools/at-once 'tests/monitoring/check $(TARGET)/debug' 'tests/released/play $(BASELINE) $(TARGET)/debug' \
+@$(SHARING) sdk-bindings/tools/at-once --again \
+  'tests/monitoring/check $(TARGET)/debug' 'tests/released/play $(BASELINE) $(TARGET)/debug' \
   'tests/released/stored $(TARGET)/debug' '$(WITH_CLUSTER) tests/released/interface $(TARGET)/debug' \
   $(call or-else,keep what was released and add beside it)
 endef

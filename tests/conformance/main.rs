@@ -69,7 +69,15 @@ async fn main() -> Result<ExitCode> {
     if args.write {
         write(&folder.join("../../sdk-bindings/README.md"), &table)?;
     }
-    let failed = played.iter().flat_map(|(_, outcomes)| outcomes).any(std::result::Result::is_err);
+    let mut failed = false;
+    for (name, outcomes) in &played {
+        for (scenario, why) in
+            scenarios.iter().zip(outcomes).filter_map(|(one, outcome)| Some((one, outcome.as_ref().err()?)))
+        {
+            println!("{name}: {} FAILED: {why}", scenario.name);
+            failed = true;
+        }
+    }
     Ok(if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
@@ -82,7 +90,7 @@ async fn played<'a>(name: &'a str, command: &[String], scenarios: &[Scenario]) -
         let took = began.elapsed().as_secs_f64();
         match &outcome {
             Ok(()) => println!("{name}: {}: passed in {took:.1} s", scenario.name),
-            Err(why) => println!("{name}: {} FAILED after {took:.1} s: {why}", scenario.name),
+            Err(_) => println!("{name}: {}: failed after {took:.1} s", scenario.name),
         }
         outcomes.push(outcome);
     }

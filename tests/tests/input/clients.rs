@@ -198,14 +198,13 @@ async fn ten_thousand_watchers_see_a_new_view() {
         Ok::<_, Status>(stream)
     };
     // Each is read from the beginning: the client's HTTP/2 gives a connection up that has too many unread frames.
+    // Many are opened at once, because on a busy machine each round waits for the bookmarks of all that are open.
     let mut readers = JoinSet::new();
-    for _ in 0..10 {
-        let channel = connect(n1).await;
-        let batch = (0..1_000).map(|_| open(channel.clone()));
-        let batch: Vec<_> = stream::iter(batch).buffer_unordered(200).collect().await;
-        for stream in batch {
-            readers.spawn(next_view(stream.unwrap()));
-        }
+    let channels: Vec<Channel> = stream::iter(0..10).then(|_| connect(n1)).collect().await;
+    let opening = channels.iter().cycle().take(10_000).map(|channel| open(channel.clone()));
+    let mut opened = stream::iter(opening).buffer_unordered(2_500);
+    while let Some(stream) = opened.next().await {
+        readers.spawn(next_view(stream.unwrap()));
     }
     let status = open(connect(n1).await).await.unwrap_err();
     let full = (Code::ResourceExhausted, "LIMIT_REACHED".to_owned(), Some("watch streams".to_owned()));

@@ -193,6 +193,11 @@ async fn a_file_that_is_no_backup_of_this_cluster_changes_nothing() {
     let mut flipped = good.clone();
     let middle = flipped.len() / 2;
     flipped[middle] ^= 1;
+    // The history gets its entry about the backup a moment later.
+    wait_until("the entry about the backup", async || {
+        !history(&cluster, "n1", &[HistoryKind::Action]).await.is_empty()
+    })
+    .await;
     let revision = client.settings().await.unwrap().header.unwrap().revision;
     let other = quorate(1).await;
     let foreign = other.agent("n1").client().backup().await.unwrap();
