@@ -11,11 +11,6 @@ use crate::ids::ClusterUid;
 pub enum Event {
     /// The part this node takes has changed. Only the newest state is told; [`State::last`] alone is no reason to.
     State(State),
-    /// The machine has changed, up to this index of the log. Only the newest index is told.
-    Applied {
-        /// Index of the last change that was applied.
-        index: u64,
-    },
     /// A message is to be carried to another node.
     Send {
         /// The receiver.

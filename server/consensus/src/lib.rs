@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!        the agent
-//!   propose, set_voters, campaign     State, Applied, Failed
+//!   propose, set_voters, campaign     State, Failed
 //!            |                                ^
 //!   +--------v--------------------------------|--------+
 //!   | Consensus      the handle: life, proposals, voters|

@@ -12,7 +12,6 @@ use std::{
 
 use futures_util::{Stream, TryStreamExt};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, storage::EntryResponder, storage::RaftStateMachine};
-use tokio::sync::watch;
 
 use crate::{
     bulk::{self, Bulk, IncomingBulk},
@@ -30,7 +29,6 @@ const OVER: &str = "this part in the cluster has ended";
 /// The machine and how far it is.
 pub(crate) struct Replica<M> {
     seat: RwLock<Seat<M>>,
-    applied: watch::Sender<u64>,
     /// Bytes that were applied and are in no snapshot.
     grown: AtomicU64,
     /// The bulk that came with a snapshot, until that is installed.
@@ -47,17 +45,7 @@ struct Seat<M> {
 impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
         let seat = Seat { machine, position: SnapshotMeta::default(), era: 0 };
-        Self {
-            seat: RwLock::new(seat),
-            applied: watch::Sender::new(0),
-            grown: AtomicU64::new(0),
-            arrived: Mutex::new(None),
-        }
-    }
-
-    /// The index of the last change that was applied, whenever it changes.
-    pub(crate) fn applied(&self) -> watch::Receiver<u64> {
-        self.applied.subscribe()
+        Self { seat: RwLock::new(seat), grown: AtomicU64::new(0), arrived: Mutex::new(None) }
     }
 
     /// Whether so much was applied since this was so last.
@@ -102,8 +90,6 @@ impl<M: Machine> Replica<M> {
         }
         seat.machine.restore(state)?;
         seat.position = meta.clone();
-        drop(seat);
-        self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index));
         Ok(())
     }
 
@@ -199,7 +185,6 @@ impl<M: Machine> RaftStateMachine<Types> for Applier<M> {
             if let Some(responder) = responder {
                 responder.send(answer);
             }
-            self.replica.applied.send_replace(entry.log_id.index);
         }
         Ok(())
     }

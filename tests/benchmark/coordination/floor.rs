@@ -52,13 +52,13 @@ pub(super) async fn measure(count: usize) -> Result<[Vec<f64>; 2], String> {
 }
 
 /// A process that runs until this is dropped, or this process ends.
-struct BareServer {
+pub(crate) struct BareServer {
     child: Child,
-    address: String,
+    pub(crate) address: String,
 }
 
 impl BareServer {
-    fn start() -> Result<Self, String> {
+    pub(crate) fn start() -> Result<Self, String> {
         let program = std::env::current_exe().map_err(|why| why.to_string())?;
         let mut command = Command::new(program);
         let child = command.arg("--serve-floor").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();

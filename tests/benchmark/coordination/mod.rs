@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, timeout};
 
-pub(crate) use floor::serve as serve_floor;
+pub(crate) use floor::{BareServer, serve as serve_floor};
 
 use self::{
     group::Group,

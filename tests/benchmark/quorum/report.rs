@@ -52,14 +52,15 @@ impl Findings {
     }
 
     /// How many times as many writes as etcd's.
-    fn times_etcd(&self, load: Load) -> Option<f64> {
+    fn times_etcd(&self, store: Store, load: Load) -> Option<f64> {
         let of = |store| self.rate(store, load, |rate| rate.per_second);
-        of(Store::Quorate).zip(of(Store::Etcd)).map(|(ours, theirs)| ours / theirs)
+        of(store).zip(of(Store::Etcd)).map(|(ours, theirs)| ours / theirs)
     }
 
     fn aims(&self) -> Vec<Aim> {
         let worst = |value: fn(&Loss) -> f64| self.losses.iter().map(value).reduce(f64::max);
-        let [at_leader, at_other] = [true, false].map(|leader| self.times_etcd(Load { clients: 64, leader }));
+        let [at_leader, at_other] =
+            [true, false].map(|leader| self.times_etcd(Store::Quorate, Load { clients: 64, leader }));
         let times = |value: f64| format!("{value:.1} times");
         vec![
             Aim::new(
@@ -111,7 +112,7 @@ impl Findings {
         let rows = Load::ALL.into_iter().flat_map(|load| Store::ALL.map(|store| (load, store))).map(|(load, store)| {
             let milliseconds = |seconds: f64| format!("{:.2}", 1e3 * seconds);
             let cell = |value: Option<f64>, show: &dyn Fn(f64) -> String| value.map_or("-".to_owned(), show);
-            let times = self.times_etcd(load).filter(|_| store == Store::Quorate);
+            let times = self.times_etcd(store, load).filter(|_| store != Store::Etcd);
             vec![
                 load.to_string(),
                 store.to_string(),

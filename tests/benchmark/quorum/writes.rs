@@ -6,13 +6,19 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_proto::v1::{PutValueRequest, value_service_client::ValueServiceClient};
+use quorate_proto::v1::{
+    GetSessionRequest, PutValueRequest, session_service_client::SessionServiceClient,
+    value_service_client::ValueServiceClient,
+};
 use quorate_tests::Plan;
 use tokio::{task::JoinSet, time::sleep};
 use tonic::{Status, transport::Channel};
 
-use crate::etcd::{Api, Members};
-use crate::run::CALM;
+use crate::{
+    coordination::BareServer,
+    etcd::{Api, Members},
+    run::CALM,
+};
 
 /// Voters, and members of etcd.
 const SIZE: usize = 3;
@@ -27,6 +33,8 @@ const VALUE: &str = "slow";
 pub(super) enum Store {
     Quorate,
     Etcd,
+    /// One gRPC server that answers at once and stores nothing: no store can be faster on this machine.
+    Bare,
 }
 
 /// How it is written.
@@ -50,7 +58,7 @@ pub(super) struct Rate {
 }
 
 impl Store {
-    pub(super) const ALL: [Self; 2] = [Self::Quorate, Self::Etcd];
+    pub(super) const ALL: [Self; 3] = [Self::Quorate, Self::Etcd, Self::Bare];
 }
 
 impl Load {
@@ -87,6 +95,11 @@ impl Group {
                 let addresses = [leader, (leader + 1) % SIZE].map(|member| members.api(member).to_owned());
                 Ok(Self { store, addresses, _members: Box::new(members) })
             }
+            Store::Bare => {
+                let server = BareServer::start()?;
+                let addresses = [(); 2].map(|()| format!("http://{}", server.address));
+                Ok(Self { store, addresses, _members: Box::new(server) })
+            }
         }
     }
 
@@ -99,6 +112,7 @@ impl Group {
                 Writer::Quorate(client.map_err(|why| why.to_string())?)
             }
             Store::Etcd => Writer::Etcd(Api::new(&address)),
+            Store::Bare => Writer::Bare(SessionServiceClient::connect(address).await.map_err(|why| why.to_string())?),
         })
     }
 }
@@ -107,6 +121,7 @@ impl Group {
 enum Writer {
     Quorate(ValueServiceClient<Channel>),
     Etcd(Api),
+    Bare(SessionServiceClient<Channel>),
 }
 
 impl Writer {
@@ -118,6 +133,7 @@ impl Writer {
                 client.put_value(request).await.map(drop)
             }
             Self::Etcd(api) => api.put(KEY, VALUE).await,
+            Self::Bare(client) => client.get_session(GetSessionRequest::default()).await.map(drop),
         }
     }
 }
@@ -171,6 +187,7 @@ impl fmt::Display for Store {
         f.pad(match self {
             Self::Quorate => "Quorate",
             Self::Etcd => "etcd",
+            Self::Bare => "bare gRPC",
         })
     }
 }

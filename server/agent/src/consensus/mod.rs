@@ -35,7 +35,7 @@ use self::leader::Leader;
 pub use self::{
     machine::Keeper,
     records::{RecordError, edit, edit_out},
-    request::{Answer, Reply, answer, fetch, proposal, proposal_of, signed},
+    request::{Answer, Reply, answer, fetch, proposal, proposal_of, revision, signed},
 };
 use crate::{
     admission::Issuer,
@@ -248,7 +248,6 @@ impl Council {
             Some(event) = self.events.recv() => match event {
                 Event::State(state) => self.stands(Fact::State(core_state(&state))),
                 Event::Send { to, message } => Happened::Fact(Fact::Send { to, message }),
-                Event::Applied { .. } => self.look(),
                 Event::Failed { why } => {
                     let text = format!(
                         "the cluster database fails: {why}; until the database can be written, this node does not vote on changes"
@@ -261,6 +260,7 @@ impl Council {
                     Happened::Nothing
                 }
             },
+            Ok(()) = self.rules.changed() => self.new_rules(),
             Some(fact) = self.outcomes.recv() => Happened::Fact(fact),
             Some(served) = self.served.1.recv() => Happened::Served(served),
             else => std::future::pending().await,
@@ -269,22 +269,16 @@ impl Council {
 
     /// Whoever leads knows what operators decided.
     fn stands(&mut self, state: Fact) -> Happened {
-        match self.look() {
-            Happened::Nothing => Happened::Fact(state),
-            news => {
-                self.held_back = Some(state);
-                news
-            }
+        if !self.rules.has_changed().unwrap_or(false) {
+            return Happened::Fact(state);
         }
+        self.held_back = Some(state);
+        self.new_rules()
     }
 
-    /// What was applied may tell what operators decided.
-    fn look(&mut self) -> Happened {
-        // The database itself may be waiting for the disk, for which the driver must not wait.
-        if self.rules.has_changed().unwrap_or(false) {
-            return Happened::Fact(Fact::Rules(self.rules.borrow_and_update().clone()));
-        }
-        Happened::Nothing
+    /// Not read from the database itself, which may be waiting for the disk: the driver must not wait for that.
+    fn new_rules(&mut self) -> Happened {
+        Happened::Fact(Fact::Rules(self.rules.borrow_and_update().clone()))
     }
 
     /// Ends it: what was acknowledged is on the disk.

@@ -85,10 +85,7 @@ where
     for _ in 0..READS {
         let (mut revision, mut bytes) = (0, Vec::new());
         loop {
-            let read = pb::ReadPiece { revision, offset: bytes.len() as u64 };
-            let reply = ask(pb::LeaderRequest { kind: Some(Asked::Read(read)) }.encode_to_vec()).await?;
-            let answer = reply.ok().and_then(|bytes| pb::LeaderAnswer::decode(bytes.as_slice()).ok());
-            let Some(Answered::Piece(piece)) = answer.and_then(|answer| answer.kind) else { return Ok(None) };
+            let Some(piece) = piece(ask(read(revision, bytes.len() as u64)).await?) else { return Ok(None) };
             if !bytes.is_empty() && piece.revision != revision || piece.bytes.is_empty() {
                 break;
             }
@@ -101,4 +98,27 @@ where
         }
     }
     Ok(None)
+}
+
+/// The revision of the database at the node that leads; none when it cannot be reached.
+///
+/// # Errors
+/// Those of `ask`.
+pub async fn revision<E, F>(ask: impl FnOnce(Vec<u8>) -> F) -> Result<Option<u64>, E>
+where
+    F: Future<Output = Result<Reply, E>>,
+{
+    // The answer about a revision that does not exist has only the present one.
+    Ok(piece(ask(read(u64::MAX, 0)).await?).map(|piece| piece.revision))
+}
+
+fn read(revision: u64, offset: u64) -> Vec<u8> {
+    pb::LeaderRequest { kind: Some(Asked::Read(pb::ReadPiece { revision, offset })) }.encode_to_vec()
+}
+
+fn piece(reply: Reply) -> Option<pb::DatabasePiece> {
+    match pb::LeaderAnswer::decode(reply.ok()?.as_slice()).ok()?.kind? {
+        Answered::Piece(piece) => Some(piece),
+        _ => None,
+    }
 }

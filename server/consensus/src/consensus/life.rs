@@ -25,7 +25,7 @@ use quorate_core::types::NodeId;
 use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Consensus, Inner, leader::LastSign, news::Herald, running::Running, state, tidy};
+use super::{Consensus, Inner, batch::Batches, leader::LastSign, news::Herald, running::Running, state, tidy};
 use crate::{
     bulk::{self, Bulk},
     error::Error,
@@ -189,7 +189,8 @@ impl<M: Machine> Inner<M> {
         let observer = self.runtime.spawn(observer.run());
         let tidy = tidy::run(raft.clone(), self.replica.clone(), self.disk.clone(), self.options.log_bytes);
         let tidy = AbortOnDropHandle::new(self.runtime.spawn(tidy));
-        let running = Running { cluster, raft, inbox, pass, observer: AbortOnDropHandle::new(observer), _tidy: tidy };
+        let (observer, batches) = (AbortOnDropHandle::new(observer), Batches::start(raft.clone(), &self.runtime));
+        let running = Running { cluster, raft, inbox, batches, pass, observer, _tidy: tidy };
         *self.running.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(running));
         self.publish();
         Ok(())

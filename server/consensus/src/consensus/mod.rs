@@ -4,15 +4,15 @@
 //!   life.rs      found, join, forget, refound: which cluster this node takes part in, if any
 //!   running.rs   what runs meanwhile
 //!   propose.rs   changes, and reads that are sure to be new
-//!   crowd.rs     many changes at once
+//!   batch.rs     many changes at once
 //!   voters.rs    who votes
 //!   leader.rs    whether who is said to lead still does
 //!   mend.rs      going on after a failure
 //!   tidy.rs      how long the log is
-//!   news.rs      State, Applied and Failed, each only the newest
+//!   news.rs      State and Failed, each only the newest
 //! ```
 
-mod crowd;
+mod batch;
 mod leader;
 mod life;
 mod mend;
@@ -36,7 +36,7 @@ use tokio::{
     sync::{Mutex, mpsc},
 };
 
-use self::{crowd::Crowd, news::News, running::Running};
+use self::{news::News, running::Running};
 use crate::{
     bulk::{self, Bulk},
     error::{Error, OpenError},
@@ -115,7 +115,6 @@ struct Inner<M: Machine> {
     running: RwLock<Option<Arc<Running<M>>>>,
     /// Held by whoever begins or ends something; true when it was closed.
     life: Mutex<bool>,
-    crowd: Crowd,
     /// Held by whoever changes the voters.
     voting: Mutex<()>,
 }
@@ -181,13 +180,12 @@ impl<M: Machine> Consensus<M> {
             runtime: Handle::current(),
             asker: Arc::new(Asker::new(events.clone(), opened.times)),
             disk: Arc::new(opened.disk),
-            news: News::new(events, replica.applied()),
+            news: News::new(events),
             replica,
             pristine,
             bulk,
             running: RwLock::new(None),
             life: Mutex::new(false),
-            crowd: Crowd::default(),
             voting: Mutex::new(()),
         };
         if let Some(cluster) = cluster {

@@ -20,10 +20,10 @@ pub(super) struct Herald {
 }
 
 impl News {
-    pub(super) fn new(events: mpsc::Sender<Event>, applied: watch::Receiver<u64>) -> Self {
+    pub(super) fn new(events: mpsc::Sender<Event>) -> Self {
         let (state, states) = watch::channel(State::default());
         let (failed, failures) = watch::channel(None);
-        let teller = tokio::spawn(tell(events, states, failures, applied));
+        let teller = tokio::spawn(tell(events, states, failures));
         Self { state, failed, _teller: AbortOnDropHandle::new(teller) }
     }
 
@@ -90,7 +90,6 @@ async fn tell(
     events: mpsc::Sender<Event>,
     mut states: watch::Receiver<State>,
     mut failures: watch::Receiver<Option<String>>,
-    mut applied: watch::Receiver<u64>,
 ) {
     loop {
         let event = tokio::select! {
@@ -100,7 +99,6 @@ async fn tell(
                 None => Event::Mended,
             },
             Ok(()) = states.changed() => Event::State(states.borrow_and_update().clone()),
-            Ok(()) = applied.changed() => Event::Applied { index: *applied.borrow_and_update() },
             else => return,
         };
         if events.send(event).await.is_err() {

@@ -38,12 +38,14 @@ impl<M: Machine> Consensus<M> {
         if change.len() > MAX_CHANGE {
             return Err(ProposeError::TooLarge { size: change.len(), limit: MAX_CHANGE });
         }
-        let _place = self.0.crowd.enter().await;
         let running = self.running_or_else()?;
         let change = Change(change);
-        let attempt = || async { running.raft.client_write(change.clone()).await.map_err(Refusal::from) };
+        let attempt = || async {
+            let written = running.batches.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Stopped))?;
+            written.map_err(|why| Refusal::from(RaftError::APIError(why)))
+        };
         let written = self.insist(&running, ProposeError::Unknown, attempt).await?;
-        Ok(written.data.0)
+        Ok(written.response.0)
     }
 
     /// Makes sure that this node leads, and that it has applied everything acknowledged so far: what

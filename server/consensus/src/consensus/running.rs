@@ -4,7 +4,7 @@ use openraft::{Raft, ServerState, async_runtime::watch::WatchReceiver as _};
 use quorate_core::types::NodeId;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::state;
+use super::{batch::Batches, state};
 use crate::{
     event::State, ids::ClusterUid, machine::Machine, net::inbox::Inbox, raft::Types, replica::Applier, store::Pass,
 };
@@ -14,6 +14,7 @@ pub(super) struct Running<M: Machine> {
     pub cluster: ClusterUid,
     pub raft: Raft<Types, Applier<M>>,
     pub inbox: Inbox<M>,
+    pub batches: Batches,
     pub pass: Pass,
     pub observer: AbortOnDropHandle<()>,
     pub _tidy: AbortOnDropHandle<()>,

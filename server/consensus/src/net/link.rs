@@ -2,18 +2,21 @@
 
 use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
+use futures_util::{Stream, StreamExt};
 use openraft::{
     OptionalSend, RaftNetworkFactory,
+    base::{BoxFuture, BoxStream},
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
-    network::{RPCOption, RPCTypes, v2::RaftNetworkV2},
+    network::{RPCOption, RPCTypes, stream_append_sequential, v2::RaftNetworkV2},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-        VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
 
 use super::{
     ask::{Asker, NoAnswer},
+    commits,
     message::{Receipt, Reply, Request},
 };
 use crate::{
@@ -138,6 +141,17 @@ impl RaftNetworkV2<Types> for Link {
             Reply::Append(reply) => Ok(reply),
             _ => Err(nonsense("another answer than one to entries")),
         }
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        requests: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
+    {
+        stream_append_sequential(self, commits::with_entries(requests).boxed(), option)
     }
 
     async fn vote(

@@ -11,6 +11,7 @@
 //! Nothing here knows what consensus needs the answers for, except that a leader's entries keep their order.
 
 pub(crate) mod ask;
+mod commits;
 pub(crate) mod envelope;
 pub(crate) mod inbox;
 pub(crate) mod link;

@@ -36,7 +36,6 @@ async fn founders_agree_and_changes_come_in_the_same_order_everywhere() {
     cluster.nodes[&1].confirm().await.unwrap();
     assert!(matches!(cluster.nodes[&3].confirm().await, Err(ProposeError::NotLeader { .. })));
     // Few states are told for many changes.
-    until("the last change was told", || cluster.network.seen(3).applied == cluster.nodes[&3].state().last.1).await;
     assert!(cluster.network.seen(3).states < 10, "{}", cluster.network.seen(3).states);
     assert_eq!(
         State { last: (0, 0), ..cluster.network.seen(1).state },

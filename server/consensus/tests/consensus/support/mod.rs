@@ -123,7 +123,6 @@ struct Wires {
 pub struct Seen {
     pub state: State,
     pub states: usize,
-    pub applied: u64,
     pub failed: Option<String>,
     pub mended: usize,
 }
@@ -162,7 +161,6 @@ impl Network {
                 seen.states += 1;
                 seen.state = state;
             }
-            Event::Applied { index } => seen.applied = index,
             Event::Failed { why } => seen.failed = Some(why),
             Event::Mended => seen.mended += 1,
             Event::Send { to, message } => {

@@ -1,0 +1,94 @@
+//! Changes that are proposed at the same time go to the log together.
+//!
+//! The log takes many changes at once for little more than one: one write to the disk, and one message to each voter. So the next
+//! batch waits until the last one is done. While many callers are busy, it also waits until most of them have a change in it.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::StreamExt;
+use openraft::{Raft, raft::WriteResult};
+use tokio::{
+    runtime::Handle,
+    sync::{Notify, mpsc, oneshot},
+    time::timeout,
+};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::{
+    machine::Machine,
+    raft::{Change, Types},
+    replica::Applier,
+};
+
+/// Most changes that wait in the queue, and most of one batch.
+const MOST: usize = 1024;
+/// So many busy callers wait for each other. Fewer would lose more time by that than they gain.
+const MANY: usize = 16;
+/// Longest time that a batch keeps the next one waiting. On a slow disk or network several batches are under way.
+const PATIENCE: Duration = Duration::from_millis(5);
+
+type Proposal = (Change, oneshot::Sender<WriteResult<Types>>);
+
+/// The way of changes into the log.
+pub(super) struct Batches {
+    queue: mpsc::Sender<Proposal>,
+    fill: Arc<Fill>,
+    _task: AbortOnDropHandle<()>,
+}
+
+/// Tells when the next batch is large enough. The queue itself would wake the consensus thread for each change.
+#[derive(Default)]
+struct Fill {
+    wanted: AtomicUsize,
+    reached: Notify,
+}
+
+impl Batches {
+    pub(super) fn start<M: Machine>(raft: Raft<Types, Applier<M>>, runtime: &Handle) -> Self {
+        let ((queue, waiting), fill) = (mpsc::channel(MOST), Arc::<Fill>::default());
+        let task = runtime.spawn(propose(raft, waiting, fill.clone()));
+        Self { queue, fill, _task: AbortOnDropHandle::new(task) }
+    }
+
+    /// Makes a change with the next batch. None when the library has stopped.
+    pub(super) async fn write(&self, change: Change) -> Option<WriteResult<Types>> {
+        let (tell, result) = oneshot::channel();
+        self.queue.send((change, tell)).await.ok()?;
+        if MOST - self.queue.capacity() >= self.fill.wanted.load(Ordering::SeqCst) {
+            self.fill.reached.notify_one();
+        }
+        result.await.ok()
+    }
+}
+
+async fn propose<M: Machine>(raft: Raft<Types, Applier<M>>, mut waiting: mpsc::Receiver<Proposal>, fill: Arc<Fill>) {
+    let mut batch = Vec::new();
+    while waiting.recv_many(&mut batch, MOST).await > 0 {
+        let (changes, callers): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
+        let size = changes.len();
+        let Ok(mut results) = raft.client_write_many(changes).await else { return };
+        let answering = tokio::spawn(async move {
+            for caller in callers {
+                let Some(Ok(result)) = results.next().await else { return };
+                // Who no longer waits for the answer is not missed.
+                let _ = caller.send(result);
+            }
+        });
+        let next_is_due = async {
+            let _ = answering.await;
+            let busy = size + waiting.len();
+            let wanted = if busy >= MANY { busy * 9 / 10 } else { 0 };
+            fill.wanted.store(wanted, Ordering::SeqCst);
+            while waiting.len() < wanted {
+                fill.reached.notified().await;
+            }
+        };
+        let _ = timeout(PATIENCE, next_is_due).await;
+    }
+}
