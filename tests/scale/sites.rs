@@ -77,9 +77,10 @@ fn idle(both: &mut Hierarchy, seed: u64) -> Report {
         }
         cost
     });
-    let Cost { node, seat, .. } = cost(both, &mut report);
+    let Cost { node, seat, writes, .. } = cost(both, &mut report);
     let is_same = |one: f64, other: f64| (one / other - 1.0).abs() <= 0.1;
     report.aim("a node sends as much as among few sites, within a tenth", is_same(node.bytes, few_sites.node.bytes));
+    report.aim("a seat stores as much as among few sites, within a tenth", writes <= 1.1 * few_sites.writes);
     report.aim("a seat sends as much as for a small site, within a tenth", is_same(seat.bytes, small_sites.seat.bytes));
     report.check(&both.above)
 }

@@ -14420,7 +14420,8 @@ pub struct Site {
     #[prost(message, optional, tag = "4")]
     pub report: ::core::option::Option<SiteReport>,
 }
-/// What a site reports about itself. It reports within 2 s of a change, and every 10 s while nothing changes.
+/// What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
+/// and 10 s less often for each further ten sites.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SiteReport {
     /// When the site made the report, by its own clock.

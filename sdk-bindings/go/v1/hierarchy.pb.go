@@ -458,7 +458,8 @@ func (x *Site) GetReport() *SiteReport {
 	return nil
 }
 
-// What a site reports about itself. It reports within 2 s of a change, and every 10 s while nothing changes.
+// What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
+// and 10 s less often for each further ten sites.
 type SiteReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// When the site made the report, by its own clock.

@@ -22,8 +22,24 @@ use crate::{
     Durable, Effect, Event, Node, Publication,
     coordination::{LogChange, LogMark, SavedLog},
     integration::{SavedViews, ViewMark},
-    types::{Address, Epoch, NodeName, Now, Revision},
+    types::{Address, Duration, Epoch, NodeName, Now, Revision},
 };
+
+/// How long a seat waits for its agent to have the right to lead again, as between two grants. It does nothing meanwhile.
+pub const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+
+/// Whether an agent that led under `before` keeps its seat when it leads under `now`: no other agent has led in between.
+#[must_use]
+pub fn continues(before: Epoch, now: Epoch) -> bool {
+    now == before || now == before.next()
+}
+
+/// The time between two equal reports of one among so many sites: 10 s for each ten sites. Every seat stores every report, and
+/// so has no more to store among more sites (H7).
+#[must_use]
+pub fn report_period(sites: usize) -> Duration {
+    Duration::from_secs(10) * sites.div_ceil(10).clamp(1, 100) as u32
+}
 
 /// The number of a new seat, from that of the `last` one and the `epoch` of the site. The site stores it before the seat
 /// starts. The epoch alone is not enough: a primary that was frozen may take the seat again under the same grant.

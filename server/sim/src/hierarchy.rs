@@ -4,7 +4,7 @@
 //!   sites[i]: a core for each node --its primary and epoch, every 10 ms--> above.hosts[i]: the core of the seat
 //! ```
 //!
-//! A seat runs exactly while its site has a primary, on that machine and under that epoch. Its storage is a model
+//! A seat runs exactly while its site has a primary, on that machine. It pauses between two grants of one primary. Its storage is a model
 //! ([`crate::site::Site`]): writes take time and may be lost with the seat, but cause no frames inside the site.
 
 pub mod faults;
@@ -12,7 +12,10 @@ mod reports;
 
 use std::sync::Arc;
 
-use quorate_core::types::{Candidacy, Duration, Epoch, Profile};
+use quorate_core::{
+    seat::{LONGEST_PAUSE, continues},
+    types::{Candidacy, Duration, Epoch, Profile},
+};
 
 use crate::{
     check::Violation,
@@ -48,6 +51,10 @@ pub struct Hierarchy {
 #[derive(Clone, Debug, Default)]
 struct Seat {
     reign: Option<Reign>,
+    /// How often that machine had started when it took the seat.
+    start: u64,
+    /// When it had the right to lead last.
+    acted: Time,
     /// The machine that had the seat last, and when it may take it again.
     pause: Option<(usize, Time)>,
 }
@@ -166,7 +173,10 @@ impl Hierarchy {
 
     fn step(&mut self) {
         let ahead: Vec<Vec<_>> = self.sites.iter_mut().map(|site| (0..TICKS).map(|_| tick(site)).collect()).collect();
-        for (number, site) in self.sites.iter().enumerate() {
+        for (number, site) in self.sites.iter_mut().enumerate() {
+            if let (Some(all), Some(own)) = (&mut self.above.trace, &mut site.trace) {
+                all.extend(own.drain(..).map(|line| format!("{line}  (in site {number})")));
+            }
             if let Some(Violation { invariant, time, what }) = site.check.violation() {
                 self.above.check.fail(*time, invariant, format!("in site {number}: {what}"));
             }
@@ -188,8 +198,19 @@ impl Hierarchy {
     /// Ends the seat of a site with the reign of its primary, and starts it at the next one.
     fn follow(&mut self, site: usize, reign: Option<Reign>) {
         let (seat, now) = (&mut self.seats[site], self.above.time);
-        if seat.reign == reign {
-            return;
+        if let Some((machine, before)) = seat.reign {
+            let agent = &self.sites[site].hosts[machine];
+            let runs = agent.node.is_some() && agent.starts == seat.start;
+            match reign {
+                Some((primary, epoch)) if runs && primary == machine && continues(before, epoch) => {
+                    (seat.reign, seat.acted) = (reign, now);
+                    return;
+                }
+                None if runs && agent.paused.is_none() && now < seat.acted + LONGEST_PAUSE => {
+                    return self.above.hold(site, TICK * 2);
+                }
+                _ => {}
+            }
         }
         if let Some((machine, _)) = seat.reign.take() {
             seat.pause = Some((machine, now + PAUSE));
@@ -202,6 +223,7 @@ impl Hierarchy {
         seat.reign = reign.filter(is_ready);
         if let (Some((machine, epoch)), Some(stored)) = (seat.reign, &mut self.above.hosts[site].site) {
             (stored.machine, stored.epoch) = (machine, epoch);
+            (seat.start, seat.acted) = (self.sites[site].hosts[machine].starts, now);
             self.above.say(|| format!("machine {machine} of n{site} leads under epoch {epoch}"));
             self.above.start(site);
         }

@@ -77,3 +77,18 @@ async fn d1_a_leader_whose_fsync_fails_is_followed_by_another() {
     let (cluster, disk) = quorate(0, BrokenDisk::under).await;
     goes_on(cluster, "n1", || disk.break_down(), || disk.mend(), "Input/output error").await;
 }
+
+/// The copy of n3 says that n1 is not drained, so a change that is derived from it is empty, or conflicts.
+#[tokio::test]
+async fn a_voter_whose_copy_lags_changes_services_as_the_leader_has_them() {
+    let (cluster, disk) = quorate(2, BrokenDisk::under).await;
+    let (well, lagging) = (cluster.agent("n2").client(), cluster.agent("n3").client());
+    disk.break_down();
+    write(&cluster, "n2", 5).await;
+    wait_until("the failure to be told", async || !is_well(&cluster, "n3").await).await;
+    let before = well.drain_node("n1", "new disk").await.unwrap().revision;
+    assert_eq!(lagging.services().await.unwrap().drained, [], "the copy lags");
+
+    assert_eq!(lagging.undrain_node("n1").await.unwrap().revision, before + 1);
+    assert_eq!(lagging.drain_node("n2", "new disk").await.unwrap().revision, before + 2);
+}

@@ -58,6 +58,26 @@ async fn h2_a_site_whose_leader_is_killed_keeps_its_place_and_its_locks() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn h2_a_seat_stays_while_other_agents_of_its_site_come_and_go() {
+    let mut sites = Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await;
+    sites.quorum().await;
+    let leader = sites.site("berlin").holder().await;
+    let other = sites.site("berlin").others(&leader)[0].to_owned();
+    let seats = |sites: &Sites| sites.site("berlin").agent(&leader).log().matches("represents its cluster").count();
+    let epoch = async |sites: &Sites| sites.client("rome").quorum().await.unwrap().quorum.unwrap().epoch;
+    let before = (seats(&sites), epoch(&sites).await);
+    for round in 0..2 {
+        sites.site_mut("berlin").agent_mut(&other).kill_dash_nine();
+        sites.site("berlin").quorum_of(&sites.site("berlin").others(&other)).await;
+        sites.client("berlin").put_value("round", round.to_string()).await.unwrap();
+        sites.site_mut("berlin").agent_mut(&other).restart();
+        sites.site("berlin").quorum_all().await;
+    }
+    Holder::of(&sites, "berlin").await.session.close().await.unwrap();
+    assert_eq!((seats(&sites), epoch(&sites).await), before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn h1_a_frozen_leader_that_wakes_up_does_not_represent_its_site_any_more() {
     let mut sites = Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await;
     let view = sites.quorum().await;

@@ -1,6 +1,6 @@
-//! The durable values of a cluster, as the seat of the cluster writes to them: only while its agent leads, under one grant.
+//! The durable values of a cluster, as the seat of the cluster writes to them: only while its agent leads.
 //!
-//! Each change has the grant as its condition. So whoever led before changes nothing any more, however late its last change comes.
+//! Each change has the present grant as its condition. So whoever led before changes nothing any more, however late its last change comes.
 
 use std::{
     io,
@@ -58,23 +58,39 @@ impl Ground {
         Ok(ground)
     }
 
-    /// Whoever leads next changes the values: what is read then may not fit together.
+    /// Waits until the agent leads. Whoever leads next changes the values: what is read then may not fit together.
     fn check(&self) -> io::Result<()> {
-        if self.reign.lasts() { Ok(()) } else { Err(over()) }
+        if self.reign.lasts() {
+            return Ok(());
+        }
+        self.wait(async { self.reign.grant().await.map(drop).ok_or_else(over) })
+    }
+
+    /// Blocks this thread until the work is done.
+    fn wait(&self, work: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+        // Files that are closed when all is over write once more, from a thread that must not wait.
+        if self.has_failed.load(Ordering::Relaxed) || self.cancel.is_cancelled() || self.reign.is_over() {
+            return Err(over());
+        }
+        // A database that grows writes in the middle of a change, on a thread of its consensus.
+        let done = block_in_place(|| self.runtime.block_on(work));
+        self.has_failed.fetch_or(done.is_err(), Ordering::Relaxed);
+        done
     }
 
     /// Sets and deletes values: all of them, or none when the reign is over.
     async fn change(&self, edits: Vec<Change>) -> io::Result<()> {
         let change = values::change_out(&ValuesChange { edits, ..ValuesChange::default() });
         let request = ValuesRequest { kind: Some(Asked::Change(change)), ..ValuesRequest::default() };
-        while self.reign.lasts() {
+        while let Some(epoch) = self.reign.grant().await {
             let pass = self.values.enter(&request);
-            let answer = self.values.clone().serve(request.clone(), Fence::Held(self.reign.epoch), pass).await;
+            let answer = self.values.clone().serve(request.clone(), Fence::Held(epoch), pass).await;
             match answer {
                 Answered::Values(answer) => match answer.kind {
                     Some(Told::Outcome(outcome)) => match values::outcome(outcome).map_err(io::Error::other)? {
                         Outcome::Done { .. } => return Ok(()),
-                        Outcome::Fenced => break,
+                        // The cluster database has the next grant, which may be this agent's.
+                        Outcome::Fenced => drop(self.reign.grant_after(epoch).await),
                         other => return Err(io::Error::other(format!("the values were not changed: {other:?}"))),
                     },
                     Some(Told::FullCount(_) | Told::FullBytes(_)) => {
@@ -115,14 +131,7 @@ impl Shelf for Ground {
     fn put(&self, edits: Vec<Edit>) -> io::Result<()> {
         let change = |(path, value): Edit| Ok(Change { path: path_of(&path)?, value });
         let edits = edits.into_iter().map(change).collect::<io::Result<_>>()?;
-        // Files that are closed when all is over write once more, from a thread that must not wait.
-        if self.has_failed.load(Ordering::Relaxed) || self.cancel.is_cancelled() || !self.reign.lasts() {
-            return Err(over());
-        }
-        // A database that grows writes in the middle of a change, on a thread of its consensus.
-        let made = block_in_place(|| self.runtime.block_on(self.change(edits)));
-        self.has_failed.fetch_or(made.is_err(), Ordering::Relaxed);
-        made
+        self.wait(self.change(edits))
     }
 }
 

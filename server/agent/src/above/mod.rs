@@ -26,7 +26,7 @@ use quorate_proto::peer::v1::OpenTunnel;
 use tokio::{
     runtime::Handle as Runtime,
     sync::{mpsc, watch},
-    time::{sleep, timeout},
+    time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -42,8 +42,6 @@ use crate::{
 
 /// Pause before the seat is taken again after it failed.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Time for the driver to notice that its right has expired.
-const SHORT_PAUSE: Duration = Duration::from_millis(20);
 
 /// What the agent has of its own cluster for this.
 #[derive(Clone, Debug)]
@@ -115,28 +113,19 @@ impl Above {
     /// Has the seat whenever this agent leads the cluster below.
     async fn take_seats(&self, cancel: CancellationToken) {
         let Inner { config, below, .. } = &*self.0;
-        let mut leading = below.handle.watch_leading();
-        loop {
-            let epoch = tokio::select! {
-                () = cancel.cancelled() => return,
-                now = leading.wait_for(Option::is_some) => match now {
-                    Ok(now) => now.map(|leading| leading.epoch).unwrap_or_default(),
-                    Err(_) => return,
-                },
-            };
-            let mut reign = Reign { leading: below.handle.watch_leading(), epoch };
+        while let Some(Some(reign)) = cancel.run_until_cancelled(Reign::begin(below.handle.watch_leading())).await {
             let taken = seat::take(self, reign.clone(), &cancel).await;
             self.0.seat.send_replace(None);
             below.problems.set_seat(None);
-            if let Some(why) = taken.err().filter(|_| reign.lasts()) {
+            if let Some(why) = taken.err().filter(|_| !reign.is_over()) {
                 let text = format!("this cluster cannot take part in the cluster '{}': {why}", config.cluster);
                 below.problems.begin(Subject::Above, &config.cluster, text);
             }
-            // Under the next grant the seat is taken at once. Whoever leads then says whether it goes better.
+            // Whoever leads next takes the seat at once, and says whether it goes better.
             if timeout(PAUSE, reign.over()).await.is_ok() {
                 below.problems.end(Subject::Above, &config.cluster);
-                sleep(SHORT_PAUSE).await;
             }
+            reign.end();
         }
     }
 

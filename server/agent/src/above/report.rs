@@ -5,6 +5,7 @@ use std::{net::SocketAddr, time::Duration};
 use prost::Message;
 use quorate_core::{
     recovery::TICKETS,
+    seat::report_period,
     types::{NodeName, Path, Secret},
     wire::{Act, Opening},
 };
@@ -23,11 +24,9 @@ use crate::{
 
 /// How often the site is looked at.
 const LOOK: Duration = Duration::from_secs(1);
-/// How often it reports while nothing changes.
-const REFRESH: Duration = Duration::from_secs(10);
-/// How long the last report of a lost site is kept. After a loss of its state, the cluster above grants no name for the
-/// longest such time.
-const TTL: Duration = Duration::from_secs(30);
+/// For how many periods the last report of a lost site is kept. After a loss of its state, the cluster above grants no name
+/// for the longest such time.
+const PERIODS: u32 = 3;
 /// Most tickets in a report.
 const TICKET_COUNT: usize = 20;
 /// Most problems in a report.
@@ -38,8 +37,10 @@ const PROBLEM_LENGTH: usize = 160;
 /// Reports for as long as the seat is here.
 pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Secret) {
     let Ok(path) = Path::new(&format!("{REPORTS}{site}")) else { return };
+    let known = above.look(move |access| left(access.state()?, secret).map(|session| (session.id, session.ttl)));
+    let (known, ttl) = known.await.ok().flatten().unzip();
     let opening = Opening {
-        ttl: TTL,
+        ttl: ttl.unwrap_or_default(),
         secret,
         label: format!("report of {site}").into(),
         group: "".into(),
@@ -47,17 +48,19 @@ pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Sec
         node: site,
         member: None,
     };
-    let known = above.look(move |access| Some(left(access.state()?, secret)?.id)).await.ok().flatten();
-    let mut session = SeatSession::new(above, opening, known);
+    let mut session = SeatSession::new(above.clone(), opening, known);
     let mut ticks = interval(LOOK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut last: Option<(Instant, SiteReport)> = None;
     loop {
         ticks.tick().await;
         let Some(report) = look(&below).await else { continue };
-        if last.as_ref().is_some_and(|(at, last)| *last == report && at.elapsed() < REFRESH) {
+        let Some(period) = above.view().view.map(|view| report_period(view.members.len())) else { continue };
+        let ttl = period * PERIODS;
+        if last.as_ref().is_some_and(|(at, last)| *last == report && at.elapsed() < period) && session.ttl() == ttl {
             continue;
         }
+        session.set_ttl(ttl).await;
         let now = SiteReport { report_time: Some(timestamp(wall())), ..report.clone() };
         // Shared, so that a report never waits for that of an earlier session.
         let bind = Act::Bind { path: path.clone(), value: now.encode_to_vec().into(), shared: true, expected: None };

@@ -30,7 +30,7 @@ use crate::{
     clock::wall,
     config::Config,
     consensus::Council,
-    driver::{Ended, Keep, Reign, Site},
+    driver::{Ended, Handle, HandleError, Keep, Reign, Site},
     level::{Beginning, Level, VERSION},
     problems::{Problems, Subject},
     tls::{Known, PeerTls},
@@ -57,7 +57,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let values = below.handle.own_values().ok_or("this agent keeps no durable values")?;
     let ground = Ground::enter(values.clone(), reign.clone(), below.consensus.clone(), cancel.clone());
     let ground = match ground.await {
-        // The cluster database has the next grant already.
+        // The reign is over already.
         Err(why) if why.kind() == io::ErrorKind::NotConnected => return Ok(()),
         entered => entered.map_err(in_words)?,
     };
@@ -66,7 +66,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let prefix = if config.rejoin == 0 { root.clone() } else { format!("{root}/{AGAIN}{}", config.rejoin) };
     let (shelf_too, prefix_too, site) = (shelf.clone(), prefix.clone(), below.handle.cluster());
     let departure = (shelf.clone(), format!("{prefix}/left"));
-    let epoch = reign.epoch;
+    let epoch = reign.epoch();
     let opened = spawn_blocking(move || {
         forget_others(&*shelf_too, &root, &prefix_too)?;
         if shelf_too.get(&format!("{prefix_too}/left"))?.is_some() {
@@ -77,14 +77,14 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         Ok::<_, io::Error>((known, ledger.number_seat(epoch)?, ledger, kept))
     });
     let (known, number, ledger, kept) = opened.await.map_err(|died| died.to_string())?.map_err(in_words)?;
-    // Any agent of the site may have the next seat, so the site supports only what all of them do.
-    let members = below.handle.look(|access| access.member_features()).await.map_err(|why| why.to_string())?;
-    let features = members.into_iter().map(|(_, features)| features).fold(config.features(), Features::shared_with);
+    let shared = shared_features(&below.handle, config.features()).await.map_err(|why| why.to_string())?;
     let lacking = kept.durable.features_used.without(config.features());
     if !lacking.is_empty() {
         return Err(unsupported(lacking));
     }
-    let features = features | kept.durable.features_used;
+    let features = shared | kept.durable.features_used;
+    let following = follow_features(below.handle.clone(), reign.clone(), config.features(), shared);
+    let following = AbortOnDropHandle::new(tokio::spawn(following));
     let (id, boot, secret) = known;
     let identity = Identity { name: config.node_name.clone(), id, boot };
     let volume = Volume::new(shelf, format!("{prefix}/disk"));
@@ -121,7 +121,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         node,
         identity,
         starts: 1,
-        keep: Keep::Site(Box::new(Site { outlet, changes, stored, reign })),
+        keep: Keep::Site(Box::new(Site { outlet, changes, stored, reign: reign.clone() })),
         council,
         services,
         service_keys: <_>::default(),
@@ -140,7 +140,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         problems: problems.clone(),
     };
     let level = Level::start(beginning, &ended, &stopping);
-    let desk = AbortOnDropHandle::new(tokio::spawn(desk.run()));
+    let desk = AbortOnDropHandle::new(tokio::spawn(desk.run(reign)));
     let report = report::run(below.clone(), level.handle.clone(), config.node_name.clone(), secret);
     let report = AbortOnDropHandle::new(tokio::spawn(report));
     let (measured, traffic) = (level.handle.clone(), level.traffic.clone());
@@ -160,7 +160,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     stopping.cancel();
     ended.cancel();
     let _ = keeper.await;
-    drop((desk, report, sampling, threads));
+    drop((desk, report, sampling, following, threads));
     match how {
         Ok(Ended::Over | Ended::Cancelled | Ended::StorageFailed) => Ok(()),
         Ok(Ended::Departed { .. }) => {
@@ -172,6 +172,23 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         Ok(Ended::Unsupported(lacking)) => Err(unsupported(lacking)),
         Ok(other) => Err(format!("its node ended: {other:?}")),
         Err(died) => Err(died.to_string()),
+    }
+}
+
+/// Any agent of the site may have the next seat, so the site supports only what all of them do.
+async fn shared_features(site: &Handle, own: Features) -> Result<Features, HandleError> {
+    let members = site.look(|access| access.member_features()).await?;
+    Ok(members.into_iter().map(|(_, features)| features).fold(own, Features::shared_with))
+}
+
+/// Ends the reign when the site supports other features than the seat has `told`. The next seat tells the new ones.
+async fn follow_features(site: Handle, reign: Reign, own: Features, told: Features) {
+    let mut epoch = reign.epoch();
+    while let Some(next) = reign.grant_after(epoch).await {
+        epoch = next;
+        if shared_features(&site, own).await.is_ok_and(|shared| shared != told) {
+            reign.end();
+        }
     }
 }
 

@@ -31,6 +31,17 @@ impl SeatSession {
         self.id.is_some()
     }
 
+    pub(super) fn ttl(&self) -> Duration {
+        self.opening.ttl
+    }
+
+    /// Closes the session if it has another TTL. The next request opens a new one.
+    pub(super) async fn set_ttl(&mut self, ttl: Duration) {
+        if self.opening.ttl != ttl && (self.id.is_none() || self.ask(Act::Close).await) {
+            (self.opening.ttl, self.id) = (ttl, None);
+        }
+    }
+
     /// Asks the cluster for something; whether it was done. Another session is opened when this one has ended.
     pub(super) async fn ask(&mut self, act: Act) -> bool {
         let session = match self.id {

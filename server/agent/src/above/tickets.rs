@@ -28,7 +28,7 @@ use tokio::{
 use super::session::{self, SeatSession};
 use crate::{
     definition,
-    driver::{Access, Handle, HeldTicket},
+    driver::{Access, Handle, HeldTicket, Reign},
     services::{Place, Record, Rights, Ways, Work},
 };
 
@@ -166,17 +166,24 @@ impl Desk {
         self.tell(&slot, run, adopted);
     }
 
-    /// Works until the seat ends.
-    pub(super) async fn run(mut self) {
+    /// Works until the seat ends. Like the seat, it does nothing while the agent has no right to lead.
+    pub(super) async fn run(mut self, reign: Reign) {
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            tokio::select! {
+            let work = tokio::select! {
                 work = self.work.recv() => match work {
-                    Some(work) => self.take(work).await,
                     None => return,
+                    work => work,
                 },
-                _ = ticks.tick() => self.look().await,
+                _ = ticks.tick() => None,
+            };
+            if reign.grant().await.is_none() {
+                return;
+            }
+            match work {
+                Some(work) => self.take(work).await,
+                None => self.look().await,
             }
         }
     }

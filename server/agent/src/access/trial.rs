@@ -31,7 +31,8 @@ pub(super) async fn run(gate: &Gate) {
 async fn end(gate: &Gate, trial: Trial) {
     sleep(Duration::from_millis(trial.end.0.saturating_sub(wall().0)).min(trial.length)).await;
     loop {
-        let (rules, leads) = (gate.rules.get(), gate.handle.watch_leading().borrow().is_some());
+        let (rules, leads) =
+            (gate.rules.get(), gate.handle.watch_leading().borrow().is_some_and(|leading| leading.lasts()));
         if leads && rules.trial == Some(trial) {
             tracing::warn!("nobody confirmed the enforced access rules in time: the mode returns to {}", trial.before);
             let next =

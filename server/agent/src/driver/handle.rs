@@ -38,7 +38,7 @@ use super::{
     cluster_event::{Listing, QuorumNews, Subscription},
     coordination::{Access, Call, Committed, Line},
     events::{Raw, RawListing},
-    keep::Leading,
+    reign::Leading,
     seen::Seen,
 };
 
@@ -348,6 +348,21 @@ impl Handle {
             Some(database) => Ok(Some(database)),
             None => consensus::fetch(|body| self.lead(body)).await,
         }
+    }
+
+    /// The same, as new as the copy of the node that leads.
+    ///
+    /// # Errors
+    /// [`HandleError::Stopping`].
+    pub async fn latest_database(&self) -> Result<Option<Database>, HandleError> {
+        if let Some(own) = self.ask(|reply| Request::Database { reply }).await? {
+            match consensus::revision(|body| self.lead(body)).await? {
+                Some(latest) if own.revision >= latest => return Ok(Some(own)),
+                Some(_) => {}
+                None => return Ok(None),
+            }
+        }
+        consensus::fetch(|body| self.lead(body)).await
     }
 
     async fn lead(&self, body: Vec<u8>) -> Result<Reply, HandleError> {

@@ -6,61 +6,16 @@
 //!                                          ^------ stored ------+
 //! ```
 //!
-//! A seat acts only while its agent leads the cluster under one grant. The next agent that leads continues the same node.
+//! A seat acts only while its agent has the right to lead the cluster. The next agent that leads continues the same node.
 
 use quorate_core::{
     Durable, Effect, Event, Node,
     seat::{Change, Outlet, Step},
-    types::{Epoch, Now},
+    types::Now,
 };
-use quorate_processes::Moment;
-use tokio::{
-    sync::{mpsc, watch},
-    time::sleep,
-};
+use tokio::sync::{mpsc, watch};
 
-use super::{Writer, coordination::Committed};
-
-/// The right of an agent to lead its cluster.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Leading {
-    /// The grant.
-    pub epoch: Epoch,
-    /// When it ends, if it is not renewed.
-    pub until: Moment,
-}
-
-/// The time in which an agent leads its cluster under one grant.
-#[derive(Clone, Debug)]
-pub struct Reign {
-    /// The right to lead, as it changes.
-    pub leading: watch::Receiver<Option<Leading>>,
-    /// The grant.
-    pub epoch: Epoch,
-}
-
-impl Reign {
-    /// Whether it lasts.
-    #[must_use]
-    pub fn lasts(&self) -> bool {
-        self.until().is_some_and(|until| until > Moment::now())
-    }
-
-    /// Waits until it is over.
-    pub async fn over(&mut self) {
-        while let Some(until) = self.until().filter(|until| *until > Moment::now()) {
-            tokio::select! {
-                () = sleep(until.until(Moment::now())) => {}
-                changed = self.leading.changed() => if changed.is_err() { return },
-            }
-        }
-    }
-
-    fn until(&self) -> Option<Moment> {
-        let leading = *self.leading.borrow();
-        leading.filter(|leading| leading.epoch == self.epoch).map(|leading| leading.until)
-    }
-}
+use super::{Reign, Writer, coordination::Committed};
 
 /// What a seat has of its cluster.
 #[derive(Debug)]
@@ -97,12 +52,29 @@ pub(super) enum Told {
     Over,
 }
 
+/// What has happened while the node could not act.
+#[derive(Debug)]
+pub(super) enum Deferred {
+    /// Something that the core is to know.
+    Event(Box<Event>),
+    /// As [`Told::Stored`].
+    Stored(u64),
+}
+
 impl Keep {
     /// Whether the node may act.
     pub(super) fn may_act(&self) -> bool {
         match self {
             Self::Folder(_) => true,
             Self::Site(site) => site.reign.lasts(),
+        }
+    }
+
+    /// Waits until the node may act. Returns false if it never will.
+    pub(super) async fn resume(&self) -> bool {
+        match self {
+            Self::Folder(_) => true,
+            Self::Site(site) => site.reign.grant().await.is_some(),
         }
     }
 

@@ -22,6 +22,7 @@ mod keep;
 mod notes;
 mod questions;
 mod recovery;
+mod reign;
 mod seen;
 mod timers;
 mod values;
@@ -47,8 +48,9 @@ use tokio_util::sync::CancellationToken;
 pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
 pub use coordination::{Access, Call, Committed};
 pub use handle::{Departure, Handle, HandleError, HeldTicket, Participation};
-pub use keep::{Keep, Leading, Reign, Site};
+pub use keep::{Keep, Site};
 pub use questions::Questions;
+pub use reign::{Leading, Reign};
 pub use seen::Seen;
 pub use writer::Writer;
 
@@ -56,7 +58,7 @@ use self::{
     coordination::Line,
     events::EventLog,
     handle::Request,
-    keep::Told,
+    keep::{Deferred, Told},
     questions::Answerer,
     recovery::{Asker, Desk},
     timers::Timers,
@@ -161,6 +163,8 @@ pub struct Driver<T> {
     next_ticket: u64,
     /// Why the core cannot go on.
     unfit: Option<Ended>,
+    /// What waits until the node may act again.
+    deferred: Vec<Deferred>,
     effects: Vec<Effect>,
     view: watch::Sender<ViewStatus>,
     departure: watch::Sender<Departure>,
@@ -209,6 +213,7 @@ impl<T: Connections> Driver<T> {
             program: mpsc::channel(1).0,
             next_ticket: 1,
             unfit: None,
+            deferred: Vec::new(),
             effects: Vec::new(),
             view,
             departure,
@@ -242,6 +247,14 @@ impl<T: Connections> Driver<T> {
             }
             if let Some(ended) = self.unfit {
                 break ended;
+            }
+            if self.is_paused() {
+                match cancel.run_until_cancelled(self.keep.resume()).await {
+                    Some(true) => self.catch_up(),
+                    Some(false) => break Ended::Over,
+                    None => break Ended::Cancelled,
+                }
+                continue;
             }
             let due = self.timers.next();
             tokio::select! {
@@ -291,14 +304,29 @@ impl<T: Connections> Driver<T> {
         ended
     }
 
+    /// Whether events have to wait: the node is a seat, and its agent is between two grants or has not caught up since.
+    fn is_paused(&self) -> bool {
+        !self.deferred.is_empty() || !self.keep.may_act()
+    }
+
+    fn catch_up(&mut self) {
+        for deferred in std::mem::take(&mut self.deferred) {
+            match deferred {
+                Deferred::Event(event) => self.handle(*event),
+                Deferred::Stored(number) => self.stored(number),
+            }
+        }
+    }
+
     /// The cluster has stored all up to this change of its seat.
     fn stored(&mut self, number: u64) {
+        if self.is_paused() {
+            return self.deferred.push(Deferred::Stored(number));
+        }
         let mut effects = Vec::new();
         let event = self.keep.on_stored(number, &mut effects);
-        if self.keep.may_act() {
-            effects.into_iter().for_each(|effect| self.perform(effect));
-            self.tell_committed();
-        }
+        effects.into_iter().for_each(|effect| self.perform(effect));
+        self.tell_committed();
         if let Some(event) = event {
             self.handle(event);
         }
@@ -306,9 +334,8 @@ impl<T: Connections> Driver<T> {
 
     /// Hands an event to the core and does what it says.
     fn handle(&mut self, event: Event) {
-        if !self.keep.may_act() {
-            // The end comes next.
-            return;
+        if self.is_paused() {
+            return self.deferred.push(Deferred::Event(Box::new(event)));
         }
         let mut effects = std::mem::take(&mut self.effects);
         let now = self.clock.now();
@@ -347,15 +374,11 @@ impl<T: Connections> Driver<T> {
         self.committed.send_if_modified(|known| std::mem::replace(known, committed) != committed);
     }
 
-    /// Tells for how long this node leads. Whoever waits for a change is woken up when another grant counts.
+    /// Tells for how long this node leads. A mere renewal wakes nobody up.
     fn tell_leading(&self) {
         let from = Moment::now();
-        let now = self.node.reign(self.clock.now()).map(|(epoch, left)| Leading { epoch, until: from.after(left) });
-        self.leading.send_if_modified(|known| {
-            let is_other = known.map(|known| known.epoch) != now.map(|now| now.epoch);
-            *known = now;
-            is_other
-        });
+        let right = self.node.reign(self.clock.now()).map(|(epoch, left)| (epoch, from.after(left)));
+        self.leading.send_if_modified(|known| Leading::update(known, right, self.node.is_last_primary()));
     }
 
     fn perform(&mut self, effect: Effect) {

@@ -108,6 +108,12 @@ impl Node {
         Some((epoch, left))
     }
 
+    /// Whether the newest grant that this node knows names it as the primary, whether or not it may act now.
+    #[must_use]
+    pub fn is_last_primary(&self) -> bool {
+        self.quorum.last_primary() == Some(&self.settings.identity)
+    }
+
     /// The voters on whose majorities its right rests: two sets while they change.
     #[must_use]
     pub fn rests_on(&self) -> Option<&Configs> {

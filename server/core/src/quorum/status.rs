@@ -6,7 +6,9 @@ use super::{
     Quorum,
     tally::{Configs, is_backed},
 };
-use crate::types::{ClusterUid, Duration, Epoch, Grant, Instant, NodeName, Now, Suffrage, ViewId, Voter, VoterPolicy};
+use crate::types::{
+    ClusterUid, Duration, Epoch, Grant, Identity, Instant, NodeName, Now, Suffrage, ViewId, Voter, VoterPolicy,
+};
 
 /// Why a node has no quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -62,6 +64,11 @@ impl Quorum {
         let grant = self.right.grant()?;
         let alone = self.votes.last_until(grant.epoch, self.supports()) == Instant::from_nanos(u64::MAX);
         alone.then_some((grant.epoch, &grant.view, self.lease))
+    }
+
+    /// The primary of the newest known grant.
+    pub fn last_primary(&self) -> Option<&Identity> {
+        self.right.known().map(|grant| &grant.primary)
     }
 
     /// The voters on whose majorities the right of this node rests: two sets while they change.

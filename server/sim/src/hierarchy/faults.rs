@@ -22,7 +22,7 @@ pub fn random(seed: u64, size: Size, trace: bool) -> World {
     let sizes: Vec<usize> = (0..dice.between(size.least, size.most)).map(|_| *dice.pick(&[1, 3, 3, 5])).collect();
     let between = Network::new(1, Duration::from_millis(2), Duration::from_millis(3));
     let mut both = Hierarchy::new(seed, &sizes, between, tune_seats);
-    both.above.trace = trace.then(Vec::new);
+    both.worlds_mut().for_each(|world| world.trace = trace.then(Vec::new));
     both.above.employ(dice.between(3, 9));
     if size.services {
         both.above.serve();

@@ -3,6 +3,7 @@
 use quorate_core::{
     Command, Event, Node,
     coordination::Patience,
+    seat::report_period,
     types::{Duration, Path, Secret},
     wire::{Act, Opening, Request},
 };
@@ -10,8 +11,6 @@ use quorate_core::{
 use crate::{host::Time, world::World};
 
 const PREFIX: &str = "_quorate/sites/";
-const REFRESH: Duration = Duration::from_secs(10);
-const TTL: Duration = Duration::from_secs(30);
 /// How long a seat waits for its session.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Size of a report without tickets and problems.
@@ -32,14 +31,15 @@ impl Reports {
 
     /// Sends the requests that are due.
     pub(super) fn publish(&mut self, above: &mut World) {
-        let spacing = REFRESH / self.due.len() as u32;
+        let period = report_period(self.due.len());
+        let spacing = period / self.due.len() as u32;
         for (site, due) in self.due.iter_mut().enumerate() {
             let node = above.hosts[site].node.as_ref().filter(|node| *due <= above.time && node.is_served());
-            let Some(requests) = node.and_then(|node| requests(node, site, above.time)) else { continue };
+            let Some(requests) = node.and_then(|node| requests(node, site, above.time, period * 3)) else { continue };
             let opens = requests.iter().any(|request| request.session.is_none());
             // Sites report at different moments. Reports that came together would share their frames and writes.
-            let phase = (above.time + spacing * site as u32).as_nanos() % REFRESH.as_nanos() as u64;
-            *due = above.time + if opens { PATIENCE } else { REFRESH - Duration::from_nanos(phase) };
+            let phase = (above.time + spacing * site as u32).as_nanos() % period.as_nanos() as u64;
+            *due = above.time + if opens { PATIENCE } else { period - Duration::from_nanos(phase) };
             for request in requests {
                 self.ticket += 1;
                 let command = Command::Coordinate { ticket: self.ticket, request, patience: Patience::Answer };
@@ -50,14 +50,14 @@ impl Reports {
 }
 
 /// The next requests of a seat.
-fn requests(node: &Node, site: usize, now: Time) -> Option<Vec<Request>> {
+fn requests(node: &Node, site: usize, now: Time, ttl: Duration) -> Option<Vec<Request>> {
     let secret = Secret((u128::MAX - site as u128).to_be_bytes());
     let (state, _) = node.coordinated()?;
     let session = state.sessions().find(|session| session.secret == secret).map(|session| (session.id, secret));
     let request = |act| Request { session, id: None, act, permission: None };
     if session.is_none() {
         let (label, group, client) = ("report".into(), "".into(), "seat".into());
-        let opening = Opening { ttl: TTL, secret, label, group, client, node: node.name().clone(), member: None };
+        let opening = Opening { ttl, secret, label, group, client, node: node.name().clone(), member: None };
         return Some(vec![request(Act::Open(opening))]);
     }
     let path = Path::new(&format!("{PREFIX}{}", node.name())).ok()?;

@@ -129,6 +129,18 @@ impl World {
         }
     }
 
+    /// A seat does nothing for `span` from now on, because its agent waits for the next grant.
+    pub(crate) fn hold(&mut self, host: usize, span: Duration) {
+        let end = self.time + span;
+        match &mut self.hosts[host].paused {
+            Some((until, _)) => {
+                *until = end;
+                self.schedule(end, SimEvent::Resume { host });
+            }
+            None => self.pause(host, span, false),
+        }
+    }
+
     /// What the seat loses with its machine.
     pub(super) fn unseat(&mut self, host: usize) {
         if let Some(site) = &mut self.hosts[host].site {

@@ -232,7 +232,9 @@ Global___Site: _TypeAlias = Site  # noqa: Y015
 
 @_typing.final
 class SiteReport(_message.Message):
-    """What a site reports about itself. It reports within 2 s of a change, and every 10 s while nothing changes."""
+    """What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
+    and 10 s less often for each further ten sites.
+    """
 
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -31,7 +31,8 @@ impl Recoveries {
         self.0.check_features(features).await?;
         let mut described = BTreeMap::new();
         for _ in 0..TRIES {
-            let database = self.0.database().await?;
+            // A voter makes a dry run also without quorum.
+            let database = if request.dry_run { self.0.database().await? } else { self.0.latest_database().await? };
             let catalog = &database.rules.catalog;
             let expected = request.expected_revision;
             if expected != 0 && expected != catalog.revision {
@@ -71,7 +72,7 @@ impl Recoveries {
                     response.header = self.0.header();
                     return Ok(response);
                 }
-                Applied::Stale { revision } => self.catch_up(revision).await,
+                Applied::Stale { .. } => {}
                 _ => return Err(ApiError::Internal("unexpected response to ApplyServices")),
             }
         }

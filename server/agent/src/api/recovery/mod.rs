@@ -73,18 +73,9 @@ impl Recoveries {
         answered.await.unwrap_or(Err(ApiError::QuorumLost))
     }
 
+    /// The catalog from which a change is derived.
     async fn catalog(&self) -> Result<Arc<Catalog>, ApiError> {
-        Ok(self.0.database().await?.rules.catalog)
-    }
-
-    /// Waits a while until this node has that revision of the catalog. The copy of a voter can lag, as after its restart.
-    async fn catch_up(&self, revision: u64) {
-        let has_it = async {
-            while self.catalog().await.is_ok_and(|catalog| catalog.revision < revision) {
-                sleep(PAUSE).await;
-            }
-        };
-        in_time(PATIENCE, has_it).await;
+        Ok(self.0.latest_database().await?.rules.catalog)
     }
 
     /// Makes the changes that `decide` derives from the catalog, and returns the new revision. When another client changes the
@@ -99,7 +90,7 @@ impl Recoveries {
             let expected = catalog.revision;
             match self.0.change(ChangeKind::Catalog { edits, expected }).await? {
                 Applied::Done => return Ok(expected + 1),
-                Applied::Stale { revision } => self.catch_up(revision).await,
+                Applied::Stale { .. } => {}
                 _ => return Err(ApiError::Internal("unexpected response to a change of services")),
             }
         }

@@ -78,8 +78,8 @@ impl Recoveries {
 
     /// A service that has never run anywhere is one at least that is defined, as far as that is known.
     async fn must_know(&self, name: &str) -> Result<(), ApiError> {
-        match self.catalog().await {
-            Ok(catalog) if !catalog.services.keys().any(|service| service.as_str() == name) => {
+        match self.0.database().await {
+            Ok(database) if !database.rules.catalog.services.keys().any(|service| service.as_str() == name) => {
                 Err(ApiError::ServiceNotFound { name: name.to_owned() })
             }
             _ => Ok(()),

@@ -60,13 +60,34 @@ impl Context {
     /// # Errors
     /// [`ApiError::ClusterState`] when the cluster was never formed, [`ApiError::QuorumLost`], [`ApiError::Stopping`].
     pub async fn database(&self) -> Result<Database, ApiError> {
+        self.read_database(async { Ok(self.handle.database().await?) }).await
+    }
+
+    /// The same, as new as the copy of the node that leads. A change must be derived from this one: the copy of a voter lags
+    /// after a restart, and while its disk fails.
+    ///
+    /// # Errors
+    /// Those of [`Self::database`].
+    pub async fn latest_database(&self) -> Result<Database, ApiError> {
+        self.read_database(async {
+            loop {
+                if let Some(database) = self.handle.latest_database().await? {
+                    return Ok(Some(database));
+                }
+                sleep(PAUSE).await;
+            }
+        })
+        .await
+    }
+
+    async fn read_database(
+        &self,
+        read: impl Future<Output = Result<Option<Database>, ApiError>>,
+    ) -> Result<Database, ApiError> {
         if self.handle.cluster().is_none() {
             return Err(ApiError::unformed());
         }
-        let database = in_time(PATIENCE, self.handle.database())
-            .await
-            .ok_or(ApiError::QuorumLost)??
-            .ok_or(ApiError::QuorumLost)?;
+        let database = in_time(PATIENCE, read).await.ok_or(ApiError::QuorumLost)??.ok_or(ApiError::QuorumLost)?;
         self.gate.rules.offer(&database.rules.access);
         Permit::current().review(0).await?;
         Ok(database)

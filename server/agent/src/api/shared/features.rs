@@ -10,6 +10,9 @@ impl Context {
     /// # Errors
     /// [`ApiError::TooOld`], [`ApiError::Stopping`].
     pub async fn check_features(&self, features: Features) -> Result<Features, ApiError> {
+        if features.is_empty() {
+            return Ok(features);
+        }
         let (used, members) = self.handle.look(|access| (access.features_used(), access.member_features())).await?;
         let new = features.without(used);
         match members.into_iter().find(|(_, supported)| !supported.contains(new)) {

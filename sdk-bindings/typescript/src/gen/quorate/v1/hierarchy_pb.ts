@@ -228,7 +228,8 @@ export const SiteSchema: GenMessage<Site> = /*@__PURE__*/
   messageDesc(file_quorate_v1_hierarchy, 7);
 
 /**
- * What a site reports about itself. It reports within 2 s of a change, and every 10 s while nothing changes.
+ * What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
+ * and 10 s less often for each further ten sites.
  *
  * @generated from message quorate.v1.SiteReport
  */

@@ -1,0 +1,203 @@
+//! The time in which one agent leads its cluster, and so has the seat in the cluster above.
+//!
+//! ```text
+//!   grant 7      grant 8                 grant 9 of another agent
+//!   |-- acts --|  |-- acts --|  waits    |
+//!   |------------- one reign ------------|
+//! ```
+//!
+//! Each change of the view ends a grant. The reign goes on if the next grant has the same primary, and comes soon.
+
+use quorate_core::{
+    seat::{LONGEST_PAUSE, continues},
+    types::Epoch,
+};
+use quorate_processes::Moment;
+use tokio::{sync::watch, time::sleep};
+use tokio_util::sync::CancellationToken;
+
+/// The right of an agent to lead its cluster, from its first grant until it knows a grant of another agent.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Leading {
+    /// The first of the grants that it has led in a row.
+    first: Epoch,
+    /// The last of them.
+    epoch: Epoch,
+    /// When the right ends if it is not renewed, or when it has ended.
+    until: Moment,
+}
+
+impl Leading {
+    /// Whether the agent may act now.
+    #[must_use]
+    pub fn lasts(&self) -> bool {
+        self.until > Moment::now()
+    }
+
+    /// Takes the `right` that the node has now. Returns whether that is more than a renewal.
+    pub(super) fn update(known: &mut Option<Self>, right: Option<(Epoch, Moment)>, is_last_primary: bool) -> bool {
+        let before = *known;
+        *known = match right {
+            Some((epoch, until)) => {
+                let first = before.filter(|before| continues(before.epoch, epoch)).map_or(epoch, |before| before.first);
+                Some(Self { first, epoch, until })
+            }
+            None => before
+                .filter(|_| is_last_primary)
+                .map(|before| Self { until: before.until.min(Moment::now()), ..before }),
+        };
+        let state = |leading: Option<Self>| leading.map(|leading| (leading.epoch, leading.lasts()));
+        state(before) != state(*known)
+    }
+}
+
+/// The time in which an agent leads its cluster while no other one does. Clones are the same one.
+#[derive(Clone, Debug)]
+pub struct Reign {
+    leading: watch::Receiver<Option<Leading>>,
+    /// The right with which it began.
+    begun: Leading,
+    /// A reign that is over never goes on.
+    ended: CancellationToken,
+}
+
+impl Reign {
+    /// Waits until the agent leads. None when it has stopped.
+    pub async fn begin(mut leading: watch::Receiver<Option<Leading>>) -> Option<Self> {
+        let begun = (*leading.wait_for(|now| now.is_some_and(|now| now.lasts())).await.ok()?)?;
+        Some(Self { leading, begun, ended: CancellationToken::new() })
+    }
+
+    /// The grant under which it began.
+    #[must_use]
+    pub fn epoch(&self) -> Epoch {
+        self.begun.epoch
+    }
+
+    /// Whether the agent may act now.
+    #[must_use]
+    pub fn lasts(&self) -> bool {
+        self.own(*self.leading.borrow()).is_some_and(|own| own.lasts())
+    }
+
+    /// Whether it is known to be over.
+    #[must_use]
+    pub fn is_over(&self) -> bool {
+        self.own(*self.leading.borrow()).is_none()
+    }
+
+    /// Waits until the agent may act, and returns its grant. None when the reign is over.
+    pub async fn grant(&self) -> Option<Epoch> {
+        self.wait_for(Leading::lasts).await.map(|own| own.epoch)
+    }
+
+    /// Waits until the agent may act under a grant after `epoch`, and returns it. None when the reign is over.
+    pub async fn grant_after(&self, epoch: Epoch) -> Option<Epoch> {
+        self.wait_for(|own| own.epoch > epoch && own.lasts()).await.map(|own| own.epoch)
+    }
+
+    /// Waits until it is over.
+    pub async fn over(&self) {
+        self.wait_for(|_| false).await;
+    }
+
+    /// Ends it.
+    pub fn end(&self) {
+        self.ended.cancel();
+    }
+
+    fn own(&self, leading: Option<Leading>) -> Option<Leading> {
+        leading.filter(|leading| leading.first == self.begun.first && !self.ended.is_cancelled())
+    }
+
+    async fn wait_for(&self, is_wanted: impl Fn(&Leading) -> bool) -> Option<Leading> {
+        let mut leading = self.leading.clone();
+        loop {
+            // The time is read under the lock, so that a later renewal of an expired right is announced.
+            let found = {
+                let now = leading.borrow_and_update();
+                self.own(*now).map(|own| (own, is_wanted(&own)))
+            };
+            let left = match found {
+                Some((own, true)) => return Some(own),
+                Some((own, false)) => own.until.after(LONGEST_PAUSE).until(Moment::now()),
+                None => break,
+            };
+            if left.is_zero() {
+                break;
+            }
+            tokio::select! {
+                () = sleep(left) => {}
+                () = self.ended.cancelled() => {}
+                changed = leading.changed() => if changed.is_err() { break },
+            }
+        }
+        self.end();
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::time::Duration;
+
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    /// The driver's side.
+    struct Agent(watch::Sender<Option<Leading>>);
+
+    impl Agent {
+        async fn leading(epoch: u64) -> (Self, Reign) {
+            let agent = Self(watch::Sender::new(None));
+            agent.leads(epoch);
+            let reign = Reign::begin(agent.0.subscribe()).await.unwrap();
+            (agent, reign)
+        }
+
+        fn leads(&self, epoch: u64) {
+            let right = Some((Epoch(epoch), Moment::now().after(Duration::from_secs(3600))));
+            self.0.send_if_modified(|known| Leading::update(known, right, true));
+        }
+
+        fn waits(&self, is_last_primary: bool) {
+            self.0.send_if_modified(|known| Leading::update(known, None, is_last_primary));
+        }
+    }
+
+    #[tokio::test]
+    async fn h1_a_reign_pauses_between_two_grants_of_one_agent() {
+        let (agent, reign) = Agent::leading(7).await;
+        for next in [7, 8, 9] {
+            agent.waits(true);
+            let mut waiting = Box::pin(reign.grant());
+            assert!(!reign.lasts() && waiting.as_mut().now_or_never().is_none());
+            agent.leads(next);
+            assert_eq!(waiting.now_or_never(), Some(Some(Epoch(next))));
+        }
+    }
+
+    #[tokio::test]
+    async fn h1_a_reign_is_over_when_another_agent_may_have_led() {
+        let (agent, reign) = Agent::leading(7).await;
+        agent.leads(9);
+        assert!(!reign.lasts() && reign.is_over(), "it knows nothing of grant 8");
+
+        let (agent, reign) = Agent::leading(7).await;
+        agent.waits(false);
+        assert_eq!(reign.grant().now_or_never(), Some(None));
+    }
+
+    #[tokio::test]
+    async fn a_reign_that_has_waited_in_vain_never_goes_on() {
+        let (agent, reign) = Agent::leading(7).await;
+        agent.waits(true);
+        assert_eq!(reign.grant().await, None);
+        agent.leads(8);
+        assert!(!reign.lasts());
+        assert_eq!(Reign::begin(agent.0.subscribe()).await.unwrap().epoch(), Epoch(8));
+    }
+}
