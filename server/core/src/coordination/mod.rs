@@ -175,7 +175,7 @@ impl Coordination {
         }
     }
 
-    /// Comes once a heartbeat. `settled` says whether the grant's view is the present one.
+    /// Comes once a heartbeat. `settled` says whether the grant's view is the present one, and has quorum.
     pub fn on_timer(&mut self, now: Instant, settled: bool, out: Out<'_>) {
         self.tick(now, settled, out);
         self.dispatch(now, out);

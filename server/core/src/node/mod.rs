@@ -201,7 +201,8 @@ impl Node {
                 self.channel(|channels, out| channels.on_timer(now.at, out));
                 self.link(|links, out| links.on_timer(now.at, out));
                 self.integration(|integration, out| integration.on_timer(now, out));
-                let settled = self.is_settled();
+                // A grant for a minority can get into the log while the majority goes on with its state (S2).
+                let settled = self.is_settled() && self.quorum.granted(now).is_some();
                 self.coordination(|coordination, out| coordination.on_timer(now.at, settled, out));
                 self.note_right(now);
                 self.note_networks(now, out);

@@ -228,6 +228,8 @@ const FOUND: &[(u64, Size)] = &[
     // A second seat under one epoch used the numbers of the first: a link never came up (H8), and two clients got one session (S1).
     (12, Size::NESTED),
     (14, Size::NESTED),
+    // The primary of a grant for a minority began a new state after `voter_grace`, which later replaced that of the majority (S2).
+    (29_000_179, Size { least: 3, most: 7, faults: 20, ..Size::NESTED }),
 ];
 
 const SMALL: Size = Size::SMALL;
