@@ -29,6 +29,7 @@ pub mod own_program;
 pub mod parent;
 pub mod problems;
 pub mod recovery_status;
+pub mod scheduling;
 pub mod services;
 pub mod store;
 pub mod tls;

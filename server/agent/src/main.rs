@@ -14,7 +14,7 @@ use quorate_agent::{
     error::AgentError,
     init, logging,
     own_program::OWN_PROGRAM,
-    parent,
+    parent, scheduling,
     upgrade::installed::{self, Description},
 };
 use quorate_processes::UNAVAILABLE;
@@ -99,18 +99,23 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
         builder.worker_threads(count);
         builder
     };
+    let following = |mut builder: Builder| {
+        scheduling::follow_load(&mut builder);
+        start(builder)
+    };
     // One thread is the node, one is for consensus. The others serve clients, on all processors but the one that the node
     // needs: a request that moves between more threads than there are processors waits for them to wake up.
     let spare = std::thread::available_parallelism().map_or(1, |all| all.get().saturating_sub(1).max(1));
-    let (serving, services) = (start(workers(spare))?, start(workers(1))?);
+    let (serving, services) = (following(workers(spare))?, start(workers(1))?);
     // This thread, and those that it starts from here on, go first: services that start by the hundred, or any other program
     // that takes all processors, must not keep heartbeats waiting. Services are started by threads with the usual priority,
     // and inherit that.
     let usual = getpriority_process(None).unwrap_or_default();
     if config.timing.priority {
         let _ = setpriority_process(None, usual - AHEAD);
+        scheduling::enable();
     }
-    let (node, consensus) = (start(Builder::new_current_thread())?, start(workers(1))?);
+    let (node, consensus) = (following(Builder::new_current_thread())?, following(workers(1))?);
     let runtimes = Runtimes { serving: serving.handle(), consensus: consensus.handle(), services: services.handle() };
     let ended = node.block_on(agent::run(config, runtimes));
     // A look-up of a name may still wait for its answer; nobody needs it any more.
@@ -119,6 +124,7 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     }
     // What starts again starts with the usual one.
     let _ = setpriority_process(None, usual);
+    scheduling::reset();
     match ended {
         Err(AgentError::Renewed) => Err(start_again(Path::new(OWN_PROGRAM))),
         Err(AgentError::Restart) => {

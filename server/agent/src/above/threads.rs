@@ -4,6 +4,8 @@ use std::io;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 
+use crate::scheduling::follow_load;
+
 /// They end with this.
 #[derive(Debug)]
 pub struct Threads {
@@ -17,7 +19,7 @@ impl Threads {
     /// # Errors
     /// When the system has no more threads.
     pub fn start() -> io::Result<Self> {
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+        let runtime = follow_load(&mut Builder::new_multi_thread()).worker_threads(1).enable_all().build()?;
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 

@@ -17,7 +17,10 @@ use super::{
     at::AT,
     shared::{context::Context, error::ApiError},
 };
-use crate::access::{AccessError, Method, Permit};
+use crate::{
+    access::{AccessError, Method, Permit},
+    scheduling,
+};
 
 /// Checks the calls of one level.
 #[derive(Clone, Debug)]
@@ -64,6 +67,7 @@ where
             let Some(method) = method else {
                 return Ok(Status::unimplemented("this agent has no such method").into_http());
             };
+            let _under_way = scheduling::Call::begin();
             let (mut head, body) = request.into_parts();
             let goes_up = head.headers.get(AT).is_some_and(|level| *level != context.about.cluster);
             let shown = (&head.headers, &head.extensions);

@@ -1,0 +1,152 @@
+//! Under many calls at once, the agent's threads do not interrupt each other.
+//!
+//! A thread that wakes up usually takes the processor at once. Each request then goes alone from thread to thread, with a system
+//! call at each step. With the policy `SCHED_BATCH`, a thread waits for its turn and finds many requests. That would delay a single
+//! call on a busy machine, so a thread has this policy only while many calls are under way.
+
+use std::{
+    cell::Cell,
+    sync::atomic::{AtomicBool, AtomicUsize, Ordering},
+    time::{Duration, Instant},
+};
+
+use rustix::process::getpriority_process;
+use thread_priority::{
+    NormalThreadSchedulePolicy::{Batch, Other},
+    ThreadPriority,
+    ThreadSchedulePolicy::Normal,
+    set_thread_priority_and_policy, thread_native_id, thread_schedule_policy,
+};
+use tokio::runtime::Builder;
+
+/// How often a thread decides.
+const PERIOD: Duration = Duration::from_millis(50);
+/// So many calls are many.
+const MANY: usize = 8;
+/// How often a thread must wake up in a period while there are many. Calls that only wait for a lock wake nobody up.
+const OFTEN: u32 = 15;
+
+static IS_ENABLED: AtomicBool = AtomicBool::new(false);
+static CALLS: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    static PACE: Cell<Pace> = Cell::new(Pace::new(Instant::now(), false));
+}
+
+/// A call of a client that is under way, until this is dropped.
+#[derive(Debug)]
+pub struct Call(());
+
+impl Call {
+    /// Counts a call.
+    #[must_use]
+    pub fn begin() -> Self {
+        CALLS.fetch_add(1, Ordering::Relaxed);
+        Self(())
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        CALLS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Lets threads change their policy, unless the operator has chosen another one than the usual.
+pub fn enable() {
+    IS_ENABLED.store(thread_schedule_policy() == Ok(Normal(Other)), Ordering::Relaxed);
+}
+
+/// Has the threads of a runtime follow the load.
+pub fn follow_load(builder: &mut Builder) -> &mut Builder {
+    builder.on_thread_start(reset).on_thread_unpark(|| {
+        let before = PACE.get();
+        PACE.set(before.after_waking(Instant::now(), CALLS.load(Ordering::Relaxed)));
+        if PACE.get().is_batch != before.is_batch {
+            set_policy(!before.is_batch);
+        }
+    })
+}
+
+/// Gives this thread the usual policy. New threads and programs inherit that of their parent.
+pub fn reset() {
+    set_policy(false);
+}
+
+fn set_policy(is_batch: bool) {
+    if !IS_ENABLED.load(Ordering::Relaxed) {
+        return;
+    }
+    let (policy, nice) = (Normal(if is_batch { Batch } else { Other }), getpriority_process(None).ok());
+    // The library sets the nice value too, from a scale of its own.
+    let mut scale = (0..100).filter_map(|step: u8| step.try_into().ok()).map(ThreadPriority::Crossplatform);
+    if let Some(same) = scale.find(|priority| priority.to_posix(policy).ok() == nice) {
+        // Where the system refuses, the agent is only slower.
+        let _ = set_thread_priority_and_policy(thread_native_id(), same, policy);
+    }
+}
+
+/// How busy a thread is in the present period.
+#[derive(Clone, Copy, Debug)]
+struct Pace {
+    since: Instant,
+    /// How often it woke up while many calls were under way.
+    crowded: u32,
+    is_batch: bool,
+}
+
+impl Pace {
+    fn new(since: Instant, is_batch: bool) -> Self {
+        Self { since, crowded: 0, is_batch }
+    }
+
+    fn after_waking(self, now: Instant, calls: usize) -> Self {
+        let (crowded, passed) = (self.crowded + u32::from(calls >= MANY), now.duration_since(self.since));
+        if passed < PERIOD {
+            return Self { crowded, ..self };
+        }
+        Self::new(now, PERIOD * crowded >= passed * OFTEN)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use rustix::process::setpriority_process;
+
+    use super::*;
+
+    /// The policy after a second in which the thread woke up at this interval.
+    fn is_batch_after(was_batch: bool, interval: Duration, calls: usize) -> bool {
+        let begun = Instant::now();
+        let times = (1..).map(|count| interval * count).take_while(|passed| *passed <= Duration::from_secs(1));
+        times.fold(Pace::new(begun, was_batch), |pace, passed| pace.after_waking(begun + passed, calls)).is_batch
+    }
+
+    #[test]
+    fn only_many_calls_that_keep_a_thread_busy_change_its_policy() {
+        let (often, seldom) = (Duration::from_millis(1), Duration::from_millis(100));
+        for was_batch in [false, true] {
+            assert!(is_batch_after(was_batch, often, MANY));
+            assert!(!is_batch_after(was_batch, often, 1), "one busy client");
+            assert!(!is_batch_after(was_batch, seldom, 1000), "many that wait");
+        }
+    }
+
+    #[test]
+    fn a_thread_keeps_its_nice_value() {
+        enable();
+        let changes = || {
+            for nice in getpriority_process(None).unwrap()..20 {
+                setpriority_process(None, nice).unwrap();
+                for (is_batch, policy) in [(true, Batch), (false, Other)] {
+                    set_policy(is_batch);
+                    let now = thread_priority::thread_schedule_policy_param(thread_native_id()).unwrap().0;
+                    assert_eq!((now, getpriority_process(None).unwrap()), (Normal(policy), nice));
+                }
+            }
+        };
+        std::thread::spawn(changes).join().unwrap();
+    }
+}
