@@ -55,7 +55,7 @@ fn play(seed: u64) -> bool {
     assert!(world.allows(0, NEW), "seed {seed}");
 
     // G3: a host that is downgraded between the check and the start of the feature, or later, stays out.
-    let (old, is_early) = (world.dice.below(size), seed % 2 == 0);
+    let (old, is_early) = (world.dice.below(size), seed.is_multiple_of(2));
     if is_early {
         change_release(&mut world, old, false);
         let pause = world.dice.span(Duration::ZERO, S * 3);
