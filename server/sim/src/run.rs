@@ -213,7 +213,8 @@ pub fn weighed(seed: u64, size: Size, trace: bool, weigh: Option<fn(&Frame) -> u
     mend(&mut world);
     world.settle();
     let all: Vec<usize> = (0..hosts).collect();
-    if !world.run_while(CONVERGENCE, |world| world.agree(&all)) {
+    // A seat starts with the view that its site has stored. That says nothing until the others have heard of the seat.
+    if !world.run_while(CONVERGENCE, |world| world.agree(&all) && (!size.sites || world.share_news())) {
         let views: Vec<_> = world.hosts.iter().map(|host| host.node.as_ref().map(|node| node.view())).collect();
         let shown: Vec<_> = views.iter().flatten().map(|s| (s.view.as_ref().map(|view| &view.id), s.state)).collect();
         let what = format!("no common view of all {hosts} after {CONVERGENCE:?}: {shown:?}");

@@ -230,6 +230,9 @@ const FOUND: &[(u64, Size)] = &[
     (14, Size::NESTED),
     // The primary of a grant for a minority began a new state after `voter_grace`, which later replaced that of the majority (S2).
     (29_000_179, Size { least: 3, most: 7, faults: 20, ..Size::NESTED }),
+    // The views that restarted seats had stored were taken for an agreement: the checker's own fault (V6).
+    (29_100_379, TICKETS),
+    (29_101_756, TICKETS),
 ];
 
 const SMALL: Size = Size::SMALL;
