@@ -41,6 +41,13 @@ pub fn report_period(sites: usize) -> Duration {
     Duration::from_secs(10) * sites.div_ceil(10).clamp(1, 100) as u32
 }
 
+/// For how long the last report of a lost site is kept: three periods. After a loss of its state, the cluster above grants no
+/// name for the longest such time.
+#[must_use]
+pub fn report_ttl(sites: usize) -> Duration {
+    report_period(sites) * 3
+}
+
 /// The number of a new seat, from that of the `last` one and the `epoch` of the site. The site stores it before the seat
 /// starts. The epoch alone is not enough: a primary that was frozen may take the seat again under the same grant.
 #[must_use]

@@ -5,7 +5,7 @@ use std::{net::SocketAddr, time::Duration};
 use prost::Message;
 use quorate_core::{
     recovery::TICKETS,
-    seat::report_period,
+    seat::{report_period, report_ttl},
     types::{NodeName, Path, Secret},
     wire::{Act, Opening},
 };
@@ -24,9 +24,6 @@ use crate::{
 
 /// How often the site is looked at.
 const LOOK: Duration = Duration::from_secs(1);
-/// For how many periods the last report of a lost site is kept. After a loss of its state, the cluster above grants no name
-/// for the longest such time.
-const PERIODS: u32 = 3;
 /// Most tickets in a report.
 const TICKET_COUNT: usize = 20;
 /// Most problems in a report.
@@ -40,7 +37,7 @@ pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Sec
     let known = above.look(move |access| left(access.state()?, secret).map(|session| (session.id, session.ttl)));
     let (known, ttl) = known.await.ok().flatten().unzip();
     let opening = Opening {
-        ttl: ttl.unwrap_or_default(),
+        ttl: ttl.unwrap_or(report_ttl(1)),
         secret,
         label: format!("report of {site}").into(),
         group: "".into(),
@@ -55,8 +52,8 @@ pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Sec
     loop {
         ticks.tick().await;
         let Some(report) = look(&below).await else { continue };
-        let Some(period) = above.view().view.map(|view| report_period(view.members.len())) else { continue };
-        let ttl = period * PERIODS;
+        let Some(sites) = above.view().view.map(|view| view.members.len()) else { continue };
+        let (period, ttl) = (report_period(sites), report_ttl(sites));
         if last.as_ref().is_some_and(|(at, last)| *last == report && at.elapsed() < period) && session.ttl() == ttl {
             continue;
         }

@@ -171,19 +171,15 @@ impl Desk {
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            let work = tokio::select! {
+            tokio::select! {
                 work = self.work.recv() => match work {
-                    None => return,
-                    work => work,
+                    Some(work) if reign.grant().await.is_some() => self.take(work).await,
+                    _ => return,
                 },
-                _ = ticks.tick() => None,
-            };
-            if reign.grant().await.is_none() {
-                return;
-            }
-            match work {
-                Some(work) => self.take(work).await,
-                None => self.look().await,
+                _ = ticks.tick() => match reign.grant().await {
+                    Some(_) => self.look().await,
+                    None => return,
+                },
             }
         }
     }

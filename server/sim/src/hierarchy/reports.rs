@@ -3,7 +3,7 @@
 use quorate_core::{
     Command, Event, Node,
     coordination::Patience,
-    seat::report_period,
+    seat::{report_period, report_ttl},
     types::{Duration, Path, Secret},
     wire::{Act, Opening, Request},
 };
@@ -31,11 +31,11 @@ impl Reports {
 
     /// Sends the requests that are due.
     pub(super) fn publish(&mut self, above: &mut World) {
-        let period = report_period(self.due.len());
+        let (period, ttl) = (report_period(self.due.len()), report_ttl(self.due.len()));
         let spacing = period / self.due.len() as u32;
         for (site, due) in self.due.iter_mut().enumerate() {
             let node = above.hosts[site].node.as_ref().filter(|node| *due <= above.time && node.is_served());
-            let Some(requests) = node.and_then(|node| requests(node, site, above.time, period * 3)) else { continue };
+            let Some(requests) = node.and_then(|node| requests(node, site, above.time, ttl)) else { continue };
             let opens = requests.iter().any(|request| request.session.is_none());
             // Sites report at different moments. Reports that came together would share their frames and writes.
             let phase = (above.time + spacing * site as u32).as_nanos() % period.as_nanos() as u64;

@@ -48,11 +48,13 @@ impl Context {
             if begun.elapsed() >= patience {
                 return Err(if unsure { ApiError::OutcomeUnknown } else { ApiError::QuorumLost });
             }
-            tokio::select! {
-                () = self.stopping.cancelled() => return Err(ApiError::Stopping),
-                () = sleep(PAUSE) => {}
-            }
+            self.pause().await?;
         }
+    }
+
+    /// Waits between two tries.
+    async fn pause(&self) -> Result<(), ApiError> {
+        self.stopping.run_until_cancelled(sleep(PAUSE)).await.ok_or(ApiError::Stopping)
     }
 
     /// What the cluster database has: as this node has it when it votes, otherwise as the node has it that leads.
@@ -74,7 +76,7 @@ impl Context {
                 if let Some(database) = self.handle.latest_database().await? {
                     return Ok(Some(database));
                 }
-                sleep(PAUSE).await;
+                self.pause().await?;
             }
         })
         .await
