@@ -139,6 +139,19 @@ impl<'a> Goal<'a> {
         }
     }
 
+    /// What became of a move, if all is recovered and the instance is not where it was sent.
+    fn missed(&self, recovery: &v1::Recovery) -> Option<String> {
+        let (service, index, node) = self.there?;
+        let is_it = |one: &&v1::ServiceInstance| one.service == service && one.instance == index;
+        let mut runs = recovery.instances.iter().filter(is_it);
+        let is_over = recovery.stage() == RecoveryStage::Recovered && !runs.clone().any(|one| is_open(one.state()));
+        let place = runs.find(|one| one.wanted).map(|one| one.node_name.as_str());
+        (is_over && place != Some(node)).then(|| {
+            let now = place.map_or_else(|| "it runs nowhere".to_owned(), |place| format!("it is on {place}"));
+            clean(&format!("{service}/{index} has not stayed on {node}: {now}; see `quorate service why {service}`"))
+        })
+    }
+
     fn is_reached(&self, recovery: &v1::Recovery) -> bool {
         let is_there = |&(service, index, node): &(&str, u32, &str)| {
             let found = |one: &v1::ServiceInstance| {
@@ -201,6 +214,9 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
             (Ok(told), _) => told,
             (Err(_), Some(_)) => return Ok(last.take().unwrap_or_default()),
             (Err(_), None) => {
+                if let Some(missed) = last.as_ref().and_then(|last| goal.missed(last)) {
+                    return Err(Failure::NotRecovered(missed));
+                }
                 remind(app, goal, last.as_ref());
                 remind_at = Instant::now() + REMINDER;
                 continue;
@@ -312,6 +328,19 @@ mod tests {
         assert!(Goal::after(7, Up::These(vec!["db"])).is_reached(&ending), "that is about another one");
         ending.instances[0].state = InstanceState::Failed.into();
         assert!(Goal::after(7, Up::All).is_reached(&ending));
+    }
+
+    #[test]
+    fn a_move_that_was_undone_is_not_waited_for() {
+        let goal = Goal::default().there("web", 1, "n2");
+        let told = goal.missed(&stands(RecoveryStage::Recovered, "n3"));
+        assert_eq!(told.as_deref(), Some("web/1 has not stayed on n2: it is on n3; see `quorate service why web`"));
+        assert_eq!(goal.missed(&stands(RecoveryStage::Level, "n3")), None, "it may be on its way");
+        assert_eq!(goal.missed(&stands(RecoveryStage::Recovered, "n2")), None);
+        assert_eq!(Goal::default().missed(&stands(RecoveryStage::Recovered, "n3")), None);
+        let mut ending = stands(RecoveryStage::Recovered, "n3");
+        (ending.instances[0].wanted, ending.instances[0].state) = (false, InstanceState::Stopping.into());
+        assert_eq!(goal.missed(&ending), None, "it is slow to stop");
     }
 
     #[test]
