@@ -75,6 +75,11 @@ fn build() -> Result<PathBuf, String> {
     command.args(["build", "--quiet", "-p", "quorate-agent", "-p", "quorate-cli", "--bins"]);
     command.args(["--profile", if profile == "debug" { "dev" } else { profile }]);
     command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")));
+    // The build script of ring watches what cargo has set for this test. Each change would compile most libraries again.
+    let is_of_test = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_test)) {
+        command.env_remove(name);
+    }
     let built = command.output().map_err(|why| format!("cargo cannot be run: {why}"))?;
     if built.status.success() {
         return Ok(folder);

@@ -10,6 +10,9 @@ use crate::{
     wait::{LIMIT, wait_for},
 };
 
+/// On a busy machine, the first change in a new cluster can take longer than the CLI waits by default.
+const PATIENT: &str = "--timeout=30s";
+
 /// Where the service writes down in which site it runs.
 #[derive(Debug, Default)]
 pub struct Shop {
@@ -82,7 +85,7 @@ impl Shop {
             &format!("[services.db]\nticket = \"shop\"\ncommand = [\"/bin/sh\", \"-c\", {script:?}]\n{keys}"),
         );
         let names: Vec<&str> = sites.site(site).agents().iter().map(Agent::name).collect();
-        sites.site(site).cli(&names).stdout(&["service", "apply", "--yes", &file]).await;
+        sites.site(site).cli(&names).stdout(&[PATIENT, "service", "apply", "--yes", &file]).await;
     }
 
     /// The same in all these sites with a script that does nothing but write.
@@ -101,7 +104,7 @@ impl Shop {
     /// Defines the ticket in the cluster of clusters. `keys` are the lines of the definition.
     pub async fn allow(&self, above: &Cli, keys: &str) {
         let file = self.write("ticket", &format!("[tickets.shop]\n{keys}"));
-        above.stdout(&["--at", LEVEL, "service", "apply", "--yes", &file]).await;
+        above.stdout(&[PATIENT, "--at", LEVEL, "service", "apply", "--yes", &file]).await;
     }
 
     fn write(&self, name: &str, text: &str) -> String {
