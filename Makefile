@@ -71,9 +71,10 @@ FUZZ_RUN := cargo fuzz run --fuzz-dir server/fuzz --sanitizer none
 # Most tests wait for processes and sockets more than they compute.
 export RUST_TEST_THREADS ?= $(shell echo $$(( 2 + $$(nproc 2>/dev/null || echo 2) )))
 
-# A first build, as on a machine for one run, is not built upon: what would help later ones only costs it time.
+# A first build, as on a machine for one run, is not built upon: what would help later builds or a debugger only costs it time.
 ifeq ($(wildcard $(TARGET)/debug/incremental),)
 export CARGO_INCREMENTAL ?= 0
+export CARGO_PROFILE_DEV_DEBUG ?= false
 endif
 
 say = @printf '\n== %s (%s)\n' '$(1)' "$$(date +%T)"
@@ -129,8 +130,12 @@ example-sites-postgres: build ## A database in two sites that moves with its add
 
 ##@ Checking
 
+# Two cores are kept busy. The tools of the SDKs wait for the network, so Rust is compiled meanwhile. Tests with agents wait for
+# timers, so what only computes runs whenever they leave a core free.
 .PHONY: verify
-verify: check-machine check-static check-all-tests ## Checks everything and changes nothing; the tests of tests/ need root and `ip`
+verify: check-machine check-tree ## Checks everything and changes nothing; the tests of tests/ need root and `ip`
+	@.ci/meanwhile '$(MAKE) check-sdk-sources $(TS_BUILT)' '$(MAKE) test-programs'
+	@.ci/meanwhile 'chrt --idle 0 $(MAKE) check-rust-sources check-computing' '$(MAKE) check-with-agents'
 
 .PHONY: test
 test: verify ## The same as verify
@@ -138,11 +143,14 @@ test: verify ## The same as verify
 .PHONY: check
 check: check-static check-tests ## verify, without the tests of tests/, which need root
 
-# What the tools of other languages do waits for the network as much as it computes, so Rust is compiled meanwhile.
 .PHONY: check-static
-check-static: check-version check-lock check-format check-mutants ## All that is checked without running anything
-	$(call say,Clippy and docs and the SDKs by their own tools: all shown when it has ended)
-	@sdk-bindings/tools/at-once '$(MAKE) check-lint check-core check-docs' '$(MAKE) check-api check-stubs check-bindings check-released-apis'
+check-static: check-tree ## All that is checked without running anything
+	@.ci/meanwhile '$(MAKE) check-sdk-sources' '$(MAKE) check-rust-sources'
+
+.PHONY: check-tree check-rust-sources check-sdk-sources
+check-tree: check-version check-lock check-format check-mutants
+check-rust-sources: check-lint check-core check-docs
+check-sdk-sources: check-api check-stubs check-bindings check-released-apis
 
 .PHONY: check-machine
 check-machine: ## This machine can run the tests of tests/; installs iproute2 on Debian when `ip` is missing
@@ -256,10 +264,19 @@ check-tests: ## Unit, API, SDK and process tests, doc tests, and the fixed seeds
 	$(call say,Tests of all crates but tests/)
 	@cargo test --locked --workspace --exclude quorate-tests
 
-.PHONY: check-all-tests
-check-all-tests: check-machine $(BUF) $(VENV)/installed $(TS_BUILT) $(JAVA_BUILT) $(BASELINE)/built $(PREVIOUS)/built
+# The steps of verify.
+.PHONY: test-programs check-computing check-with-agents
+test-programs: $(PREVIOUS)/built
+	$(call say,Building the tests of all crates)
+	@.ci/tests build
+
+check-computing:
+	$(call say,Tests of the simulator and doc tests)
+	@.ci/tests computing
+
+check-with-agents:
 	$(call say,Tests of all crates and whole-system tests)
-	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug .ci/all-tests
+	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug .ci/tests waiting
 	$(go-driver)
 	$(check-sdks)
 	$(check-released)
@@ -296,7 +313,9 @@ check-released: build drivers check-released-apis ## What was made for the relea
 .PHONY: check-upgrade
 check-upgrade: $(PREVIOUS)/built ## Builds the previous release, and takes running clusters to this one and back; FROM_COMMIT=b8a8264 ARGS=all_agents_stop
 	$(call say,Clusters go from the previous release to this one and back)
-	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) cargo test --locked --workspace --test upgrade -- $(ARGS)
+	cargo build --locked --workspace --bins --test upgrade
+	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug \
+	  cargo test --locked --workspace --test upgrade -- $(ARGS)
 
 .PHONY: check-monitoring
 check-monitoring: build ## Every alert of server/monitoring fires on real agents, and the dashboard shows their metrics (a minute)
