@@ -162,12 +162,12 @@ async fn a6_a_waiter_that_loses_the_space_never_gets_the_lock() {
         waiting(1).await;
         alice.acquire(patient()).await
     };
-    let (first, second, ()) = tokio::join!(bob.acquire(patient()), second, async {
+    let first = async { denied(bob.acquire(patient()).await) };
+    let (_, second, ()) = tokio::join!(first, second, async {
         waiting(2).await;
         apply(n1, &format!("{RULES}spaces.new.owner = 'alice'")).await;
         holder.release("new/a").await.unwrap();
     });
-    denied(first);
     second.unwrap();
 }
 

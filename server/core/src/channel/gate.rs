@@ -191,7 +191,7 @@ mod tests {
 
     use super::Gate;
     use crate::{
-        types::{Boot, Epoch, Identity, Incarnation, Member, NodeId, NodeName, ViewId, ViewRecord},
+        types::{Boot, Epoch, Features, Identity, Incarnation, Member, NodeId, NodeName, ViewId, ViewRecord},
         wire::{Hello, MAX_VERSION, MIN_VERSION, Refusal},
     };
 
@@ -210,7 +210,7 @@ mod tests {
             identity,
             endpoints: vec![],
             network: None,
-            features: crate::types::Features::known(),
+            features: Features::known(),
             seat: None,
         }
     }
@@ -240,6 +240,16 @@ mod tests {
         assert_eq!(refusal(&hello(identity("me", 1, 1))), Some(Refusal::Myself));
         assert_eq!(refusal(&hello(identity("me", 9, 1))), Some(Refusal::NameTaken));
         assert_eq!(refusal(&hello(identity("bad", 4, 1))), Some(Refusal::Evicted));
+    }
+
+    #[test]
+    fn g3_a_node_that_lacks_a_feature_in_use_is_refused() {
+        let (able, mut gate) = (hello(identity("new", 3, 1)), gate());
+        let earlier = Hello { features: Features::default(), ..able.clone() };
+        assert_eq!(refusal(&earlier), None, "no feature is in use");
+        gate.features_used = Features::known();
+        let reason = |hello| gate.check(hello, None, false).err().map(|(reason, _)| reason);
+        assert_eq!((reason(&able), reason(&earlier)), (None, Some(Refusal::ProtocolVersion)));
     }
 
     #[test]

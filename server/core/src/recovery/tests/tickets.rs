@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    recovery::{TicketRight, Tickets},
+    recovery::{TicketRight, Tickets, tickets::Leases},
     wire::TicketLease,
 };
 
@@ -103,6 +103,18 @@ fn h3_a_new_primary_neither_ends_nor_extends_the_lease() {
 }
 
 #[test]
+fn h3_no_question_of_a_member_extends_the_lease() {
+    let mut cluster = Cluster::with_ticket(shop());
+    let latest = cluster.now + Duration::from_secs(5) + STOP_WITHIN - shop().loss_timeout;
+    for _ in 0..4 {
+        cluster.pass(1000);
+        assert!(cluster.deadline() <= latest);
+    }
+    cluster.pass(2600);
+    assert_eq!(cluster.host("db"), None);
+}
+
+#[test]
 fn h2_a_lease_that_is_renewed_keeps_the_service_running() {
     let mut cluster = Cluster::with_ticket(shop());
     cluster.take_log();
@@ -124,11 +136,12 @@ fn h4_a_service_that_stops_slowly_begins_to_stop_earlier() {
 
 #[test]
 fn h3_a_late_answer_counts_from_its_question() {
-    let mut cluster = Cluster::with_ticket(shop());
-    let (epoch, asked, deadline) = (cluster.epoch, cluster.now, cluster.deadline());
-    cluster.now = cluster.now + Duration::from_secs(60);
-    let lease = TicketLease { ticket: name("shop"), left: Duration::from_secs(4), stop_within: STOP_WITHIN };
-    let late = RecoveryTalk::TicketLeases { epoch, asked, leases: vec![lease] };
-    cluster.act(&node("n3"), |recovery, now, out| recovery.on_talk(now, &node("n1"), late, out));
-    assert!(cluster.deadline() < deadline);
+    let (asked, left, mut leases) = (Instant::default(), Duration::from_secs(4), Leases::default());
+    // The question is repeated before the first one has its answer.
+    for now in [asked, asked + Duration::from_secs(3)] {
+        leases.need(now, &[&name("shop")]);
+        assert!(leases.ask(now));
+    }
+    leases.on_answer(asked, vec![TicketLease { ticket: name("shop"), left, stop_within: STOP_WITHIN }]);
+    assert_eq!(leases.last_start(&shop()), Some(asked + left));
 }
