@@ -127,6 +127,7 @@ impl<T: Connections> Driver<T> {
         let from = Moment::now();
         let (left, ended) = match &order {
             ProcessOrder::Launch { slot, run, .. } => (self.left(slot, *run), self.node.recovers().ended(slot)),
+            ProcessOrder::Keep { slot, run, .. } => (self.left(slot, *run), None),
             _ => (None, None),
         };
         let work = Work { order, right: right(from, left), ended };

@@ -69,7 +69,7 @@ impl Place {
 pub struct Work {
     /// The order.
     pub order: ProcessOrder,
-    /// With a launch: until when it may run.
+    /// With a launch, and at the end of maintenance: until when it may run.
     pub right: Right,
     /// With the launch of a single instance: what frees its name when both it and this agent have ended.
     pub ended: Option<Request>,
@@ -286,7 +286,12 @@ impl Supervisor {
             ProcessOrder::Stop { slot, run, within } => self.tell(&slot, run, Order::Stop(within)),
             ProcessOrder::Freeze { slot, run } => self.tell(&slot, run, Order::Freeze),
             ProcessOrder::Thaw { slot, run } => self.tell(&slot, run, Order::Thaw),
-            ProcessOrder::Keep { slot, run, keep } => self.tell(&slot, run, Order::Keep(keep)),
+            ProcessOrder::Keep { slot, run, keep: true } => self.tell(&slot, run, Order::Keep(true)),
+            ProcessOrder::Keep { slot, run, keep: false } => {
+                // The last renewal before the maintenance may have reached the runner late. It is long over.
+                self.tell(&slot, run, Order::Renew(right));
+                self.tell(&slot, run, Order::Keep(false));
+            }
             ProcessOrder::Define { slot, run, service } => self.tell(&slot, run, Order::Define(service)),
             ProcessOrder::Signal { slot, run } => self.tell(&slot, run, Order::Signal),
         }
@@ -312,4 +317,31 @@ fn is_worth(before: Right, after: Right) -> bool {
 #[must_use]
 pub fn right(from: Moment, left: Option<Duration>) -> Right {
     left.map_or(Right::Forever, |left| Right::Until(from.after(left)))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use quorate_core::types::ServiceName;
+
+    use super::*;
+
+    #[test]
+    fn maintenance_ends_only_after_the_runner_has_a_new_right() {
+        let (mut supervisor, _ways) = Supervisor::new(Place::default(), Vec::new());
+        let slot = Slot { service: ServiceName::new("web").unwrap(), index: 0 };
+        let ((orders, mut told), allow) = (mpsc::channel(ORDERS), watch::Sender::new(Right::Forever));
+        supervisor.units.insert(slot.clone(), Known { run: 1, orders, right: allow });
+        let right = right(Moment::now(), Some(Duration::from_secs(2)));
+        for keep in [true, false] {
+            let order = ProcessOrder::Keep { slot: slot.clone(), run: 1, keep };
+            supervisor.take(Work { order, right, ended: None });
+        }
+        let told: Vec<_> = std::iter::from_fn(|| told.try_recv().ok()).collect();
+        assert!(
+            matches!(told[..], [Order::Keep(true), Order::Renew(new), Order::Keep(false)] if new == right),
+            "{told:?}"
+        );
+    }
 }

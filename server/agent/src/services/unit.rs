@@ -51,6 +51,8 @@ pub(super) enum Order {
     Freeze,
     Thaw,
     Signal,
+    /// It has this right, before the next order.
+    Renew(Right),
     /// It runs on in maintenance, and is not looked at; or that is over.
     Keep(bool),
     /// It is looked at by this definition from now on.
@@ -218,6 +220,10 @@ impl Unit {
                             (instance, events) = found;
                             told_kept = instance.kept();
                             if instance.snapshot().kept != watch.kept {
+                                if !watch.kept {
+                                    let right = *told.right.borrow();
+                                    obey(&instance, Order::Renew(right), watch.signal).await;
+                                }
                                 obey(&instance, Order::Keep(watch.kept), watch.signal).await;
                             }
                         }
@@ -424,6 +430,7 @@ async fn obey(instance: &Instance, order: Order, signal: SignalName) {
         Order::Freeze => instance.freeze(),
         Order::Thaw => instance.thaw(),
         Order::Signal => instance.signal(signal),
+        Order::Renew(right) => instance.renew(right),
         Order::Keep(keep) => instance.keep(keep),
         // That is no matter of its runner.
         Order::Define(_) => Ok(()),
