@@ -90,7 +90,7 @@ $(call say,The SDKs and their examples work with real agents)
 @$(SHARING) sdk-bindings/tools/check_packages $(TARGET)/debug
 $(call say,The page works in a browser; every SDK plays the conformance scenarios; what the docs say is what happens)
 @$(SHARING) sdk-bindings/tools/at-once --again \
-  '$(WITH_CLUSTER) $(TS_SDK)/tools/check_page' 'tests/pages/check $(TARGET)/debug' \
+  'tests/pages/check $(TARGET)/debug && $(WITH_CLUSTER) $(TS_SDK)/tools/check_page' \
   'QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug $(TARGET)/debug/quorate-conformance'
 endef
 define check-released
