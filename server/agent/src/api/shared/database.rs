@@ -52,8 +52,11 @@ impl Context {
         }
     }
 
-    /// Waits between two tries.
-    async fn pause(&self) -> Result<(), ApiError> {
+    /// Waits between two tries to reach the leader.
+    ///
+    /// # Errors
+    /// [`ApiError::Stopping`].
+    pub async fn pause(&self) -> Result<(), ApiError> {
         self.stopping.run_until_cancelled(sleep(PAUSE)).await.ok_or(ApiError::Stopping)
     }
 

@@ -9,7 +9,7 @@ use quorate_proto::store::v1::{
     values_outcome::Kind as Outcome, values_request::Kind as Asked,
 };
 use quorate_values::{Page, Since};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use crate::{
     access::Permit,
@@ -19,8 +19,6 @@ use crate::{
 
 /// How long a request is tried while nobody has done anything, and the leader is waited for.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// Time between two tries.
-const PAUSE: Duration = Duration::from_millis(50);
 
 /// What came of one try.
 enum Tried {
@@ -78,10 +76,7 @@ impl Context {
             if begun.elapsed() >= patience {
                 return Err(if unsure && changes { ApiError::OutcomeUnknown } else { ApiError::QuorumLost });
             }
-            tokio::select! {
-                () = self.stopping.cancelled() => return Err(ApiError::Stopping),
-                () = sleep(PAUSE) => {}
-            }
+            self.pause().await?;
         }
     }
 
