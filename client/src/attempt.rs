@@ -1,5 +1,6 @@
 //! What one attempt at one endpoint needs.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::v1::access_service_client::AccessServiceClient;
@@ -19,6 +20,8 @@ use quorate_proto::v1::value_service_client::ValueServiceClient;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 
+use crate::streamed::Streams;
+
 /// How much longer the agent is told to take than this side waits, so that this side always knows why a call ended.
 const GRACE: Duration = Duration::from_millis(200);
 
@@ -31,6 +34,7 @@ const AT: &str = "quorate-at";
 #[derive(Debug, Clone)]
 pub struct Attempt {
     pub(crate) channel: Channel,
+    pub(crate) streams: Arc<Streams>,
     /// Which connection to the endpoint this is, so that it is replaced only once.
     pub(crate) generation: u64,
     /// The time this attempt has; none for a watch.
@@ -45,10 +49,21 @@ pub struct Attempt {
 impl Attempt {
     /// Wraps a message into a request that tells the agent how long it has, which level it is about, and who calls.
     pub fn request<M>(&self, message: M) -> tonic::Request<M> {
-        let mut request = tonic::Request::new(message);
-        if let Some(limit) = self.limit {
-            request.set_timeout(limit + GRACE);
+        let mut request = self.unlimited(message);
+        if let Some(timeout) = self.timeout() {
+            request.set_timeout(timeout);
         }
+        request
+    }
+
+    /// How long the agent is told that it has.
+    pub(crate) fn timeout(&self) -> Option<Duration> {
+        self.limit.map(|limit| limit + GRACE)
+    }
+
+    /// A request without a deadline.
+    pub(crate) fn unlimited<M>(&self, message: M) -> tonic::Request<M> {
+        let mut request = tonic::Request::new(message);
         if let Some(at) = &self.at {
             request.metadata_mut().insert(AT, at.clone());
         }

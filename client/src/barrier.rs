@@ -2,6 +2,7 @@
 
 use quorate_proto::v1;
 
+use crate::attempt::Attempt;
 use crate::client::Client;
 use crate::error::Error;
 use crate::request::request_id;
@@ -35,7 +36,7 @@ impl Session {
         let request = v1::EnterBarrierRequest { session: self.token.to_string(), request_id: String::new(), ..request };
         let request_id = self.pending.id(&path, Some(&request));
         let message = v1::EnterBarrierRequest { request_id, ..request };
-        let entered = self.client.wait(message, |a, r| async move { a.barriers().enter_barrier(r).await }).await;
+        let entered = self.client.wait(message, Attempt::enter_barrier).await;
         self.pending.settle(&path, false, &entered);
         place.settle();
         entered
@@ -49,7 +50,7 @@ impl Session {
     pub async fn leave_barrier(&self, path: &str) -> Result<v1::LeaveBarrierResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::LeaveBarrierRequest { session, path: path.clone(), request_id: self.pending.id(&path, None) };
-        let left = self.client.wait(message, |a, r| async move { a.barriers().leave_barrier(r).await }).await;
+        let left = self.client.wait(message, Attempt::leave_barrier).await;
         self.pending.settle(&path, true, &left);
         left
     }

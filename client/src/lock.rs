@@ -41,7 +41,7 @@ impl Session {
         };
         let message = v1::AcquireLockRequest { session, claim: Some(claim), request_id: request_id() };
         let place = Place::new(self, &path, Queue::Lock(Some(message.clone())), turn);
-        let call = |a: Attempt, r| async move { a.locks().acquire_lock(r).await };
+        let call = Attempt::acquire_lock;
         let answer = if patient { self.client.wait(message, call).await } else { self.client.ask(message, call).await };
         match answer {
             Ok(answer) => Ok((place, answer)),
@@ -62,7 +62,7 @@ impl Session {
     pub async fn release(&self, path: &str) -> Result<v1::ReleaseLockResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::ReleaseLockRequest { session, path, token: None, request_id: request_id() };
-        self.client.ask(message, |a, r| async move { a.locks().release_lock(r).await }).await
+        self.client.ask(message, Attempt::release_lock).await
     }
 }
 

@@ -14,6 +14,7 @@ use crate::attempt::Attempt;
 use crate::error::{Cause, OptionsError, Tried};
 use crate::options::ClientOptions;
 use crate::rotation::Rotation;
+use crate::streamed::Streams;
 
 const USER_AGENT: &str = concat!("quorate-rust/", env!("CARGO_PKG_VERSION"));
 
@@ -43,7 +44,7 @@ struct Slot {
 #[derive(Default)]
 struct Connection {
     generation: u64,
-    channel: Option<Channel>,
+    open: Option<(Channel, Arc<Streams>)>,
 }
 
 impl Pool {
@@ -96,9 +97,10 @@ impl Pool {
 
     /// What one attempt at this endpoint needs. It connects when the first request is sent.
     pub(crate) fn attempt(&self, index: usize, limit: Option<Duration>) -> Attempt {
-        let (generation, channel) = self.slots[index].channel();
+        let (generation, (channel, streams)) = self.slots[index].connect();
         Attempt {
             channel,
+            streams,
             generation,
             limit,
             at: self.at.clone(),
@@ -111,7 +113,7 @@ impl Pool {
     pub(crate) fn renew(&self, index: usize, generation: u64) {
         let mut connection = self.slots[index].lock();
         if connection.generation == generation {
-            connection.channel = None;
+            connection.open = None;
         }
     }
 
@@ -150,18 +152,17 @@ impl Slot {
         Ok(Self { name: address.to_string(), endpoint, connector, faults, connection: Mutex::default() })
     }
 
-    fn channel(&self) -> (u64, Channel) {
+    fn connect(&self) -> (u64, (Channel, Arc<Streams>)) {
         let mut connection = self.lock();
-        if let Some(channel) = &connection.channel {
-            return (connection.generation, channel.clone());
+        if let Some(open) = &connection.open {
+            return (connection.generation, open.clone());
         }
         let channel = match &self.connector {
             Some(connector) => self.endpoint.connect_with_connector_lazy(connector.clone()),
             None => self.endpoint.connect_lazy(),
         };
         connection.generation += 1;
-        connection.channel = Some(channel.clone());
-        (connection.generation, channel)
+        (connection.generation, connection.open.insert((channel, Arc::default())).clone())
     }
 
     /// Nothing under the lock can leave it half changed, so a panic elsewhere does no harm.

@@ -103,7 +103,7 @@ impl Session {
         let left = self.give_back(path, queue).await;
         match queue {
             Queue::Lock(Some(request)) if is_unknown(&left) => {
-                self.settle(request, |a, r| async move { a.locks().acquire_lock(r).await }).await;
+                self.settle(request, Attempt::acquire_lock).await;
             }
             Queue::Election(Some(request)) if is_unknown(&left) => {
                 self.settle(request, |a, r| async move { a.elections().campaign(r).await }).await;

@@ -25,6 +25,7 @@ const FILES: &[&str] = &[
     "quorate/v1/lock.proto",
     "quorate/v1/election.proto",
     "quorate/v1/barrier.proto",
+    "quorate/v1/call.proto",
     "quorate/v1/recovery.proto",
     "quorate/v1/admission.proto",
     "quorate/v1/hierarchy.proto",

@@ -13766,6 +13766,426 @@ pub mod election_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// One call.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StreamCallsRequest {
+    /// How long the client waits for the response, from when the agent reads this request. As with the deadline of a call, the
+    /// agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if unset.
+    #[prost(message, optional, tag = "1")]
+    pub timeout: ::core::option::Option<::prost_types::Duration>,
+    /// The method and its request.
+    #[prost(oneof = "stream_calls_request::Call", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    pub call: ::core::option::Option<stream_calls_request::Call>,
+}
+/// Nested message and enum types in `StreamCallsRequest`.
+pub mod stream_calls_request {
+    /// The method and its request.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Call {
+        /// LockService.AcquireLock.
+        #[prost(message, tag = "2")]
+        AcquireLock(super::AcquireLockRequest),
+        /// LockService.ReleaseLock.
+        #[prost(message, tag = "3")]
+        ReleaseLock(super::ReleaseLockRequest),
+        /// NameService.BindName.
+        #[prost(message, tag = "4")]
+        BindName(super::BindNameRequest),
+        /// NameService.UnbindName.
+        #[prost(message, tag = "5")]
+        UnbindName(super::UnbindNameRequest),
+        /// BarrierService.EnterBarrier.
+        #[prost(message, tag = "6")]
+        EnterBarrier(super::EnterBarrierRequest),
+        /// BarrierService.LeaveBarrier.
+        #[prost(message, tag = "7")]
+        LeaveBarrier(super::LeaveBarrierRequest),
+        /// ValueService.PutValue.
+        #[prost(message, tag = "8")]
+        PutValue(super::PutValueRequest),
+        /// ValueService.DeleteValue.
+        #[prost(message, tag = "9")]
+        DeleteValue(super::DeleteValueRequest),
+        /// ValueService.ChangeValues.
+        #[prost(message, tag = "10")]
+        ChangeValues(super::ChangeValuesRequest),
+    }
+}
+/// The response to one call.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StreamCallsResponse {
+    /// The response of the method, in the field with the same name as that of the request.
+    #[prost(oneof = "stream_calls_response::Call", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    pub call: ::core::option::Option<stream_calls_response::Call>,
+}
+/// Nested message and enum types in `StreamCallsResponse`.
+pub mod stream_calls_response {
+    /// The response of the method, in the field with the same name as that of the request.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Call {
+        /// LockService.AcquireLock.
+        #[prost(message, tag = "2")]
+        AcquireLock(super::AcquireLockResponse),
+        /// LockService.ReleaseLock.
+        #[prost(message, tag = "3")]
+        ReleaseLock(super::ReleaseLockResponse),
+        /// NameService.BindName.
+        #[prost(message, tag = "4")]
+        BindName(super::BindNameResponse),
+        /// NameService.UnbindName.
+        #[prost(message, tag = "5")]
+        UnbindName(super::UnbindNameResponse),
+        /// BarrierService.EnterBarrier.
+        #[prost(message, tag = "6")]
+        EnterBarrier(super::EnterBarrierResponse),
+        /// BarrierService.LeaveBarrier.
+        #[prost(message, tag = "7")]
+        LeaveBarrier(super::LeaveBarrierResponse),
+        /// ValueService.PutValue.
+        #[prost(message, tag = "8")]
+        PutValue(super::PutValueResponse),
+        /// ValueService.DeleteValue.
+        #[prost(message, tag = "9")]
+        DeleteValue(super::DeleteValueResponse),
+        /// ValueService.ChangeValues.
+        #[prost(message, tag = "10")]
+        ChangeValues(super::ChangeValuesResponse),
+    }
+}
+/// Generated client implementations.
+pub mod call_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// A faster way to the most frequent methods of other services. A message on an open stream takes less than half the
+    /// processor time of a new call.
+    #[derive(Debug, Clone)]
+    pub struct CallServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl CallServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> CallServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> CallServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            CallServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Executes calls one after the other, and sends one response for each. For calls at the same time, open one stream for
+        /// each. Each call is the same as a call of its method: it needs the same right, counts for the same limits, and is as
+        /// safe to retry. The stream itself needs no right. Its metadata applies to all its calls.
+        ///
+        /// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
+        /// Cancel the stream to cancel the present call. A request has at most 1 MiB.
+        ///
+        /// Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+        ///
+        /// Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
+        pub async fn stream_calls(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<
+                Message = super::StreamCallsRequest,
+            >,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::StreamCallsResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.CallService/StreamCalls",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.CallService", "StreamCalls"));
+            self.inner.streaming(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod call_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with CallServiceServer.
+    #[async_trait]
+    pub trait CallService: std::marker::Send + std::marker::Sync + 'static {
+        /// Server streaming response type for the StreamCalls method.
+        type StreamCallsStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::StreamCallsResponse, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Executes calls one after the other, and sends one response for each. For calls at the same time, open one stream for
+        /// each. Each call is the same as a call of its method: it needs the same right, counts for the same limits, and is as
+        /// safe to retry. The stream itself needs no right. Its metadata applies to all its calls.
+        ///
+        /// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
+        /// Cancel the stream to cancel the present call. A request has at most 1 MiB.
+        ///
+        /// Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+        ///
+        /// Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
+        async fn stream_calls(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::StreamCallsRequest>>,
+        ) -> std::result::Result<
+            tonic::Response<Self::StreamCallsStream>,
+            tonic::Status,
+        >;
+    }
+    /// A faster way to the most frequent methods of other services. A message on an open stream takes less than half the
+    /// processor time of a new call.
+    #[derive(Debug)]
+    pub struct CallServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> CallServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for CallServiceServer<T>
+    where
+        T: CallService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/quorate.v1.CallService/StreamCalls" => {
+                    #[allow(non_camel_case_types)]
+                    struct StreamCallsSvc<T: CallService>(pub Arc<T>);
+                    impl<
+                        T: CallService,
+                    > tonic::server::StreamingService<super::StreamCallsRequest>
+                    for StreamCallsSvc<T> {
+                        type Response = super::StreamCallsResponse;
+                        type ResponseStream = T::StreamCallsStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<super::StreamCallsRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as CallService>::stream_calls(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StreamCallsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for CallServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "quorate.v1.CallService";
+    impl<T> tonic::server::NamedService for CallServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// Request of InviteNode.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct InviteNodeRequest {

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate::{Client, ClientOptions};
 use quorate_proto::v1::{
     GetSessionRequest, PutValueRequest, session_service_client::SessionServiceClient,
     value_service_client::ValueServiceClient,
@@ -31,7 +32,10 @@ const VALUE: &str = "slow";
 /// Who takes writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Store {
+    /// Through the Rust SDK, which sends its calls on a stream.
     Quorate,
+    /// The same with a gRPC call for each write, as the other SDKs and scripts make it.
+    Unary,
     Etcd,
     /// One gRPC server that answers at once and stores nothing: no store can be faster on this machine.
     Bare,
@@ -58,7 +62,7 @@ pub(super) struct Rate {
 }
 
 impl Store {
-    pub(super) const ALL: [Self; 3] = [Self::Quorate, Self::Etcd, Self::Bare];
+    pub(super) const ALL: [Self; 4] = [Self::Quorate, Self::Unary, Self::Etcd, Self::Bare];
 }
 
 impl Load {
@@ -81,7 +85,7 @@ struct Group {
 impl Group {
     async fn start(store: Store) -> Result<Self, String> {
         match store {
-            Store::Quorate => {
+            Store::Quorate | Store::Unary => {
                 let cluster = Plan::new(SIZE).quorate().start();
                 cluster.quorum_all().await;
                 let holder = cluster.holder().await;
@@ -108,8 +112,11 @@ impl Group {
         let address = self.addresses[usize::from(!leader)].clone();
         Ok(match self.store {
             Store::Quorate => {
+                Writer::Quorate(Client::new(ClientOptions::new([address])).map_err(|why| why.to_string())?)
+            }
+            Store::Unary => {
                 let client = ValueServiceClient::connect(address).await;
-                Writer::Quorate(client.map_err(|why| why.to_string())?)
+                Writer::Unary(client.map_err(|why| why.to_string())?)
             }
             Store::Etcd => Writer::Etcd(Api::new(&address)),
             Store::Bare => Writer::Bare(SessionServiceClient::connect(address).await.map_err(|why| why.to_string())?),
@@ -119,7 +126,8 @@ impl Group {
 
 /// A client.
 enum Writer {
-    Quorate(ValueServiceClient<Channel>),
+    Quorate(Client),
+    Unary(ValueServiceClient<Channel>),
     Etcd(Api),
     Bare(SessionServiceClient<Channel>),
 }
@@ -129,6 +137,9 @@ impl Writer {
     async fn write(&mut self) -> Result<(), Status> {
         match self {
             Self::Quorate(client) => {
+                client.put_value(KEY, VALUE).await.map(drop).map_err(|why| Status::unknown(why.to_string()))
+            }
+            Self::Unary(client) => {
                 let request = PutValueRequest { path: KEY.into(), value: VALUE.into(), ..<_>::default() };
                 client.put_value(request).await.map(drop)
             }
@@ -186,6 +197,7 @@ impl fmt::Display for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::Quorate => "Quorate",
+            Self::Unary => "Quorate, unary",
             Self::Etcd => "etcd",
             Self::Bare => "bare gRPC",
         })

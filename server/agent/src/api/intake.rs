@@ -36,9 +36,10 @@ const ROOM: usize = 64 * 1024 * 1024;
 /// What a header costs beside its text.
 const HEADER_COST: usize = 64;
 /// The services and methods whose request is a stream, which may be as slow as it likes.
-const STREAMED: [&str; 4] = [
+const STREAMED: [&str; 5] = [
     "/grpc.reflection.",
     "/quorate.v1.AdminService/Restore",
+    "/quorate.v1.CallService/StreamCalls",
     "/quorate.v1.SessionService/KeepAlive",
     "/quorate.v1.RecoveryService/Participate",
 ];

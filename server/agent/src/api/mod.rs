@@ -11,6 +11,7 @@ mod allowed_hosts;
 mod at;
 mod barrier;
 mod browser;
+mod call;
 mod election;
 mod event;
 mod health;

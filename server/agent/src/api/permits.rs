@@ -15,6 +15,7 @@ use tower::{Layer, Service};
 
 use super::{
     at::AT,
+    call::STREAM_CALLS,
     shared::{context::Context, error::ApiError},
 };
 use crate::{
@@ -67,9 +68,17 @@ where
             let Some(method) = method else {
                 return Ok(Status::unimplemented("this agent has no such method").into_http());
             };
+            let goes_up = request.headers().get(AT).is_some_and(|level| *level != context.about.cluster);
+            if method.name == STREAM_CALLS {
+                // Its service checks each call. A higher level would not check them by the rules of this one.
+                if goes_up {
+                    let problem = "must not name a higher level with StreamCalls: call the methods themselves";
+                    return Ok(Status::from(ApiError::bad_request(AT, problem)).into_http());
+                }
+                return ready.call(request).await;
+            }
             let _under_way = scheduling::Call::begin();
             let (mut head, body) = request.into_parts();
-            let goes_up = head.headers.get(AT).is_some_and(|level| *level != context.about.cluster);
             let shown = (&head.headers, &head.extensions);
             let permit = match Permit::issue(context.gate.clone(), method, shown, goes_up).await {
                 Ok(permit) => permit,

@@ -8,6 +8,7 @@ use quorate_proto::v1::{
     admin_service_server::{AdminServiceServer, SERVICE_NAME as ADMIN},
     admission_service_server::{AdmissionServiceServer, SERVICE_NAME as ADMISSION},
     barrier_service_server::{BarrierServiceServer, SERVICE_NAME as BARRIERS},
+    call_service_server::{CallServiceServer, SERVICE_NAME as CALLS},
     election_service_server::{ElectionServiceServer, SERVICE_NAME as ELECTIONS},
     event_service_server::{EventServiceServer, SERVICE_NAME as EVENTS},
     hierarchy_service_server::{HierarchyServiceServer, SERVICE_NAME as HIERARCHY},
@@ -22,17 +23,17 @@ use quorate_proto::v1::{
 use tonic::service::Routes;
 
 use super::{
-    access::Accesses, admin::Admin, admission::Admissions, barrier::Barriers, election::Elections, event::Events,
-    hierarchy::Hierarchy, lock::Locks, membership::Membership, name::Names, quorum::Quorum, recovery::Recoveries,
-    session::Sessions, shared::context::Context, value::Values,
+    access::Accesses, admin::Admin, admission::Admissions, barrier::Barriers, call::CallStreams, election::Elections,
+    event::Events, hierarchy::Hierarchy, lock::Locks, membership::Membership, name::Names, quorum::Quorum,
+    recovery::Recoveries, session::Sessions, shared::context::Context, value::Values,
 };
 
 /// Most bytes of a request: more than any cursor, and nothing a client sends is longer.
 pub const MAX_REQUEST: usize = 1024 * 1024;
 /// The names of the services.
-pub const SERVICES: [&str; 14] = [
+pub const SERVICES: [&str; 15] = [
     MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, HIERARCHY, ACCESS,
-    ADMIN, ADMISSION,
+    ADMIN, ADMISSION, CALLS,
 ];
 
 /// The services.
@@ -48,6 +49,7 @@ pub fn services(context: &Arc<Context>) -> Routes {
         .add_service(LockServiceServer::new(Locks(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(ElectionServiceServer::new(Elections(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(BarrierServiceServer::new(Barriers(context())).max_decoding_message_size(MAX_REQUEST))
+        .add_service(CallServiceServer::new(CallStreams(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(EventServiceServer::new(Events(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(RecoveryServiceServer::new(Recoveries(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(AdmissionServiceServer::new(Admissions(context())).max_decoding_message_size(MAX_REQUEST))

@@ -10,6 +10,7 @@ use tokio::{
     task::futures::TaskLocalFuture,
     time::{Instant, timeout},
 };
+use tonic::Status;
 use tower::{Layer, Service};
 
 /// How a gRPC client says how long it waits.
@@ -48,10 +49,23 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for Deadline<S> {
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let limit = limit(request.headers());
-        let until = limit.and_then(|limit| Instant::now().checked_add(limit - ON_ITS_WAY.min(limit / 2)));
-        UNTIL.scope(until, self.0.call(request))
+        UNTIL.scope(limit(request.headers()).and_then(until), self.0.call(request))
     }
+}
+
+/// Executes a call that has no header for its deadline, since it is a message on a stream.
+///
+/// # Errors
+/// Those of the call, and `DEADLINE_EXCEEDED`.
+pub async fn within<T>(limit: Option<Duration>, call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+    let Some(limit) = limit else { return call.await };
+    let late = |_| Err(Status::deadline_exceeded("the timeout of the call has passed"));
+    timeout(limit, UNTIL.scope(until(limit), call)).await.unwrap_or_else(late)
+}
+
+/// When to answer a client that waits so long from now on.
+fn until(limit: Duration) -> Option<Instant> {
+    Instant::now().checked_add(limit - ON_ITS_WAY.min(limit / 2))
 }
 
 /// How long the client of the present call can be kept waiting, and `most` at most.

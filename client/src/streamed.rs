@@ -1,0 +1,121 @@
+//! The most frequent calls go as messages on streams that stay open, which is faster than a new call each time.
+//!
+//! A stream carries one call at a time, so a call that waits holds up no other one, and dropping the stream cancels only its call.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
+
+use futures_util::FutureExt;
+use futures_util::stream::poll_fn;
+use prost::Message;
+use quorate_proto::v1::call_service_client::CallServiceClient;
+use quorate_proto::v1::stream_calls_request::Call;
+use quorate_proto::v1::stream_calls_response::Call as Answer;
+use quorate_proto::v1::{self, StreamCallsRequest, StreamCallsResponse};
+use tokio::sync::mpsc;
+use tonic::{Code, Request, Response, Status, Streaming};
+
+use crate::attempt::Attempt;
+
+/// Most unused streams that a connection keeps.
+const IDLE: usize = 64;
+/// Most bytes of a request on a stream. A larger one gains nothing, and both ends would keep a buffer of its size.
+const LARGEST: usize = 16 * 1024;
+
+/// The streams of one connection that no call uses at the moment.
+#[derive(Debug, Default)]
+pub(crate) struct Streams {
+    idle: Mutex<Vec<CallStream>>,
+    /// The agent, or a proxy before it, does not know `CallService`.
+    are_unknown: AtomicBool,
+}
+
+#[derive(Debug)]
+struct CallStream {
+    requests: mpsc::UnboundedSender<StreamCallsRequest>,
+    responses: Streaming<StreamCallsResponse>,
+}
+
+impl Streams {
+    /// The stream that was used last, of those that have not ended since.
+    fn take(&self) -> Option<CallStream> {
+        std::iter::from_fn(|| self.lock().pop())
+            .find_map(|mut stream| stream.responses.message().now_or_never().is_none().then_some(stream))
+    }
+
+    fn keep(&self, stream: CallStream) {
+        let mut idle = self.lock();
+        if idle.len() < IDLE {
+            idle.push(stream);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<CallStream>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Attempt {
+    fn may_stream(&self, message: &impl Message) -> bool {
+        self.at.is_none() && !self.streams.are_unknown.load(Ordering::Relaxed) && message.encoded_len() <= LARGEST
+    }
+
+    async fn exchange(&self, call: Call) -> Result<Option<Answer>, Status> {
+        let ended = || Status::unavailable("the stream was ended");
+        let timeout = self.timeout().and_then(|timeout| timeout.try_into().ok());
+        let request = StreamCallsRequest { timeout, call: Some(call) };
+        let mut stream = match self.streams.take() {
+            Some(stream) => {
+                // If the stream has just ended, its responses say why.
+                let _ = stream.requests.send(request);
+                stream
+            }
+            None => Box::pin(self.open(request)).await?,
+        };
+        let response = stream.responses.message().await?.ok_or_else(ended)?;
+        self.streams.keep(stream);
+        Ok(response.call)
+    }
+
+    async fn open(&self, first: StreamCallsRequest) -> Result<CallStream, Status> {
+        let (requests, mut waiting) = mpsc::unbounded_channel();
+        let _ = requests.send(first);
+        // The request of a call that was cancelled meanwhile is not sent.
+        let sent = poll_fn(move |cx| if waiting.is_closed() { Poll::Ready(None) } else { waiting.poll_recv(cx) });
+        let mut stub = CallServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size);
+        let responses = stub.stream_calls(self.unlimited(sent)).await?.into_inner();
+        Ok(CallStream { requests, responses })
+    }
+}
+
+/// Methods of [`Attempt`] that make a call on a stream where that is possible, and with the stub of its service otherwise.
+macro_rules! streamed {
+    ($($stub:ident.$function:ident: $method:ident($request:ident) -> $response:ident;)*) => {
+        impl Attempt {$(
+            pub(crate) async fn $function(self, request: Request<v1::$request>) -> Result<Response<v1::$response>, Status> {
+                if self.may_stream(request.get_ref()) {
+                    match self.exchange(Call::$method(request.get_ref().clone())).await {
+                        Ok(Some(Answer::$method(response))) => return Ok(Response::new(response)),
+                        Ok(_) => return Err(Status::internal("the agent sent the response of another method")),
+                        Err(status) if status.code() != Code::Unimplemented => return Err(status),
+                        Err(_) => self.streams.are_unknown.store(true, Ordering::Relaxed),
+                    }
+                }
+                Box::pin(self.$stub().$function(request)).await
+            }
+        )*}
+    };
+}
+
+streamed! {
+    locks.acquire_lock: AcquireLock(AcquireLockRequest) -> AcquireLockResponse;
+    locks.release_lock: ReleaseLock(ReleaseLockRequest) -> ReleaseLockResponse;
+    names.bind_name: BindName(BindNameRequest) -> BindNameResponse;
+    names.unbind_name: UnbindName(UnbindNameRequest) -> UnbindNameResponse;
+    barriers.enter_barrier: EnterBarrier(EnterBarrierRequest) -> EnterBarrierResponse;
+    barriers.leave_barrier: LeaveBarrier(LeaveBarrierRequest) -> LeaveBarrierResponse;
+    values.put_value: PutValue(PutValueRequest) -> PutValueResponse;
+    values.delete_value: DeleteValue(DeleteValueRequest) -> DeleteValueResponse;
+    values.change_values: ChangeValues(ChangeValuesRequest) -> ChangeValuesResponse;
+}
