@@ -32,7 +32,28 @@ async fn a1_a_caller_without_rights_is_refused_by_every_method() {
         }
     }
     let need_a_session = ["CloseSession", "KeepAlive", "LeaveBarrier", "ReleaseLock", "Resign", "UnbindName"];
-    assert_eq!(served, need_a_session.into_iter().chain(["GetCaller", "GetQuorum"]).collect());
+    assert_eq!(served, need_a_session.into_iter().chain(["GetCaller", "GetQuorum", "StreamCalls"]).collect());
+}
+
+/// The SDK sends these calls on one stream, as long as none fails.
+#[tokio::test]
+async fn a1_each_call_on_an_open_stream_passes_the_present_rules() {
+    let cluster = enforced(1, RULES).await;
+    let agent = cluster.agent("n1");
+    let secret = key(agent, "bob").await;
+    let bob = with_key(agent, &secret);
+    let held = session(&bob).await;
+    held.acquire(claim("a")).await.unwrap();
+    apply(agent, &RULES.replace(r#"bob.may = ["see", "use"]"#, r#"bob.may = ["see"]"#)).await;
+    denied(bob.put_value("a", "1").await);
+    denied(bob.delete_value("a").await);
+    denied(bob.change_values(<_>::default()).await);
+    denied(held.acquire(claim("b")).await);
+    denied(held.bind("b", "").await);
+    denied(held.enter_barrier("b", <_>::default()).await);
+    held.release("a").await.unwrap();
+    root(agent).revoke_access_key(&secret[3..15]).await.unwrap();
+    fails(held.release("a").await, Reason::BadKey);
 }
 
 /// Makes calls of several kinds. Returns the account and the method of each refused one.

@@ -6,4 +6,5 @@ mod events;
 mod fencing;
 mod grants;
 mod sessions;
+mod streamed;
 mod values;
