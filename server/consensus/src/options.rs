@@ -96,7 +96,7 @@ impl Options {
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
             max_in_snapshot_log_to_keep: self.keep,
             enable_pre_vote: Some(true),
-            // The caller decides who campaigns and when. What is left to do at a tick is the leader's alone: see `Observer`.
+            // The caller decides who campaigns and when. Heartbeats come from `beat`.
             enable_elect: false,
             enable_tick: false,
             // Nor does a leader lead on after a restart as if nothing had been: its machine may lack what it had

@@ -15,7 +15,7 @@ use std::{
 };
 
 use openraft::{
-    Raft, ServerState,
+    Raft,
     async_runtime::watch::WatchReceiver as _,
     errors::{Fatal, InitializeError, RaftError},
     impls::leader_id_std::LeaderId,
@@ -25,7 +25,7 @@ use quorate_core::types::NodeId;
 use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Consensus, Inner, batch::Batches, leader::LastSign, news::Herald, running::Running, state, tidy};
+use super::{Consensus, Inner, batch::Batches, beat, leader::LastSign, news::Herald, running::Running, state, tidy};
 use crate::{
     bulk::{self, Bulk},
     error::Error,
@@ -188,9 +188,10 @@ impl<M: Machine> Inner<M> {
         let observer = Observer { cluster, me: self.me.id, raft: raft.clone(), disk, herald, leader };
         let observer = self.runtime.spawn(observer.run());
         let tidy = tidy::run(raft.clone(), self.replica.clone(), self.disk.clone(), self.options.log_bytes);
-        let tidy = AbortOnDropHandle::new(self.runtime.spawn(tidy));
+        let beat = beat::run(raft.clone(), self.options.heartbeat);
+        let _chores = [self.runtime.spawn(tidy), self.runtime.spawn(beat)].map(AbortOnDropHandle::new);
         let (observer, batches) = (AbortOnDropHandle::new(observer), Batches::start(raft.clone(), &self.runtime));
-        let running = Running { cluster, raft, inbox, batches, pass, observer, _tidy: tidy };
+        let running = Running { cluster, raft, inbox, batches, pass, observer, _chores };
         *self.running.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(running));
         self.publish();
         Ok(())
@@ -274,8 +275,6 @@ impl<M: Machine> Observer<M> {
         loop {
             let (mut state, running) = {
                 let metrics = metrics.borrow_watched();
-                // Only a leader has something to do at a tick: to send heartbeats.
-                self.raft.runtime_config().tick(metrics.state == ServerState::Leader);
                 (state::of(self.cluster, self.me, &metrics), metrics.running_state.clone())
             };
             match running {

@@ -13,6 +13,7 @@
 //! ```
 
 mod batch;
+mod beat;
 mod leader;
 mod life;
 mod mend;

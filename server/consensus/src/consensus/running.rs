@@ -17,7 +17,7 @@ pub(super) struct Running<M: Machine> {
     pub batches: Batches,
     pub pass: Pass,
     pub observer: AbortOnDropHandle<()>,
-    pub _tidy: AbortOnDropHandle<()>,
+    pub _chores: [AbortOnDropHandle<()>; 2],
 }
 
 impl<M: Machine> Running<M> {
