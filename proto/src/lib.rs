@@ -4,6 +4,7 @@
 //! `cargo run -p quorate-codegen` and committed, so that building needs neither protoc nor a generator.
 
 pub mod codec;
+mod public_codec;
 
 /// The encoded `FileDescriptorSet` of all packages with their comments, for server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("gen/descriptors.bin");

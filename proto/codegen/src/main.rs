@@ -78,7 +78,10 @@ fn generate(root: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
     let stubs = || tonic_prost_build::configure().out_dir(out);
     // Of two fencing tokens the later one is the greater: by epoch, then by counter, as their fields are ordered.
     let ordered = stubs().type_attribute("quorate.v1.Token", "#[derive(PartialOrd, Ord)]");
-    ordered.compile_fds(public).context("cannot generate the public stubs")?;
+    ordered
+        .codec_path("crate::public_codec::PublicCodec")
+        .compile_fds(public)
+        .context("cannot generate the public stubs")?;
     // The codec finds a message in the schema by its name.
     let mut named = prost_build::Config::new();
     named.enable_type_names();

@@ -1253,7 +1253,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/GetCaller",
             );
@@ -1278,7 +1278,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/GetAccess",
             );
@@ -1306,7 +1306,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/ApplyAccessRules",
             );
@@ -1333,7 +1333,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/SetSpace",
             );
@@ -1361,7 +1361,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/SetAccessMode",
             );
@@ -1388,7 +1388,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/ConfirmAccessMode",
             );
@@ -1417,7 +1417,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/CreateAccessKey",
             );
@@ -1444,7 +1444,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/RevokeAccessKey",
             );
@@ -1470,7 +1470,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/GetAccessReport",
             );
@@ -1497,7 +1497,7 @@ pub mod access_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AccessService/ExplainAccess",
             );
@@ -1733,7 +1733,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetCallerSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1778,7 +1778,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetAccessSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1824,7 +1824,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ApplyAccessRulesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1869,7 +1869,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SetSpaceSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1914,7 +1914,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SetAccessModeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1960,7 +1960,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ConfirmAccessModeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2006,7 +2006,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateAccessKeySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2052,7 +2052,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RevokeAccessKeySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2098,7 +2098,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetAccessReportSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2143,7 +2143,7 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExplainAccessSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2558,7 +2558,7 @@ pub mod membership_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.MembershipService/GetView",
             );
@@ -2585,7 +2585,7 @@ pub mod membership_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.MembershipService/ListNodes",
             );
@@ -2612,7 +2612,7 @@ pub mod membership_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.MembershipService/GetNode",
             );
@@ -2647,7 +2647,7 @@ pub mod membership_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.MembershipService/WatchMembership",
             );
@@ -2674,7 +2674,7 @@ pub mod membership_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.MembershipService/Leave",
             );
@@ -2703,7 +2703,7 @@ pub mod membership_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.MembershipService/EvictNode",
             );
@@ -2731,7 +2731,7 @@ pub mod membership_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.MembershipService/ReadmitNode",
             );
@@ -2943,7 +2943,7 @@ pub mod membership_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetViewSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2988,7 +2988,7 @@ pub mod membership_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListNodesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -3033,7 +3033,7 @@ pub mod membership_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -3081,7 +3081,7 @@ pub mod membership_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchMembershipSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -3125,7 +3125,7 @@ pub mod membership_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = LeaveSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -3170,7 +3170,7 @@ pub mod membership_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = EvictNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -3216,7 +3216,7 @@ pub mod membership_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReadmitNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -3703,7 +3703,7 @@ pub mod barrier_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.BarrierService/EnterBarrier",
             );
@@ -3734,7 +3734,7 @@ pub mod barrier_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.BarrierService/LeaveBarrier",
             );
@@ -3761,7 +3761,7 @@ pub mod barrier_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.BarrierService/GetBarrier",
             );
@@ -3788,7 +3788,7 @@ pub mod barrier_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.BarrierService/ListBarriers",
             );
@@ -3816,7 +3816,7 @@ pub mod barrier_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.BarrierService/WatchBarrier",
             );
@@ -3848,7 +3848,7 @@ pub mod barrier_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.BarrierService/AbortBarrier",
             );
@@ -4064,7 +4064,7 @@ pub mod barrier_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = EnterBarrierSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4109,7 +4109,7 @@ pub mod barrier_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = LeaveBarrierSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4154,7 +4154,7 @@ pub mod barrier_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetBarrierSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4199,7 +4199,7 @@ pub mod barrier_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListBarriersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4245,7 +4245,7 @@ pub mod barrier_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchBarrierSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4290,7 +4290,7 @@ pub mod barrier_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AbortBarrierSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4854,7 +4854,7 @@ pub mod name_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.NameService/BindName",
             );
@@ -4882,7 +4882,7 @@ pub mod name_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.NameService/UnbindName",
             );
@@ -4909,7 +4909,7 @@ pub mod name_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.NameService/GetName",
             );
@@ -4936,7 +4936,7 @@ pub mod name_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.NameService/ListNames",
             );
@@ -4968,7 +4968,7 @@ pub mod name_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.NameService/WatchNames",
             );
@@ -5000,7 +5000,7 @@ pub mod name_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.NameService/EndReservation",
             );
@@ -5212,7 +5212,7 @@ pub mod name_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = BindNameSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5257,7 +5257,7 @@ pub mod name_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = UnbindNameSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5302,7 +5302,7 @@ pub mod name_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetNameSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5347,7 +5347,7 @@ pub mod name_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListNamesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5393,7 +5393,7 @@ pub mod name_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchNamesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5438,7 +5438,7 @@ pub mod name_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = EndReservationSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5897,7 +5897,7 @@ pub mod quorum_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.QuorumService/GetQuorum",
             );
@@ -5926,7 +5926,7 @@ pub mod quorum_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.QuorumService/WatchQuorum",
             );
@@ -5953,7 +5953,7 @@ pub mod quorum_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.QuorumService/ListVoters",
             );
@@ -5983,7 +5983,7 @@ pub mod quorum_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.QuorumService/SetVoters",
             );
@@ -6011,7 +6011,7 @@ pub mod quorum_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.QuorumService/ExplainQuorum",
             );
@@ -6049,7 +6049,7 @@ pub mod quorum_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.QuorumService/ForceNewCluster",
             );
@@ -6270,7 +6270,7 @@ pub mod quorum_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetQuorumSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6316,7 +6316,7 @@ pub mod quorum_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchQuorumSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6361,7 +6361,7 @@ pub mod quorum_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListVotersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6406,7 +6406,7 @@ pub mod quorum_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SetVotersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6451,7 +6451,7 @@ pub mod quorum_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExplainQuorumSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6497,7 +6497,7 @@ pub mod quorum_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ForceNewClusterSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8086,7 +8086,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/ApplyServices",
             );
@@ -8115,7 +8115,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/ListServices",
             );
@@ -8146,7 +8146,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/ControlService",
             );
@@ -8174,7 +8174,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/GetRecovery",
             );
@@ -8203,7 +8203,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/WatchRecovery",
             );
@@ -8231,7 +8231,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/ExplainRecovery",
             );
@@ -8263,7 +8263,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/ReadServiceOutput",
             );
@@ -8293,7 +8293,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/ListServiceAgents",
             );
@@ -8336,7 +8336,7 @@ pub mod recovery_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.RecoveryService/Participate",
             );
@@ -8609,7 +8609,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ApplyServicesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8654,7 +8654,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListServicesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8700,7 +8700,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ControlServiceSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8745,7 +8745,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetRecoverySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8792,7 +8792,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchRecoverySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8838,7 +8838,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExplainRecoverySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8884,7 +8884,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReadServiceOutputSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8930,7 +8930,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListServiceAgentsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8978,7 +8978,7 @@ pub mod recovery_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ParticipateSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -9318,7 +9318,7 @@ pub mod session_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.SessionService/OpenSession",
             );
@@ -9352,7 +9352,7 @@ pub mod session_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.SessionService/KeepAlive",
             );
@@ -9379,7 +9379,7 @@ pub mod session_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.SessionService/GetSession",
             );
@@ -9406,7 +9406,7 @@ pub mod session_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.SessionService/ListSessions",
             );
@@ -9435,7 +9435,7 @@ pub mod session_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.SessionService/CloseSession",
             );
@@ -9467,7 +9467,7 @@ pub mod session_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.SessionService/EndSession",
             );
@@ -9683,7 +9683,7 @@ pub mod session_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = OpenSessionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -9731,7 +9731,7 @@ pub mod session_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = KeepAliveSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -9776,7 +9776,7 @@ pub mod session_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetSessionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -9821,7 +9821,7 @@ pub mod session_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListSessionsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -9866,7 +9866,7 @@ pub mod session_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CloseSessionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -9911,7 +9911,7 @@ pub mod session_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = EndSessionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10762,7 +10762,7 @@ pub mod event_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.EventService/WatchEvents",
             );
@@ -10791,7 +10791,7 @@ pub mod event_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.EventService/ListEvents",
             );
@@ -10822,7 +10822,7 @@ pub mod event_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.EventService/ListHistory",
             );
@@ -11020,7 +11020,7 @@ pub mod event_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchEventsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11065,7 +11065,7 @@ pub mod event_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListEventsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11110,7 +11110,7 @@ pub mod event_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListHistorySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11547,7 +11547,7 @@ pub mod value_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ValueService/GetValue",
             );
@@ -11576,7 +11576,7 @@ pub mod value_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ValueService/PutValue",
             );
@@ -11603,7 +11603,7 @@ pub mod value_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ValueService/DeleteValue",
             );
@@ -11631,7 +11631,7 @@ pub mod value_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ValueService/ChangeValues",
             );
@@ -11659,7 +11659,7 @@ pub mod value_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ValueService/ListValues",
             );
@@ -11691,7 +11691,7 @@ pub mod value_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ValueService/WatchValues",
             );
@@ -11907,7 +11907,7 @@ pub mod value_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetValueSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11952,7 +11952,7 @@ pub mod value_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PutValueSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11997,7 +11997,7 @@ pub mod value_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteValueSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -12042,7 +12042,7 @@ pub mod value_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ChangeValuesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -12087,7 +12087,7 @@ pub mod value_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListValuesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -12133,7 +12133,7 @@ pub mod value_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchValuesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -12504,7 +12504,7 @@ pub mod lock_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.LockService/AcquireLock",
             );
@@ -12533,7 +12533,7 @@ pub mod lock_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.LockService/ReleaseLock",
             );
@@ -12573,7 +12573,7 @@ pub mod lock_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.LockService/HoldLock",
             );
@@ -12600,7 +12600,7 @@ pub mod lock_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.LockService/GetLock",
             );
@@ -12794,7 +12794,7 @@ pub mod lock_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AcquireLockSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -12839,7 +12839,7 @@ pub mod lock_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReleaseLockSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -12885,7 +12885,7 @@ pub mod lock_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = HoldLockSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -12930,7 +12930,7 @@ pub mod lock_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetLockSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -13227,7 +13227,7 @@ pub mod election_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ElectionService/Campaign",
             );
@@ -13256,7 +13256,7 @@ pub mod election_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ElectionService/Proclaim",
             );
@@ -13281,7 +13281,7 @@ pub mod election_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ElectionService/Resign",
             );
@@ -13308,7 +13308,7 @@ pub mod election_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ElectionService/GetLeader",
             );
@@ -13336,7 +13336,7 @@ pub mod election_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.ElectionService/ObserveLeader",
             );
@@ -13529,7 +13529,7 @@ pub mod election_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CampaignSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -13574,7 +13574,7 @@ pub mod election_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ProclaimSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -13619,7 +13619,7 @@ pub mod election_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ResignSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -13664,7 +13664,7 @@ pub mod election_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetLeaderSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -13711,7 +13711,7 @@ pub mod election_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ObserveLeaderSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -13972,7 +13972,7 @@ pub mod call_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.CallService/StreamCalls",
             );
@@ -14131,7 +14131,7 @@ pub mod call_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = StreamCallsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -14395,7 +14395,7 @@ pub mod admission_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdmissionService/InviteNode",
             );
@@ -14422,7 +14422,7 @@ pub mod admission_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdmissionService/CancelInvitation",
             );
@@ -14451,7 +14451,7 @@ pub mod admission_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdmissionService/GetAdmission",
             );
@@ -14618,7 +14618,7 @@ pub mod admission_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = InviteNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -14664,7 +14664,7 @@ pub mod admission_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CancelInvitationSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -14710,7 +14710,7 @@ pub mod admission_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetAdmissionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -14983,7 +14983,7 @@ pub mod hierarchy_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.HierarchyService/ListLevels",
             );
@@ -15010,7 +15010,7 @@ pub mod hierarchy_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.HierarchyService/ListSites",
             );
@@ -15039,7 +15039,7 @@ pub mod hierarchy_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.HierarchyService/WatchSites",
             );
@@ -15209,7 +15209,7 @@ pub mod hierarchy_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListLevelsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -15254,7 +15254,7 @@ pub mod hierarchy_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListSitesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -15300,7 +15300,7 @@ pub mod hierarchy_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchSitesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -15723,7 +15723,7 @@ pub mod admin_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdminService/GetAgent",
             );
@@ -15751,7 +15751,7 @@ pub mod admin_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdminService/ListSettings",
             );
@@ -15780,7 +15780,7 @@ pub mod admin_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdminService/SetSetting",
             );
@@ -15811,7 +15811,7 @@ pub mod admin_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdminService/Backup",
             );
@@ -15846,7 +15846,7 @@ pub mod admin_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdminService/Restore",
             );
@@ -15875,7 +15875,7 @@ pub mod admin_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdminService/GetUpgrade",
             );
@@ -15905,7 +15905,7 @@ pub mod admin_service_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = crate::public_codec::PublicCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/quorate.v1.AdminService/RestartAgent",
             );
@@ -16128,7 +16128,7 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetAgentSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -16173,7 +16173,7 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListSettingsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -16218,7 +16218,7 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SetSettingSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -16264,7 +16264,7 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = BackupSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -16311,7 +16311,7 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RestoreSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -16356,7 +16356,7 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetUpgradeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -16401,7 +16401,7 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RestartAgentSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,

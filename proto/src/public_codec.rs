@@ -1,0 +1,39 @@
+//! The codec of the public stubs: that of tonic with smaller buffers.
+//!
+//! tonic gives each direction of each call 8 KiB. Most messages have less than 300 bytes, and an agent has thousands of streams open.
+//! A buffer grows for a larger message.
+
+use std::marker::PhantomData;
+
+use prost::Message;
+use tonic::codec::{BufferSettings, Codec};
+use tonic_prost::{ProstCodec, ProstDecoder, ProstEncoder};
+
+/// Bytes of a new buffer.
+const BUFFER: usize = 512;
+/// Messages that are ready together are sent in pieces of about so many bytes. This is the default of tonic.
+const PIECE: usize = 32 * 1024;
+
+/// Encodes `T` and decodes `U`.
+pub(crate) struct PublicCodec<T, U>(PhantomData<(T, U)>);
+
+impl<T, U> Default for PublicCodec<T, U> {
+    fn default() -> Self {
+        Self(PhantomData)
+    }
+}
+
+impl<T: Message + Send + 'static, U: Message + Default + Send + 'static> Codec for PublicCodec<T, U> {
+    type Encode = T;
+    type Decode = U;
+    type Encoder = ProstEncoder<T>;
+    type Decoder = ProstDecoder<U>;
+
+    fn encoder(&mut self) -> Self::Encoder {
+        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(BUFFER, PIECE))
+    }
+
+    fn decoder(&mut self) -> Self::Decoder {
+        ProstCodec::<T, U>::raw_decoder(BufferSettings::new(BUFFER, PIECE))
+    }
+}
