@@ -28,7 +28,7 @@ where
     let (mut session, status) = Session::new(pool, options, cursor);
     let messages = stream! {
         loop {
-            let mut inbound = match session.open(&open).await {
+            let mut inbound = match Box::pin(session.open(&open)).await {
                 Ok(inbound) => inbound,
                 Err(error) => {
                     yield Err(error);

@@ -2,10 +2,11 @@
 //!
 //! The states are connected and cut off (`outage`); a message ends an outage, a failed stream begins one.
 
+use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, Sleep, sleep, timeout_at};
 use tonic::{Response, Status, Streaming};
 
 use super::options::ResumeOptions;
@@ -39,6 +40,8 @@ pub(super) struct Inbound<M> {
     generation: u64,
     opened: Instant,
     stream: Streaming<M>,
+    /// Moved on with each message, which costs less than a new timer.
+    silence: Pin<Box<Sleep>>,
 }
 
 impl Session {
@@ -70,7 +73,8 @@ impl Session {
             match timeout_at(self.patience(limit), open(attempt, self.cursor.clone())).await {
                 Ok(Ok(answer)) => {
                     let stream = answer.into_inner();
-                    return Ok(Inbound { index: step.index, generation, opened: Instant::now(), stream });
+                    let silence = Box::pin(sleep(Duration::ZERO));
+                    return Ok(Inbound { index: step.index, generation, opened: Instant::now(), stream, silence });
                 }
                 Ok(Err(status)) => self.note(step.index, self.pool.cause(step.index, &status))?,
                 Err(_) => {
@@ -84,11 +88,14 @@ impl Session {
     /// The next message, or why there will be none.
     pub(super) async fn next<M>(&mut self, inbound: &mut Inbound<M>) -> Result<M, Cause> {
         let idle = self.options.idle_timeout;
-        match timeout_at(self.patience(idle), inbound.stream.message()).await {
-            Ok(Ok(Some(message))) => Ok(message),
-            Ok(Ok(None)) => Err(Cause::Ended),
-            Ok(Err(status)) => Err(self.pool.cause(inbound.index, &status)),
-            Err(_) => {
+        inbound.silence.as_mut().reset(self.patience(idle));
+        tokio::select! {
+            biased;
+            message = inbound.stream.message() => match message {
+                Ok(message) => message.ok_or(Cause::Ended),
+                Err(status) => Err(self.pool.cause(inbound.index, &status)),
+            },
+            () = &mut inbound.silence => {
                 self.pool.renew(inbound.index, inbound.generation);
                 Err(Cause::Silent(idle))
             }

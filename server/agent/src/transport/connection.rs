@@ -1,4 +1,7 @@
 //! A connection as the gRPC server takes it: a socket, in plain text or in TLS, and who is at its other end.
+//!
+//! A change wakes up many watch streams of one connection. Each would have its message written at once, with a system call of its
+//! own. So a write that answers nothing first lets the other tasks run, and finds their messages too.
 
 use std::{
     io,
@@ -13,11 +16,16 @@ use tonic::transport::server::Connected;
 
 use super::socket::{Socket, SocketInfo};
 
+/// A write of fewer bytes may wait for more.
+const FEW_BYTES: usize = 1024;
+
 /// An accepted connection.
 #[derive(Debug)]
 pub struct Connection {
     stream: Stream<Socket>,
     info: SocketInfo,
+    /// Whether nothing was read since the last write.
+    has_written: bool,
 }
 
 impl Connection {
@@ -25,11 +33,9 @@ impl Connection {
         let names = stream.peer_names().map(Arc::from);
         let certificate = stream.peer_certificate().cloned().map(Arc::new);
         let info = SocketInfo { names, certificate, is_tls: stream.is_tls(), ..stream.get_ref().info().clone() };
-        Self { stream, info }
+        Self { stream, info, has_written: false }
     }
-}
 
-impl Connection {
     /// The stream, and who is at its other end.
     pub(super) fn into_parts(self) -> (Stream<Socket>, SocketInfo) {
         (self.stream, self.info)
@@ -46,13 +52,22 @@ impl Connected for Connection {
 
 impl AsyncRead for Connection {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(cx, buf)
+        let read = Pin::new(&mut self.stream).poll_read(cx, buf);
+        self.has_written &= read.is_pending();
+        read
     }
 }
 
+/// Without vectored writes, HTTP/2 gathers messages of up to 1 KiB; with them, it writes each one of 256 bytes or more on its own.
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, buf)
+        if std::mem::take(&mut self.has_written) && buf.len() < FEW_BYTES {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        let written = Pin::new(&mut self.stream).poll_write(cx, buf);
+        self.has_written = written.is_ready();
+        written
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -62,16 +77,33 @@ impl AsyncWrite for Connection {
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(cx)
     }
+}
 
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
-    }
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
 
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
+    use futures_util::FutureExt;
+    use quorate_tls::Faults;
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::{TcpListener, TcpStream},
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_small_write_that_answers_nothing_lets_other_tasks_run_first() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = Socket::dialled(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap(), <_>::default());
+        let mut connection = Connection::new(Stream::plain(socket.unwrap(), Faults::default()));
+        let (mut client, _) = listener.accept().await.unwrap();
+        connection.write_all(b"first").await.unwrap();
+        assert!(connection.write(b"news").now_or_never().is_none());
+        assert!(connection.write(b"news, and more").now_or_never().is_some());
+        assert!(connection.write(&[0; FEW_BYTES]).now_or_never().is_some());
+        client.write_all(b"?").await.unwrap();
+        connection.read_u8().await.unwrap();
+        assert!(connection.write(b"answer").now_or_never().is_some());
     }
 }

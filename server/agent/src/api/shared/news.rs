@@ -12,16 +12,13 @@ use quorate_core::{
     types::Revision,
 };
 use quorate_proto::v1::SnapshotReason;
-use tokio::{
-    sync::broadcast::{self, error::RecvError},
-    time::{Instant, sleep_until},
-};
+use tokio::sync::broadcast::{self, error::RecvError};
 
 use super::{
     context::Context,
     cursor::{Point, WHOLE},
     error::ApiError,
-    watch::QUIET,
+    watch::Lull,
 };
 use crate::{access::Permit, driver::Access};
 
@@ -50,7 +47,7 @@ pub struct NewsFeed<T> {
     /// Why it has to start over, if it has to.
     stale: Option<SnapshotReason>,
     at: Point,
-    quiet_at: Instant,
+    lull: Lull,
 }
 
 impl<T> fmt::Debug for NewsFeed<T> {
@@ -85,7 +82,7 @@ impl<T: Send + 'static> NewsFeed<T> {
             sight: Permit::current().sight(),
             stale: None,
             at,
-            quiet_at: Instant::now() + QUIET,
+            lull: Lull::new(context),
         })
     }
 
@@ -96,7 +93,7 @@ impl<T: Send + 'static> NewsFeed<T> {
 
     /// Puts the next sign off: something was sent.
     pub fn sent(&mut self) {
-        self.quiet_at = Instant::now() + QUIET;
+        self.lull.sent();
     }
 
     /// The next thing to deal with. Nothing is lost when the call is given up.
@@ -110,9 +107,8 @@ impl<T: Send + 'static> NewsFeed<T> {
                 let sight = Permit::current().sight();
                 let (cursor, reason) =
                     if sight == self.sight { (Some(self.at), reason) } else { (None, SnapshotReason::AccessChanged) };
-                let (live, beginning, at) =
-                    begin(context, cursor.filter(|_| reason != SnapshotReason::AccessChanged), reason, &self.snapshot)
-                        .await?;
+                let cursor = cursor.filter(|_| reason != SnapshotReason::AccessChanged);
+                let (live, beginning, at) = Box::pin(begin(context, cursor, reason, &self.snapshot)).await?;
                 self.sight = sight;
                 (self.live, self.pending, self.at, self.stale) = (live, Some(beginning), at, None);
             }
@@ -132,30 +128,20 @@ impl<T: Send + 'static> NewsFeed<T> {
                     }
                 }
             }
-            self.stale = Some(tokio::select! {
-                biased;
-                () = context.stopping.cancelled() => return Err(ApiError::Stopping),
-                update = self.live.recv() => match update {
-                    Ok(update) => match &update.news {
-                        Some(news) if update.origin == self.at.origin => {
-                            let fresh = after(self.at, news.iter().cloned());
-                            if update.revision > self.at.revision {
-                                self.at = Point { revision: update.revision, told: WHOLE, ..self.at };
-                            }
-                            self.pending = Some(Step::News(fresh));
-                            continue;
+            match self.lull.or(self.live.recv()).await? {
+                Some(Ok(update)) => match &update.news {
+                    Some(news) if update.origin == self.at.origin => {
+                        self.pending = Some(Step::News(after(self.at, news)));
+                        if update.revision > self.at.revision {
+                            self.at = Point { revision: update.revision, told: WHOLE, ..self.at };
                         }
-                        _ => SnapshotReason::HistoryDropped,
-                    },
-                    Err(RecvError::Lagged(_)) => SnapshotReason::Lagged,
-                    Err(RecvError::Closed) => return Err(ApiError::Stopping),
+                    }
+                    _ => self.stale = Some(SnapshotReason::HistoryDropped),
                 },
-                () = sleep_until(self.quiet_at) => {
-                    self.sent();
-                    self.pending = Some(Step::Quiet(self.at));
-                    continue;
-                }
-            });
+                Some(Err(RecvError::Lagged(_))) => self.stale = Some(SnapshotReason::Lagged),
+                Some(Err(RecvError::Closed)) => return Err(ApiError::Stopping),
+                None => self.pending = Some(Step::Quiet(self.at)),
+            }
         }
     }
 }
@@ -182,7 +168,7 @@ async fn begin<T: Send + 'static>(
             (Some(missed), Some(cursor)) => {
                 // What is not committed yet comes live.
                 let last = missed.last().map(|last| Point { revision: last.revision, told: WHOLE, ..cursor });
-                let missed = after(cursor, missed.into_iter());
+                let missed = after(cursor, &missed);
                 match newest_rules(&missed) {
                     // Nobody knows any more which paths the reader could see before.
                     Some(_) => (live, Step::Begin(here, SnapshotReason::AccessChanged, snapshot(access, &sight)), here),
@@ -213,8 +199,7 @@ fn before(revision: Revision) -> Revision {
 }
 
 /// What comes after a point, each with the point after it.
-fn after(point: Point, news: impl Iterator<Item = News>) -> Vec<(Point, News)> {
-    let all: Vec<News> = news.collect();
+fn after(point: Point, all: &[News]) -> Vec<(Point, News)> {
     let mut fresh = Vec::with_capacity(all.len());
     let mut place = (Revision::default(), 0);
     for (at, one) in all.iter().enumerate() {

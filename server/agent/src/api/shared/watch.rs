@@ -3,15 +3,16 @@
 //! The reader pulls the stream. For a reader that is too slow, events are dropped. Its stream then starts over with a
 //! snapshot that says so. Nothing waits for a slow reader.
 
-use std::{collections::VecDeque, future::Future, sync::Arc, time::Duration};
+use std::{collections::VecDeque, future::Future, pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::{status::ViewState, types::NodeName};
 use quorate_proto::v1::SnapshotReason;
 use tokio::{
     sync::broadcast::{self, error::RecvError},
-    time::{Instant, sleep_until},
+    time::{Instant, Sleep, sleep},
 };
+use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Status;
 
 use super::{
@@ -25,6 +26,43 @@ use crate::{
 
 /// Time between two bookmarks while all is quiet.
 pub const QUIET: Duration = Duration::from_secs(2);
+
+/// What a watch stream waits for beside its events. Both waits stay registered from one message to the next: a change may wake up
+/// thousands of streams.
+#[derive(Debug)]
+pub struct Lull {
+    quiet: Pin<Box<Sleep>>,
+    stopping: Pin<Box<WaitForCancellationFutureOwned>>,
+}
+
+impl Lull {
+    /// That of a stream that begins now.
+    #[must_use]
+    pub fn new(context: &Context) -> Self {
+        Self { quiet: Box::pin(sleep(QUIET)), stopping: Box::pin(context.stopping.clone().cancelled_owned()) }
+    }
+
+    /// Puts the next bookmark off: something was sent.
+    pub fn sent(&mut self) {
+        self.quiet.as_mut().reset(Instant::now() + QUIET);
+    }
+
+    /// The next event; none when it is time for a bookmark.
+    ///
+    /// # Errors
+    /// [`ApiError::Stopping`].
+    pub async fn or<T>(&mut self, event: impl Future<Output = T>) -> Result<Option<T>, ApiError> {
+        tokio::select! {
+            biased;
+            () = &mut self.stopping => Err(ApiError::Stopping),
+            event = event => Ok(Some(event)),
+            () = &mut self.quiet => {
+                self.sent();
+                Ok(None)
+            }
+        }
+    }
+}
 
 /// The next thing a watch stream has to deal with.
 #[derive(Debug)]
@@ -50,7 +88,7 @@ pub struct Feed {
     live: broadcast::Receiver<Arc<ClusterEvent>>,
     changes: Option<broadcast::Receiver<NodeName>>,
     lagged: bool,
-    quiet_at: Instant,
+    lull: Lull,
     _watcher: Watcher,
 }
 
@@ -80,14 +118,14 @@ impl Feed {
             live,
             changes: with_nodes.then_some(changes),
             lagged: false,
-            quiet_at: Instant::now() + QUIET,
+            lull: Lull::new(context),
             _watcher: watcher,
         })
     }
 
     /// Puts the next bookmark off: something was sent.
     pub fn sent(&mut self) {
-        self.quiet_at = Instant::now() + QUIET;
+        self.lull.sent();
     }
 
     /// The next thing to deal with. Nothing is lost when the call is given up.
@@ -105,23 +143,20 @@ impl Feed {
             if let Some(event) = self.backlog.pop_front() {
                 return Ok(Step::Event(Arc::new(event)));
             }
-            tokio::select! {
-                biased;
-                () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
-                event = self.live.recv() => match event {
-                    Ok(event) => return Ok(Step::Event(event)),
-                    Err(RecvError::Lagged(_)) => self.lagged = true,
-                    Err(RecvError::Closed) => return Err(ApiError::Stopping),
-                },
-                name = changed(&mut self.changes) => return match name {
-                    Ok(name) => Ok(Step::Changed(name)),
-                    Err(RecvError::Lagged(_)) => Ok(Step::AllChanged),
-                    Err(RecvError::Closed) => Err(ApiError::Stopping),
-                },
-                () = sleep_until(self.quiet_at) => {
-                    self.sent();
-                    return Ok(Step::Quiet);
+            let next = async {
+                tokio::select! {
+                    biased;
+                    event = self.live.recv() => event.map(Step::Event),
+                    name = changed(&mut self.changes) => match name {
+                        Err(RecvError::Lagged(_)) => Ok(Step::AllChanged),
+                        name => name.map(Step::Changed),
+                    },
                 }
+            };
+            match self.lull.or(next).await?.unwrap_or(Ok(Step::Quiet)) {
+                Ok(step) => return Ok(step),
+                Err(RecvError::Lagged(_)) => self.lagged = true,
+                Err(RecvError::Closed) => return Err(ApiError::Stopping),
             }
         }
     }
