@@ -11,10 +11,7 @@ use quorate_core::{
     types::{Duration, Epoch, Features, NodeName, Now, Path, Revision, SessionId, service::LossTimes},
 };
 use quorate_values::Usage;
-use tokio::sync::{broadcast, mpsc};
-
-/// Most replies to one request: its answer, a grant, and the end of it.
-const REPLIES: usize = 4;
+use tokio::sync::{broadcast, mpsc, oneshot};
 
 /// Up to where the state is committed here.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -27,33 +24,55 @@ pub struct Committed {
     pub served: bool,
 }
 
-/// The way back to who asks.
-pub(super) type Line = mpsc::Sender<Reply>;
+/// The way back to who asks, for one reply. A reply that is not the last one brings the way for the next.
+#[derive(Debug)]
+pub(super) struct Line(oneshot::Sender<(Reply, Option<Replies>)>);
+
+#[derive(Debug)]
+struct Replies(oneshot::Receiver<(Reply, Option<Replies>)>);
+
+fn line() -> (Line, Replies) {
+    let (line, replies) = oneshot::channel();
+    (Line(line), Replies(replies))
+}
+
+impl Line {
+    /// Sends a reply. Returns the line for the next one.
+    pub(super) fn reply(self, reply: Reply, last: bool) -> Option<Self> {
+        let (next, replies) = (!last).then(line).unzip();
+        // Who no longer waits says so itself.
+        let _ = self.0.send((reply, replies));
+        next
+    }
+}
 
 /// A request under way. Nobody waits for it any more when this is dropped; it may be carried out all the same.
 #[derive(Debug)]
 pub struct Call {
     ticket: u64,
-    replies: mpsc::Receiver<Reply>,
+    /// None after the last reply.
+    replies: Option<Replies>,
     forgotten: mpsc::UnboundedSender<u64>,
 }
 
 impl Call {
     pub(super) fn new(ticket: u64, forgotten: mpsc::UnboundedSender<u64>) -> (Line, Self) {
-        let (line, replies) = mpsc::channel(REPLIES);
-        (line, Self { ticket, replies, forgotten })
+        let (line, replies) = line();
+        (line, Self { ticket, replies: Some(replies), forgotten })
     }
 
-    /// The next reply; none after the last, and when the agent stops.
+    /// The next reply; none after the last, and when the agent stops. Nothing is lost when the wait is given up.
     pub async fn next(&mut self) -> Option<Reply> {
-        self.replies.recv().await
+        let (reply, replies) = (&mut self.replies.as_mut()?.0).await.ok().unzip();
+        self.replies = replies.flatten();
+        reply
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
-        // After the last reply the driver has forgotten it already; or it may be gone, and everything with it.
-        if !self.replies.is_closed() {
+        // After the last reply the driver has forgotten it already.
+        if self.replies.is_some() {
             let _ = self.forgotten.send(self.ticket);
         }
     }

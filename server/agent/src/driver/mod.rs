@@ -30,6 +30,7 @@ mod writer;
 
 use std::{
     collections::{BTreeSet, HashMap},
+    pin::pin,
     sync::{Arc, atomic::AtomicU64},
 };
 
@@ -64,7 +65,7 @@ use self::{
     timers::Timers,
 };
 use crate::{
-    clock::{Clock, wall},
+    clock::{Alarm, Clock, wall},
     consensus::{Council, Happened, Reply, Served},
     metrics::Metrics,
     problems::Problems,
@@ -241,6 +242,8 @@ impl<T: Connections> Driver<T> {
     /// Runs until the node has left the cluster, or `cancel`.
     pub async fn run(mut self, cancel: CancellationToken) -> Ended {
         self.handle(Event::Start);
+        // Both outlive a round: to register them anew would cost more than many an event.
+        let (mut cancelled, mut alarm) = (pin!(cancel.cancelled()), Alarm::default());
         let ended = loop {
             if let Departure::Departed { confirmed } = *self.departure.borrow() {
                 break Ended::Departed { confirmed };
@@ -258,8 +261,8 @@ impl<T: Connections> Driver<T> {
             }
             let due = self.timers.next();
             tokio::select! {
-                () = cancel.cancelled() => break Ended::Cancelled,
-                () = self.clock.until(due) => self.fire(),
+                () = &mut cancelled => break Ended::Cancelled,
+                () = alarm.until(&self.clock, due) => self.fire(),
                 event = self.transport.next() => self.handle(event),
                 told = self.keep.next() => match told {
                     Told::Persisted(number) => self.handle(Event::Persisted { number }),
@@ -423,12 +426,8 @@ impl<T: Connections> Driver<T> {
                 }
             }
             Effect::Coordinated { ticket, reply, last } => {
-                // A line has room for all replies that a request can have.
-                if let Some(line) = self.lines.get(&ticket) {
-                    let _ = line.try_send(reply);
-                }
-                if last {
-                    self.lines.remove(&ticket);
+                if let Some(next) = self.lines.remove(&ticket).and_then(|line| line.reply(reply, last)) {
+                    self.lines.insert(ticket, next);
                 }
             }
             Effect::Outdated { newest } => self.unfit = Some(Ended::Outdated { newest }),
