@@ -29,7 +29,6 @@ use quorate_proto::{
         recovery_service_server::RecoveryService,
     },
 };
-use tokio::time::sleep;
 use tonic::{Request, Response, Status, Streaming};
 
 use self::watch::RecoveryWatch;
@@ -45,8 +44,6 @@ use crate::{definition, services::metadata};
 
 /// How long the agent tries to reach the primary.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// Time between two tries.
-const PAUSE: Duration = Duration::from_millis(50);
 /// How often a change is tried when other clients make changes at the same time.
 const TRIES: usize = 5;
 /// Most names in a question.
@@ -64,10 +61,7 @@ impl Recoveries {
                 if let Some(answered) = self.0.handle.recovery(asked.clone()).await? {
                     return Ok(answered);
                 }
-                tokio::select! {
-                    () = self.0.stopping.cancelled() => return Err(ApiError::Stopping),
-                    () = sleep(PAUSE) => {}
-                }
+                self.0.pause().await?;
             }
         });
         answered.await.unwrap_or(Err(ApiError::QuorumLost))
