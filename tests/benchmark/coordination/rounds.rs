@@ -8,7 +8,11 @@ use std::{
 
 use futures_util::future::try_join_all;
 use quorate_tests::{Cli, Following};
-use tokio::{sync::Barrier, task::JoinSet, time::sleep};
+use tokio::{
+    sync::{Barrier, mpsc},
+    task::JoinSet,
+    time::sleep,
+};
 
 use super::group::{Client, Group, Party, Watch};
 
@@ -122,27 +126,25 @@ pub(super) async fn fan_out(group: &Group, watchers: usize, rounds: usize) -> Re
     writer.bind(path, "0").await?;
     let connections: Vec<_> = (0..10).map(|n| group.connect(n)).collect::<Result<_, _>>()?;
     let opened = (0..watchers).map(|n| connections[n % connections.len()].watch(path));
-    let mut watches = try_join_all(opened).await?;
-    let wait = |mut watch: Watch| async move {
-        next_change(&mut watch).await?;
-        Ok::<_, String>((watch, Instant::now()))
-    };
-    let mut taken = Vec::new();
-    for round in 0..rounds {
-        // A task each, as they would be apart.
-        let tasks: Vec<_> = watches.drain(..).map(|watch| tokio::spawn(wait(watch))).collect();
-        let told = try_join_all(tasks);
-        let change = async {
-            let start = Instant::now();
-            writer.change(path, &round.to_string()).await.map(|()| start)
-        };
-        let (told, start) = tokio::join!(told, change);
-        let told: Result<Vec<(Watch, Instant)>, String> = told.map_err(|why| why.to_string())?.into_iter().collect();
-        let (told, start) = (told?, start?);
-        let last = told.iter().map(|(_, at)| *at).max().unwrap_or(start);
-        watches.extend(told.into_iter().map(|(watch, _)| watch));
-        taken.push((last - start).as_secs_f64());
+    let (tell, mut told) = mpsc::unbounded_channel();
+    // A task each, as they would be apart. They outlive the rounds: to start them is not part of the time.
+    let mut tasks = JoinSet::new();
+    for mut watch in try_join_all(opened).await? {
+        let tell = tell.clone();
+        tasks.spawn(async move { while tell.send(next_change(&mut watch).await.map(|_| Instant::now())).is_ok() {} });
     }
+    let mut taken = Vec::new();
+    // The first round shows that all tasks are waiting.
+    for round in 0..=rounds {
+        let start = Instant::now();
+        writer.change(path, &round.to_string()).await?;
+        let mut last = start;
+        for _ in 0..watchers {
+            last = last.max(told.recv().await.ok_or("the watchers have ended")??);
+        }
+        taken.extend((round > 0).then(|| (last - start).as_secs_f64()));
+    }
+    tasks.shutdown().await;
     writer.unbind(path).await?;
     Ok(taken)
 }
