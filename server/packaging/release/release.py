@@ -145,8 +145,8 @@ def release() -> None:
         prepare(tree, version)
         if not programs:
             # The target folder of the checkout has the compiled dependencies.
-            make(tree, "static-programs", f"CARGO_TARGET_DIR={target}")
-            programs = target / f"{platform.machine()}-unknown-linux-musl/dist"
+            make(tree, "trained-programs", f"CARGO_TARGET_DIR={target}")
+            programs = target / f"{platform.machine()}-unknown-linux-musl/trained"
             if checks_programs:
                 artifacts.check_programs(programs, version)
         files = tree.parent / "files"
