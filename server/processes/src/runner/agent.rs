@@ -24,6 +24,7 @@ impl Machine {
         }
         self.agent = Agent { connection: Some(connection), number, awaited: false, missed_at: None, bye: false };
         self.say_again();
+        self.tell_failure();
     }
 
     pub(super) fn on_disconnected(&mut self, number: u64) {

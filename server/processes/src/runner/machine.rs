@@ -66,6 +66,8 @@ pub(super) struct Machine {
     pub(super) kept: bool,
     pub(super) frozen: Option<Frozen>,
     pub(super) ready: bool,
+    /// The service has reported a failure, and no agent was told yet.
+    untold_failure: bool,
     pub(super) exit: Option<Exit>,
     /// Whether the stop command has something to undo.
     pub(super) undo: bool,
@@ -99,6 +101,7 @@ impl Machine {
             kept: false,
             frozen: None,
             ready: false,
+            untold_failure: false,
             exit: None,
             undo: !says_begun,
             look_at: None,
@@ -193,8 +196,8 @@ impl Machine {
     fn on_notice(&mut self, notice: Notice) {
         match notice {
             Notice::Unwell => {
-                let why = "the service reported a failure (WATCHDOG=trigger)".to_owned();
-                return self.tell(Event::Monitor(Health::Failed(why)));
+                self.untold_failure = true;
+                return self.tell_failure();
             }
             Notice::WatchdogEvery(every) => self.launch.program.watchdog = Some(every).filter(|every| !every.is_zero()),
             Notice::MainPid(pid) => return self.on_main_process(pid),
@@ -217,6 +220,14 @@ impl Machine {
         self.tell(Event::Notify(notice));
         if is_first {
             self.on_ready();
+        }
+    }
+
+    /// A service reports its failure only once, so the report waits for an agent.
+    pub(super) fn tell_failure(&mut self) {
+        if let Some(connection) = self.agent.connection().filter(|_| self.untold_failure) {
+            let why = "the service reported a failure (WATCHDOG=trigger)".to_owned();
+            self.untold_failure = !connection.say(&Report::Event(Event::Monitor(Health::Failed(why))));
         }
     }
 

@@ -186,6 +186,21 @@ async fn a_daemon_sets_its_watchdog_and_pulls_it() {
     live.stop().await;
 }
 
+#[tokio::test]
+async fn a_failure_that_a_daemon_reports_while_no_agent_is_there_reaches_the_next_one() {
+    let place = Place::new();
+    let script =
+        r#"until [ -e go ]; do sleep 0.05; done; "$TOOL" notify WATCHDOG=trigger; echo 1 >said; exec sleep 1000"#;
+    let mut program = place.daemon(script);
+    program.orphan = Orphan::CarryOn;
+    drop(place.launch(program, Right::Forever).await);
+    fs::write(place.file("go"), "").unwrap();
+    place.number("said").await;
+    let mut live = place.adopt().await;
+    live.event(Event::Monitor(Health::Failed("the service reported a failure (WATCHDOG=trigger)".into()))).await;
+    live.stop().await;
+}
+
 /// An operator removes a data folder and starts the agent again, while a service of before has not ended yet.
 #[tokio::test]
 async fn a_runner_whose_folder_was_replaced_leaves_the_new_one_alone() {
