@@ -20,8 +20,9 @@ use std::{
 use anyhow::{Context, Result};
 use base64::{Engine, prelude::BASE64_STANDARD_NO_PAD};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use futures_util::StreamExt;
 use http::{HeaderMap, HeaderValue, Request, Response};
-use http_body_util::{BodyExt, combinators::UnsyncBoxBody};
+use http_body_util::{BodyExt, BodyStream, StreamBody, combinators::UnsyncBoxBody};
 use hyper::{
     body::{Frame, Incoming},
     server::conn::http2,
@@ -32,6 +33,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo},
 };
 use prost::Message;
+use quorate_proto::v1::StreamCallsResponse;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::Notify,
@@ -129,7 +131,7 @@ async fn serve(stream: TcpStream, way: Arc<Way>) {
 }
 
 /// Carries a request to the agent, and its answer back.
-async fn carried(mut request: Request<Incoming>, way: &Way, cut: &Notify) -> Response<Body> {
+async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notify>) -> Response<Body> {
     let path = request.uri().path().to_owned();
     let method = path.rsplit('/').next().unwrap_or_default().to_owned();
     let uri = format!("http://{}{path}", way.agent);
@@ -147,8 +149,13 @@ async fn carried(mut request: Request<Incoming>, way: &Way, cut: &Notify) -> Res
         let _ = answer.into_body().collect().await;
         return gone(cut).await;
     }
+    let answer = if method == "StreamCalls" {
+        answer.map(|body| lossy(body, Arc::clone(way), Arc::clone(cut)))
+    } else {
+        answer.map(BodyExt::boxed_unsync)
+    };
     if !way.newer.load(Ordering::Relaxed) {
-        return answer.map(BodyExt::boxed_unsync);
+        return answer;
     }
     let (mut head, body) = answer.into_parts();
     rename_reason(&mut head.headers);
@@ -164,6 +171,27 @@ async fn carried(mut request: Request<Incoming>, way: &Way, cut: &Notify) -> Res
         },
     });
     Response::from_parts(head, body.boxed_unsync())
+}
+
+/// The answers on a stream of calls, up to one that is to be lost. They are small, and come one at a time: each is a frame.
+fn lossy(body: Incoming, way: Arc<Way>, cut: Arc<Notify>) -> Body {
+    let frames = BodyStream::new(body).then(move |frame| {
+        let method = frame.as_ref().ok().and_then(Frame::data_ref).and_then(|data| answered(data));
+        let cut = method.filter(|method| locked(&way.lost).remove(method)).map(|_| Arc::clone(&cut));
+        async move {
+            if let Some(cut) = cut {
+                gone(&cut).await;
+            }
+            frame
+        }
+    });
+    StreamBody::new(frames).boxed_unsync()
+}
+
+/// The method that a message of `StreamCalls` answers.
+fn answered(message: &[u8]) -> Option<String> {
+    let call = StreamCallsResponse::decode(message.get(5..)?).ok()?.call?;
+    Some(format!("{call:?}").split_once('(')?.0.to_owned())
 }
 
 /// Cuts the connection; there is no answer.
