@@ -25,7 +25,7 @@ async fn channel(agent: &Agent) -> Channel {
     Channel::from_shared(format!("http://{}", agent.api())).unwrap().connect().await.unwrap()
 }
 
-fn reason(status: &Status) -> String {
+pub(crate) fn reason(status: &Status) -> String {
     let info = status.get_details_error_info().unwrap_or_else(|| panic!("no ErrorInfo in {status:?}"));
     info.reason
 }

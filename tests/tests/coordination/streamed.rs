@@ -11,7 +11,8 @@ use quorate_tests::{Agent, Cluster, LIMIT, Plan, wait_until};
 use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tonic::{Code, Request, Status, Streaming};
-use tonic_types::StatusExt;
+
+use crate::grants::reason;
 
 async fn single() -> Cluster {
     let cluster = Plan::new(1).quorate().form().await;
@@ -37,10 +38,6 @@ async fn stream(agent: &Agent, requests: Vec<StreamCallsRequest>) -> Streaming<S
 
 async fn next(responses: &mut Streaming<StreamCallsResponse>) -> Result<Answer, Status> {
     Ok(timeout(LIMIT, responses.message()).await.unwrap()?.unwrap().call.unwrap())
-}
-
-fn reason(status: &Status) -> String {
-    status.get_details_error_info().unwrap_or_else(|| panic!("no ErrorInfo in {status:?}")).reason
 }
 
 fn put(path: &str) -> StreamCallsRequest {

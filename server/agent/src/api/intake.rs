@@ -115,16 +115,14 @@ where
     }
 }
 
-/// What the library says of a request that is no message of the schema, it says without a reason, and calls it a fault of
-/// the agent.
 fn with_reason(response: Response<Body>) -> Response<Body> {
-    match Status::from_header_map(response.headers()) {
-        Some(status) if status.code() == Code::Internal && status.details().is_empty() => {
-            let problem = format!("cannot be read: {}", status.message());
-            Status::from(ApiError::bad_request("request", problem)).into_http()
-        }
-        _ => response,
-    }
+    Status::from_header_map(response.headers()).as_ref().and_then(unreadable).map_or(response, Status::into_http)
+}
+
+/// The typed error for a request that is no message of the schema. The library reports that without a reason, as a fault of the agent.
+pub(super) fn unreadable(status: &Status) -> Option<Status> {
+    (status.code() == Code::Internal && status.details().is_empty())
+        .then(|| ApiError::bad_request("request", format!("cannot be read: {}", status.message())).into())
 }
 
 /// The room that all requests share.

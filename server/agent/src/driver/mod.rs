@@ -242,7 +242,7 @@ impl<T: Connections> Driver<T> {
     /// Runs until the node has left the cluster, or `cancel`.
     pub async fn run(mut self, cancel: CancellationToken) -> Ended {
         self.handle(Event::Start);
-        // Both outlive a round: to register them anew would cost more than many an event.
+        // Both stay registered with the runtime, so the loop does not register them again for each event.
         let (mut cancelled, mut alarm) = (pin!(cancel.cancelled()), Alarm::default());
         let ended = loop {
             if let Departure::Departed { confirmed } = *self.departure.borrow() {

@@ -9,10 +9,11 @@ use quorate_proto::v1::{
     lock_service_server::LockService, name_service_server::NameService, stream_calls_request::Call,
     stream_calls_response::Call as Answer, value_service_server::ValueService,
 };
-use tonic::{Code, Request, Response, Status, Streaming, metadata::MetadataMap};
+use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 
 use super::{
     barrier::Barriers,
+    intake::unreadable,
     lock::Locks,
     name::Names,
     shared::{context::Context, deadline::within, error::ApiError, request::span},
@@ -96,19 +97,11 @@ impl CallService for CallStreams {
             let stopping = &caller.context.stopping;
             let mut requests = std::pin::pin!(requests.take_until(stopping.cancelled()));
             while let Some(request) = requests.next().await {
-                yield caller.answer(request.map_err(unreadable)?).await?;
+                yield caller.answer(request.map_err(|why| unreadable(&why).unwrap_or(why))?).await?;
             }
             if stopping.is_cancelled() {
                 Err(ApiError::Stopping)?;
             }
         })))
-    }
-}
-
-/// The library reports a request that is no message of the schema as a fault of the agent.
-fn unreadable(status: Status) -> Status {
-    match status.code() {
-        Code::Internal => ApiError::bad_request("request", format!("cannot be read: {}", status.message())).into(),
-        _ => status,
     }
 }
