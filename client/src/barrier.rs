@@ -2,7 +2,6 @@
 
 use quorate_proto::v1;
 
-use crate::attempt::Attempt;
 use crate::client::Client;
 use crate::error::Error;
 use crate::request::request_id;
@@ -36,7 +35,7 @@ impl Session {
         let request = v1::EnterBarrierRequest { session: self.token.to_string(), request_id: String::new(), ..request };
         let request_id = self.pending.id(&path, Some(&request));
         let message = v1::EnterBarrierRequest { request_id, ..request };
-        let entered = self.client.wait(message, Attempt::enter_barrier).await;
+        let entered = self.client.wait_by(|a| a.enter_barrier(&message)).await;
         self.pending.settle(&path, false, &entered);
         place.settle();
         entered
@@ -50,7 +49,7 @@ impl Session {
     pub async fn leave_barrier(&self, path: &str) -> Result<v1::LeaveBarrierResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::LeaveBarrierRequest { session, path: path.clone(), request_id: self.pending.id(&path, None) };
-        let left = self.client.wait(message, Attempt::leave_barrier).await;
+        let left = self.client.wait_by(|a| a.leave_barrier(&message)).await;
         self.pending.settle(&path, true, &left);
         left
     }

@@ -329,6 +329,22 @@ impl Client {
         self.ask_within(Limits::NONE, message, call).await.result
     }
 
+    /// As [`Self::ask`], for a call that makes its own request.
+    pub(crate) async fn ask_by<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
+    where
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.pool.call(Safety::Idempotent, self.pool.limits(self.call_timeout), call).await.result
+    }
+
+    /// As [`Self::wait`], for a call that makes its own request.
+    pub(crate) async fn wait_by<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
+    where
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.pool.call(Safety::Idempotent, Limits::NONE, call).await.result
+    }
+
     /// Reads all pages of a listing. `list` asks for the page of the given size and token.
     pub(crate) async fn pages<P, F, Fut>(&self, list: F) -> Result<P, Error>
     where

@@ -210,6 +210,11 @@ impl Cause {
     }
 }
 
+/// The failure of a call whose stream ended before the response.
+pub(crate) fn stream_ended() -> Status {
+    Status::unavailable(Cause::Ended.to_string())
+}
+
 /// What an error says, without the number that the operating system has for it.
 fn plain_text(error: &(dyn StdError + 'static)) -> String {
     let text = error.to_string();

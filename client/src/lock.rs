@@ -41,8 +41,8 @@ impl Session {
         };
         let message = v1::AcquireLockRequest { session, claim: Some(claim), request_id: request_id() };
         let place = Place::new(self, &path, Queue::Lock(Some(message.clone())), turn);
-        let call = Attempt::acquire_lock;
-        let answer = if patient { self.client.wait(message, call).await } else { self.client.ask(message, call).await };
+        let call = |attempt: Attempt| attempt.acquire_lock(&message);
+        let answer = if patient { self.client.wait_by(call).await } else { self.client.ask_by(call).await };
         match answer {
             Ok(answer) => Ok((place, answer)),
             Err(error) => {
@@ -62,7 +62,7 @@ impl Session {
     pub async fn release(&self, path: &str) -> Result<v1::ReleaseLockResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::ReleaseLockRequest { session, path, token: None, request_id: request_id() };
-        self.client.ask(message, Attempt::release_lock).await
+        self.client.ask_by(|a| a.release_lock(&message)).await
     }
 }
 

@@ -2,7 +2,6 @@
 
 use quorate_proto::v1;
 
-use crate::attempt::Attempt;
 use crate::client::Client;
 use crate::error::{Error, OptionsError};
 use crate::request::request_id;
@@ -25,7 +24,7 @@ impl Session {
     /// As [`bind`](Self::bind), with one more reason: `NAME_CHANGED`.
     pub async fn bind_name(&self, request: v1::BindNameRequest) -> Result<v1::BindNameResponse, Error> {
         let message = v1::BindNameRequest { session: self.token.to_string(), request_id: request_id(), ..request };
-        self.client.ask(message, Attempt::bind_name).await
+        self.client.ask_by(|a| a.bind_name(&message)).await
     }
 
     /// Removes a binding of the session.
@@ -35,7 +34,7 @@ impl Session {
     pub async fn unbind(&self, path: &str) -> Result<v1::UnbindNameResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::UnbindNameRequest { session, path, expected_revision: None, request_id: request_id() };
-        self.client.ask(message, Attempt::unbind_name).await
+        self.client.ask_by(|a| a.unbind_name(&message)).await
     }
 }
 

@@ -16,7 +16,7 @@ use quorate_proto::v1;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
-use tonic::{Response, Status};
+use tonic::Response;
 
 use self::clock::Moment;
 use self::keep::{Keeper, Standing};
@@ -24,7 +24,7 @@ pub use self::options::SessionOptions;
 use self::pending::Pending;
 use self::turns::Turns;
 use crate::client::Client;
-use crate::error::Error;
+use crate::error::{Error, stream_ended};
 use crate::request::request_id;
 
 /// After a suspension of the machine, timers are late by as long; the clock is looked at this often at least.
@@ -111,7 +111,7 @@ impl Client {
             .ask(sign, |a, r| async move {
                 let mut answers = a.sessions().keep_alive(r.map(|sign| once(ready(sign)))).await?.into_inner();
                 let answer = answers.message().await?;
-                answer.map(Response::new).ok_or_else(|| Status::unavailable("the stream was ended"))
+                answer.map(Response::new).ok_or_else(stream_ended)
             })
             .await?;
         let ttl = kept.ttl.and_then(|ttl| ttl.try_into().ok()).unwrap_or_default();

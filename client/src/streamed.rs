@@ -14,9 +14,10 @@ use quorate_proto::v1::stream_calls_request::Call;
 use quorate_proto::v1::stream_calls_response::Call as Answer;
 use quorate_proto::v1::{self, StreamCallsRequest, StreamCallsResponse};
 use tokio::sync::mpsc;
-use tonic::{Code, Request, Response, Status, Streaming};
+use tonic::{Code, Response, Status, Streaming};
 
 use crate::attempt::Attempt;
+use crate::error::stream_ended;
 
 /// Most unused streams that a connection keeps.
 const IDLE: usize = 64;
@@ -62,7 +63,6 @@ impl Attempt {
     }
 
     async fn exchange(&self, call: Call) -> Result<Option<Answer>, Status> {
-        let ended = || Status::unavailable("the stream was ended");
         let timeout = self.timeout().and_then(|timeout| timeout.try_into().ok());
         let request = StreamCallsRequest { timeout, call: Some(call) };
         let mut stream = match self.streams.take() {
@@ -73,7 +73,7 @@ impl Attempt {
             }
             None => Box::pin(self.open(request)).await?,
         };
-        let response = stream.responses.message().await?.ok_or_else(ended)?;
+        let response = stream.responses.message().await?.ok_or_else(stream_ended)?;
         self.streams.keep(stream);
         Ok(response.call)
     }
@@ -93,16 +93,16 @@ impl Attempt {
 macro_rules! streamed {
     ($($stub:ident.$function:ident: $method:ident($request:ident) -> $response:ident;)*) => {
         impl Attempt {$(
-            pub(crate) async fn $function(self, request: Request<v1::$request>) -> Result<Response<v1::$response>, Status> {
-                if self.may_stream(request.get_ref()) {
-                    match self.exchange(Call::$method(request.get_ref().clone())).await {
+            pub(crate) async fn $function(self, message: &v1::$request) -> Result<Response<v1::$response>, Status> {
+                if self.may_stream(message) {
+                    match self.exchange(Call::$method(message.clone())).await {
                         Ok(Some(Answer::$method(response))) => return Ok(Response::new(response)),
                         Ok(_) => return Err(Status::internal("the agent sent the response of another method")),
                         Err(status) if status.code() != Code::Unimplemented => return Err(status),
                         Err(_) => self.streams.are_unknown.store(true, Ordering::Relaxed),
                     }
                 }
-                Box::pin(self.$stub().$function(request)).await
+                Box::pin(async { self.$stub().$function(self.request(message.clone())).await }).await
             }
         )*}
     };

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use quorate_proto::v1::{self, value_condition::Condition};
 
-use crate::attempt::Attempt;
 use crate::client::Client;
 use crate::error::{Error, OptionsError};
 use crate::held::Held;
@@ -44,7 +43,7 @@ impl Client {
     ) -> Result<v1::PutValueResponse, Error> {
         let (path, value) = (path.to_owned(), value.into());
         let message = v1::PutValueRequest { path, value, conditions, request_id: request_id() };
-        self.ask(message, Attempt::put_value).await
+        self.ask_by(|a| a.put_value(&message)).await
     }
 
     /// Deletes a durable value; the answer says whether there was one.
@@ -53,7 +52,7 @@ impl Client {
     pub async fn delete_value(&self, path: &str) -> Result<v1::DeleteValueResponse, Error> {
         let message =
             v1::DeleteValueRequest { path: path.to_owned(), conditions: Vec::new(), request_id: request_id() };
-        self.ask(message, Attempt::delete_value).await
+        self.ask_by(|a| a.delete_value(&message)).await
     }
 
     /// Sets and deletes several values: all of them, when all conditions hold, or none. The request id is filled in here.
@@ -61,7 +60,7 @@ impl Client {
     /// As [`put_value_if`](Self::put_value_if).
     pub async fn change_values(&self, request: v1::ChangeValuesRequest) -> Result<v1::ChangeValuesResponse, Error> {
         let message = v1::ChangeValuesRequest { request_id: request_id(), ..request };
-        self.ask(message, Attempt::change_values).await
+        self.ask_by(|a| a.change_values(&message)).await
     }
 
     /// The values of all paths that begin with a text, in the order of the paths; all pages as one answer.

@@ -10,7 +10,7 @@ use tonic::{Status, Streaming};
 
 use super::clock::Moment;
 use crate::attempt::Attempt;
-use crate::error::{Cause, Error};
+use crate::error::{Cause, Error, stream_ended};
 use crate::pool::Pool;
 
 /// The state of a session.
@@ -93,21 +93,20 @@ impl Keeper {
     /// One sign of life, answered.
     async fn beat(&self, pulse: &mut Option<Pulse>, attempt: impl Fn() -> Attempt) -> Result<(), Status> {
         let sign = KeepAliveRequest { session: self.session.clone() };
-        let ended = || Status::unavailable("the stream was ended");
         let pulse = match pulse {
             Some(open) => {
-                open.signs.send(sign).await.map_err(|_| ended())?;
+                open.signs.send(sign).await.map_err(|_| stream_ended())?;
                 open
             }
             None => {
                 let (signs, mut receiver) = mpsc::channel(1);
-                signs.try_send(sign).map_err(|_| ended())?;
+                signs.try_send(sign).map_err(|_| stream_ended())?;
                 let attempt = attempt();
                 let request = attempt.request(poll_fn(move |cx| receiver.poll_recv(cx)));
                 let answers = attempt.sessions().keep_alive(request).await?.into_inner();
                 pulse.insert(Pulse { signs, answers })
             }
         };
-        pulse.answers.message().await?.map(drop).ok_or_else(ended)
+        pulse.answers.message().await?.map(drop).ok_or_else(stream_ended)
     }
 }

@@ -5,10 +5,8 @@ use std::time::Duration;
 use quorate_proto::v1;
 use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
-use tonic::{Request, Response, Status};
 
 use super::turns::Turn;
-use crate::attempt::Attempt;
 use crate::error::Error;
 use crate::reason::Reason;
 use crate::session::Session;
@@ -103,10 +101,10 @@ impl Session {
         let left = self.give_back(path, queue).await;
         match queue {
             Queue::Lock(Some(request)) if is_unknown(&left) => {
-                self.settle(request, Attempt::acquire_lock).await;
+                repeat(self.client.wait_by(|a| a.acquire_lock(request))).await;
             }
             Queue::Election(Some(request)) if is_unknown(&left) => {
-                self.settle(request, |a, r| async move { a.elections().campaign(r).await }).await;
+                repeat(self.client.wait(request.clone(), |a, r| async move { a.elections().campaign(r).await })).await;
             }
             _ => return left,
         }
@@ -124,17 +122,12 @@ impl Session {
             }
         }
     }
+}
 
-    /// An agent that is silent may have a request that the cluster does not know, and pass it on later. Made again, it is known: then it
-    /// is carried out once, now.
-    async fn settle<M, T, F, Fut>(&self, request: &M, call: F)
-    where
-        M: Clone,
-        F: Fn(Attempt, Request<M>) -> Fut,
-        Fut: Future<Output = Result<Response<T>, Status>>,
-    {
-        let _ = timeout(AGAIN, self.client.wait(request.clone(), call)).await;
-    }
+/// An agent that is silent may have a request that the cluster does not know, and pass it on later. Made again, it is known: then it
+/// is carried out once, now.
+async fn repeat(request: impl Future) {
+    let _ = timeout(AGAIN, request).await;
 }
 
 /// Whether the session neither had it nor queued for it.

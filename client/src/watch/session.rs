@@ -3,8 +3,10 @@
 //! The states are connected and cut off (`outage`); a message ends an outage, a failed stream begins one.
 
 use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use futures_util::{FutureExt, StreamExt};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep, timeout_at};
 use tonic::{Response, Status, Streaming};
@@ -42,6 +44,8 @@ pub(super) struct Inbound<M> {
     stream: Streaming<M>,
     /// Moved on with each message, which costs less than a new timer.
     silence: Pin<Box<Sleep>>,
+    /// Whether the wait for the next message has begun.
+    is_waiting: bool,
 }
 
 impl Session {
@@ -74,7 +78,8 @@ impl Session {
                 Ok(Ok(answer)) => {
                     let stream = answer.into_inner();
                     let silence = Box::pin(sleep(Duration::ZERO));
-                    return Ok(Inbound { index: step.index, generation, opened: Instant::now(), stream, silence });
+                    let (index, opened) = (step.index, Instant::now());
+                    return Ok(Inbound { index, generation, opened, stream, silence, is_waiting: false });
                 }
                 Ok(Err(status)) => self.note(step.index, self.pool.cause(step.index, &status))?,
                 Err(_) => {
@@ -86,20 +91,22 @@ impl Session {
     }
 
     /// The next message, or why there will be none.
-    pub(super) async fn next<M>(&mut self, inbound: &mut Inbound<M>) -> Result<M, Cause> {
-        let idle = self.options.idle_timeout;
-        inbound.silence.as_mut().reset(self.patience(idle));
-        tokio::select! {
-            biased;
-            message = inbound.stream.message() => match message {
-                Ok(message) => message.ok_or(Cause::Ended),
-                Err(status) => Err(self.pool.cause(inbound.index, &status)),
-            },
-            () = &mut inbound.silence => {
-                self.pool.renew(inbound.index, inbound.generation);
-                Err(Cause::Silent(idle))
-            }
+    pub(super) fn poll_next<M>(&self, inbound: &mut Inbound<M>, cx: &mut Context<'_>) -> Poll<Result<M, Cause>> {
+        if let Poll::Ready(message) = inbound.stream.poll_next_unpin(cx) {
+            inbound.is_waiting = false;
+            return Poll::Ready(match message {
+                Some(Ok(message)) => Ok(message),
+                Some(Err(status)) => Err(self.pool.cause(inbound.index, &status)),
+                None => Err(Cause::Ended),
+            });
         }
+        let idle = self.options.idle_timeout;
+        if !std::mem::replace(&mut inbound.is_waiting, true) {
+            inbound.silence.as_mut().reset(self.patience(idle));
+        }
+        ready!(inbound.silence.poll_unpin(cx));
+        self.pool.renew(inbound.index, inbound.generation);
+        Poll::Ready(Err(Cause::Silent(idle)))
     }
 
     /// Takes note of a message.
