@@ -46,11 +46,14 @@ impl Caller {
     }
 
     fn route(&self, call: Call) -> BoxFuture<'_, Result<Answer, Status>> {
+        // Only this method asks where a call comes from: it may open a session.
+        let from = if matches!(call, Call::EnterBarrier(_)) { self.from.clone() } else { Extensions::new() };
         macro_rules! route {
             ($($method:ident => $service:literal, $server:ident::$function:ident;)*) => {
                 match call {$(
                     Call::$method(message) => Box::pin(async move {
-                        let (server, request) = ($server(Arc::clone(&self.context)), self.request(message));
+                        let server = $server(Arc::clone(&self.context));
+                        let request = Request::from_parts(MetadataMap::new(), from, message);
                         let path = concat!("/quorate.v1.", $service, "/", stringify!($method));
                         self.permitted(path, server.$function(request)).await.map(Answer::$method)
                     }),
@@ -68,10 +71,6 @@ impl Caller {
             DeleteValue => "ValueService", Values::delete_value;
             ChangeValues => "ValueService", Values::change_values;
         }
-    }
-
-    fn request<M>(&self, message: M) -> Request<M> {
-        Request::from_parts(MetadataMap::new(), self.from.clone(), message)
     }
 
     /// Executes a call under the access rules of this moment, as the method at this path (A1).
