@@ -15,6 +15,7 @@ mod request;
 
 use std::{io, sync::Arc, time::Duration};
 
+use futures_util::FutureExt;
 use quorate_consensus::{Consensus, DiskUse, Error, Event, NodeId, OpenError, Options, State, Voter as Member};
 use quorate_core::{
     database::{Database, Rules},
@@ -219,10 +220,9 @@ impl Council {
     /// The same where the answer comes from elsewhere, in its own time.
     pub fn answer(&self, to: NodeName, number: u64, answer: impl Future<Output = Vec<u8>> + Send + 'static) {
         let tell = self.served.0.clone();
-        self.runtime.spawn(async move {
-            let body = answer.await;
+        self.runtime.spawn(answer.then(move |body| async move {
             let _ = tell.send(Served { to, number, body }).await;
-        });
+        }));
     }
 
     /// Serves a request of this node's own.
@@ -233,10 +233,8 @@ impl Council {
 
     /// The same where the answer comes from elsewhere, in its own time.
     pub fn answer_here(&self, reply: oneshot::Sender<Reply>, answer: impl Future<Output = Vec<u8>> + Send + 'static) {
-        self.runtime.spawn(async move {
-            // Who no longer waits for the answer is not missed.
-            let _ = reply.send(Ok(answer.await));
-        });
+        // Who no longer waits for the answer is not missed.
+        self.runtime.spawn(answer.map(|body| reply.send(Ok(body))));
     }
 
     /// Waits for the next thing that happens.

@@ -1,5 +1,6 @@
 //! Passes questions of agents on to the tasks that answer them.
 
+use futures_util::FutureExt;
 use prost::Message;
 use quorate_proto::store::v1::{AccessRequest, LeaderAnswer, ProgramRequest, leader_answer::Kind as Answered};
 use tokio::sync::{mpsc, oneshot};
@@ -39,7 +40,8 @@ impl<T: Connections> Driver<T> {
 
     /// Sends an answer when it is ready. The driver does not wait for it.
     pub(super) fn answer_later(&self, asker: Asker, answer: impl Future<Output = Answered> + Send + 'static) {
-        let answer = async move { LeaderAnswer { kind: Some(answer.await) }.encode_to_vec() };
+        // An async block would have room for `answer` twice, and so would each block around it.
+        let answer = answer.map(|answer| LeaderAnswer { kind: Some(answer) }.encode_to_vec());
         match asker {
             Asker::Here(reply) => self.council.answer_here(reply, answer),
             Asker::Node { name, number } => self.council.answer(name, number, answer),

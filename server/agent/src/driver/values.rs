@@ -1,5 +1,6 @@
 //! Requests about durable values, where this node leads: which names are held is known here, in one step with who is granted them.
 
+use futures_util::{FutureExt, future::OptionFuture};
 use quorate_core::types::{Epoch, Path, Token};
 use quorate_proto::store::v1::{HeldName, ValuesRequest, leader_answer::Kind as Answered};
 
@@ -13,13 +14,7 @@ impl<T: Connections> Driver<T> {
         let pass = values.map(|values| values.enter(&request));
         let fence = self.fence(&request.held);
         let served = values.cloned().zip(pass).map(|(values, pass)| values.serve(request, fence, pass));
-        let answer = async move {
-            match served {
-                Some(served) => served.await,
-                None => Answered::NotLeader(true),
-            }
-        };
-        self.answer_later(asker, answer);
+        self.answer_later(asker, OptionFuture::from(served).map(|answer| answer.unwrap_or(Answered::NotLeader(true))));
     }
 
     fn fence(&self, held: &[HeldName]) -> Fence {
