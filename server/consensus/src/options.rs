@@ -7,7 +7,7 @@ use openraft::{Config, SnapshotPolicy};
 /// What can be set.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Options {
-    /// How often a leader lets the others hear from it; 10 ms to 10 s.
+    /// The least time between two heartbeats of a leader; 10 ms to 10 s. A heartbeat follows a fifth of it later.
     pub heartbeat: Duration,
     /// How long a leader leads on without hearing from a majority, and how long the others refuse a new one after its
     /// last sign; at least three heartbeats, at most 60 s. Elections time out between two thirds of it and the whole.
