@@ -53,7 +53,7 @@ fn a_quick_run_writes_its_report_of_coordination() {
     let (report, said) = run(&["--only", "coordination"], folder.path(), "coordination.md");
     let measured =
         report.lines().filter(|line| cells(line).len() == 7 && cells(line)[1].parse::<f64>().is_ok()).count();
-    assert_eq!(measured, 19, "the floor twice, and everything once:\n{report}\n{said}");
+    assert_eq!(measured, 20, "the floor twice, and everything once:\n{report}\n{said}");
     let verdicts = report.lines().filter(|line| matches!(cells(line).last(), Some(&("met" | "missed")))).count();
     assert_eq!(verdicts, 3, "all but what is compared with others, and the larger cluster:\n{report}");
     assert!(report.contains("Everything did."), "{report}\n{said}");

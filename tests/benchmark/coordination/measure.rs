@@ -19,6 +19,8 @@ pub(super) enum What {
     Call,
     /// Acquire and release, so many clients with a lock each.
     Lock(usize),
+    /// Acquire and release, 64 clients, beside so many watchers of other paths.
+    LockWatched(usize),
     /// Acquire and release with so many members, one client.
     LockAmong(usize),
     /// From a release until the next in the queue has it, at another member; held for so many milliseconds before.
@@ -52,12 +54,22 @@ pub(super) struct Figure {
     seconds: Vec<f64>,
     /// How often all clients together did it in a second.
     pub(super) per_second: Option<f64>,
+    turns: u32,
 }
 
 impl Figure {
     pub(super) fn new(system: System, what: What, mut seconds: Vec<f64>, per_second: Option<f64>) -> Self {
         seconds.sort_by(f64::total_cmp);
-        Self { system, what, seconds, per_second }
+        Self { system, what, seconds, per_second, turns: 1 }
+    }
+
+    /// Adds another turn of the same length.
+    pub(super) fn merge(&mut self, turn: Self) {
+        self.turns += 1;
+        let rates = self.per_second.zip(turn.per_second);
+        self.per_second = rates.map(|(mean, rate)| mean + (rate - mean) / f64::from(self.turns));
+        self.seconds.extend(turn.seconds);
+        self.seconds.sort_by(f64::total_cmp);
     }
 
     /// Below which this share of all are; 0.5 is the median.
@@ -87,6 +99,7 @@ impl fmt::Display for What {
             Self::Stream => write!(f, "bare gRPC: a message on a stream and its answer"),
             Self::Call => write!(f, "bare gRPC: a call"),
             Self::Lock(clients) => write!(f, "lock and unlock, {clients} clients"),
+            Self::LockWatched(watchers) => write!(f, "lock and unlock, 64 clients, {watchers} watchers of other paths"),
             Self::LockAmong(members) => write!(f, "lock and unlock, {members} members"),
             Self::HandOff(millis) => write!(f, "hand-off to a waiter, held {millis} ms"),
             Self::Bind => write!(f, "exclusive bind"),

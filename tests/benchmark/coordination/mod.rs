@@ -30,6 +30,9 @@ use crate::{args::Plan, machine::Machine, measure::guarded, run::CALM, systems::
 /// Members of the larger cluster.
 const MANY: usize = 32;
 
+/// How often the systems take turns at locks and watchers. The speed of a shared host changes within seconds.
+const TURNS: usize = 5;
+
 /// Most time for one thing.
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -48,11 +51,21 @@ struct Findings {
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
     let mut run = Run { plan, start: Instant::now(), found: Findings::default() };
     run.floor().await;
-    run.group(System::Quorate).await;
+    let mut systems = vec![System::Quorate];
     match (plan.peers, is_there("etcd") && is_there("etcdctl")) {
-        (true, true) => run.group(System::Etcd).await,
+        (true, true) => systems.push(System::Etcd),
         (true, false) => run.note("etcd is not installed (Debian packages etcd-server, etcd-client)".into()),
         (false, _) => {}
+    }
+    for system in systems.repeat(if plan.quick { 1 } else { TURNS }) {
+        if let Some(group) = run.group(system).await {
+            run.turn(system, &group).await;
+        }
+    }
+    for system in systems {
+        if let Some(group) = run.group(system).await {
+            run.rounds(system, &group).await;
+        }
     }
     match (plan.peers, zookeeper::is_there()) {
         (true, true) => run.zookeeper().await,
@@ -89,27 +102,31 @@ impl Run<'_> {
         }
     }
 
-    async fn group(&mut self, system: System) {
-        match bounded(Group::start(system, 3)).await.flatten() {
-            Ok(group) => {
-                sleep(CALM).await;
-                self.rounds(system, &group).await;
-            }
-            Err(why) => self.note(format!("{system}: {why}")),
+    async fn group(&mut self, system: System) -> Option<Group> {
+        let started = bounded(Group::start(system, 3)).await.flatten();
+        let group = started.map_err(|why| self.note(format!("{system}: {why}"))).ok()?;
+        sleep(CALM).await;
+        Some(group)
+    }
+
+    async fn turn(&mut self, system: System, group: &Group) {
+        let (seconds, changes) = if self.plan.quick { (1, 30) } else { (2, 200) };
+        let lock_time = Duration::from_secs(seconds);
+        for clients in [1, 64, 512] {
+            let found = bounded(rounds::lock(group, clients, lock_time)).await.flatten();
+            self.take_rate(system, What::Lock(clients), found);
+        }
+        let found = bounded(rounds::lock_watched(group, 1000, lock_time)).await.flatten();
+        self.take_rate(system, What::LockWatched(1000), found);
+        for watchers in [100, 1000] {
+            let taken = rounds::fan_out(group, watchers, changes);
+            self.take(system, What::FanOut(watchers), bounded(taken).await.flatten());
         }
     }
 
     async fn rounds(&mut self, system: System, group: &Group) {
         let quick = self.plan.quick;
         let often = |whole: usize| if quick { whole.div_ceil(10) } else { whole };
-        let lock_time = Duration::from_secs(if quick { 1 } else { 5 });
-        for clients in [1, 64, 512] {
-            let what = What::Lock(clients);
-            match bounded(rounds::lock(group, clients, lock_time)).await.flatten() {
-                Ok((seconds, rate)) => self.add(Figure::new(system, what, seconds, Some(rate))),
-                Err(why) => self.note(format!("{system}, {what}: {why}")),
-            }
-        }
         for millis in [250, 15] {
             let taken = rounds::hand_off(group, Duration::from_millis(millis), often(50));
             self.take(system, What::HandOff(millis), bounded(taken).await.flatten());
@@ -119,10 +136,6 @@ impl Run<'_> {
             let what = if double { What::DoubleBarrier(size) } else { What::Barrier(size) };
             let taken = rounds::barrier(group, size, double, often(if size > 3 { 50 } else { 300 }));
             self.take(system, what, bounded(taken).await.flatten());
-        }
-        for watchers in [100, 1000] {
-            let taken = rounds::fan_out(group, watchers, often(50));
-            self.take(system, What::FanOut(watchers), bounded(taken).await.flatten());
         }
         for seconds in [1, 2, 5] {
             let taken = rounds::expiry(group, Duration::from_secs(seconds), often(10));
@@ -151,9 +164,13 @@ impl Run<'_> {
             sleep(2 * CALM).await;
             rounds::lock(&group, 1, Duration::from_secs(5)).await
         };
-        match bounded(taken).await.flatten() {
-            Ok((seconds, rate)) => self.add(Figure::new(System::Quorate, What::LockAmong(MANY), seconds, Some(rate))),
-            Err(why) => self.note(format!("{MANY} members: {why}")),
+        self.take_rate(System::Quorate, What::LockAmong(MANY), bounded(taken).await.flatten());
+    }
+
+    fn take_rate(&mut self, system: System, what: What, found: Result<(Vec<f64>, f64), String>) {
+        match found {
+            Ok((seconds, rate)) => self.add(Figure::new(system, what, seconds, Some(rate))),
+            Err(why) => self.note(format!("{system}, {what}: {why}")),
         }
     }
 
@@ -166,7 +183,10 @@ impl Run<'_> {
 
     fn add(&mut self, figure: Figure) {
         self.say(&figure.to_string());
-        self.found.figures.push(figure);
+        match self.found.figures.iter_mut().find(|known| (known.system, known.what) == (figure.system, figure.what)) {
+            Some(known) => known.merge(figure),
+            None => self.found.figures.push(figure),
+        }
     }
 
     fn say(&self, what: &str) {

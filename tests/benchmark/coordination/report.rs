@@ -71,10 +71,10 @@ impl Findings {
         let millis = |value: f64| format!("{:.2} ms", 1e3 * value);
         vec![
             Aim::new(
-                "lock and unlock: etcd takes 4 times as long",
+                "lock and unlock: etcd takes 6 times as long",
                 self.times(System::Etcd, What::Lock(1)),
                 times,
-                |v| v >= 4.0,
+                |v| v >= 6.0,
             ),
             Aim::new("no longer than 6 bare round trips on a stream", trips, |v| format!("{v:.1}"), |v| v <= 6.0),
             Aim::new("64 clients: 8 times as many locks a second as etcd", rates, times, |v| v >= 8.0),
@@ -89,6 +89,12 @@ impl Findings {
                 |v| v >= 30.0,
             ),
             Aim::new("last of 1,000 watchers: below 10 ms", ours(What::FanOut(1000)), millis, |v| v < 10e-3),
+            Aim::new(
+                "last of 1,000 watchers: etcd takes 1.5 times as long",
+                self.times(System::Etcd, What::FanOut(1000)),
+                times,
+                |v| v >= 1.5,
+            ),
             Aim::new("a lock among 32 members: at most twice one among 3", many, times, |v| v <= 2.0),
         ]
     }

@@ -29,6 +29,26 @@ pub(super) async fn lock(group: &Group, clients: usize, time: Duration) -> Resul
     Ok((taken, rate))
 }
 
+/// The same for 64 clients, while so many watchers wait for changes of other paths.
+pub(super) async fn lock_watched(group: &Group, watchers: usize, time: Duration) -> Result<(Vec<f64>, f64), String> {
+    let mut tasks = JoinSet::new();
+    for mut watch in watch_all(group, (0..watchers).map(|n| format!("quiet/{n}/"))).await? {
+        tasks.spawn(async move { next_change(&mut watch).await });
+    }
+    let found = lock(group, 64, time).await?;
+    match tasks.try_join_next() {
+        Some(ended) => Err(format!("a watcher of another path has ended: {ended:?}")),
+        None => Ok(found),
+    }
+}
+
+/// A watch of each prefix, over ten connections.
+async fn watch_all(group: &Group, prefixes: impl Iterator<Item = String>) -> Result<Vec<Watch>, String> {
+    let connections: Vec<_> = (0..10).map(|n| group.connect(n)).collect::<Result<_, _>>()?;
+    let opened = prefixes.zip(connections.iter().cycle());
+    try_join_all(opened.map(|(prefix, connection)| async move { connection.watch(&prefix).await })).await
+}
+
 async fn press(clients: Vec<Client>, time: Duration) -> Result<Vec<f64>, String> {
     let end = Instant::now() + time;
     let mut tasks: JoinSet<Result<Vec<f64>, String>> = JoinSet::new();
@@ -119,17 +139,15 @@ pub(super) async fn barrier(group: &Group, size: usize, double: bool, rounds: us
     all.map(|all| all.concat())
 }
 
-/// A value changes, and so many watch it, over ten connections; how long until the last of them knows.
+/// A value changes, and so many watch it; how long until the last of them knows.
 pub(super) async fn fan_out(group: &Group, watchers: usize, rounds: usize) -> Result<Vec<f64>, String> {
     let mut writer = group.client(0).await?;
     let path = "watched";
     writer.bind(path, "0").await?;
-    let connections: Vec<_> = (0..10).map(|n| group.connect(n)).collect::<Result<_, _>>()?;
-    let opened = (0..watchers).map(|n| connections[n % connections.len()].watch(path));
     let (tell, mut told) = mpsc::unbounded_channel();
     // A task each, as they would be apart. They outlive the rounds: to start them is not part of the time.
     let mut tasks = JoinSet::new();
-    for mut watch in try_join_all(opened).await? {
+    for mut watch in watch_all(group, std::iter::repeat_n(path.to_owned(), watchers)).await? {
         let tell = tell.clone();
         tasks.spawn(async move { while tell.send(next_change(&mut watch).await.map(|_| Instant::now())).is_ok() {} });
     }
