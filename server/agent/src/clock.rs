@@ -5,13 +5,11 @@
 
 use std::{
     fmt,
-    pin::Pin,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use quorate_core::types::{Instant, Now, WallTime};
 use rustix::time::{ClockId, clock_gettime};
-use tokio::time::{Sleep, sleep};
 
 /// Both clocks, with one origin for the life of the node.
 pub struct Clock(Box<dyn Fn() -> Now + Send + Sync>);
@@ -44,27 +42,13 @@ impl Clock {
     pub fn now(&self) -> Now {
         (self.0)()
     }
-}
 
-/// A timer of the runtime that stays set from one wait to the next.
-#[derive(Debug, Default)]
-pub(crate) struct Alarm {
-    timer: Option<Pin<Box<Sleep>>>,
-    /// When it is due, and whether that time had passed when it was set.
-    set_for: Option<(Instant, bool)>,
-}
-
-impl Alarm {
-    /// Waits until `due`, or for ever. The runtime's timers stop during a suspension, so it may be late by that time; a wait that begins
-    /// after `due` is not.
-    pub(crate) async fn until(&mut self, clock: &Clock, due: Option<Instant>) {
-        let Some(due) = due else { return std::future::pending().await };
-        let left = due.since(clock.now().at);
-        if self.set_for.replace((due, left.is_zero())) != self.set_for {
-            self.timer = None;
+    /// Waits until `due`, or for ever. After a suspension it may be late by the time of the suspension, because the runtime's timers stop meanwhile.
+    pub(crate) async fn until(&self, due: Option<Instant>) {
+        match due {
+            Some(due) => tokio::time::sleep(due.since(self.now().at)).await,
+            None => std::future::pending().await,
         }
-        self.timer.get_or_insert_with(|| Box::pin(sleep(left))).await;
-        self.timer = None;
     }
 }
 
@@ -78,29 +62,4 @@ fn since_boot() -> Duration {
 pub fn wall() -> WallTime {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     WallTime(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    };
-
-    use futures_util::FutureExt;
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn q1_an_alarm_that_was_set_before_a_suspension_does_not_wait_after_it() {
-        let nanos = Arc::new(AtomicU64::new(0));
-        let read = Arc::clone(&nanos);
-        let clock = Clock::from_fn(move || Now { at: Instant::from_nanos(read.load(Ordering::Relaxed)), wall: wall() });
-        let (mut alarm, due) = (Alarm::default(), Some(Instant::from_nanos(60_000_000_000)));
-        assert!(alarm.until(&clock, due).now_or_never().is_none());
-        nanos.store(3_600_000_000_000, Ordering::Relaxed);
-        let woken = tokio::time::Instant::now();
-        alarm.until(&clock, due).await;
-        assert!(woken.elapsed() < Duration::from_secs(1));
-    }
 }

@@ -8,6 +8,7 @@ pub mod access;
 pub mod admission;
 pub mod agent;
 pub mod api;
+pub mod audience;
 pub mod certificates;
 pub mod cli;
 pub mod clock;

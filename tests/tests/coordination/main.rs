@@ -8,3 +8,4 @@ mod grants;
 mod sessions;
 mod streamed;
 mod values;
+mod watchers;

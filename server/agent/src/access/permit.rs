@@ -101,6 +101,11 @@ impl Permit {
         CURRENT.scope(self, work)
     }
 
+    /// The same for work that does not wait.
+    pub fn during<T>(&self, work: impl FnOnce() -> T) -> T {
+        CURRENT.sync_scope(self.clone(), work)
+    }
+
     /// Checks something that the call needs.
     ///
     /// # Errors

@@ -1,17 +1,20 @@
 //! Sessions, names and barriers, as those who ask and watch reach them: calls, looks, and news.
 
-use std::sync::Arc;
-
 use quorate_consensus::DiskUse;
 use quorate_core::{
     Node,
-    coordination::{News, Reply, State, Update},
+    coordination::{News, Reply, State, Update, What},
     recovery::Recovery,
     settings::Limits,
     types::{Duration, Epoch, Features, NodeName, Now, Path, Revision, SessionId, service::LossTimes},
 };
 use quorate_values::Usage;
-use tokio::sync::{broadcast, mpsc, oneshot};
+use tokio::sync::mpsc;
+
+use crate::audience::{Audience, Interest, Item, Reader, Topic};
+
+/// Most replies to one request: its answer, a grant, and the end of it.
+const REPLIES: usize = 4;
 
 /// Up to where the state is committed here.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -24,55 +27,33 @@ pub struct Committed {
     pub served: bool,
 }
 
-/// The way back to who asks, for one reply. A reply that is not the last one brings the way for the next.
-#[derive(Debug)]
-pub(super) struct Line(oneshot::Sender<(Reply, Option<Replies>)>);
-
-#[derive(Debug)]
-struct Replies(oneshot::Receiver<(Reply, Option<Replies>)>);
-
-fn line() -> (Line, Replies) {
-    let (line, replies) = oneshot::channel();
-    (Line(line), Replies(replies))
-}
-
-impl Line {
-    /// Sends a reply. Returns the line for the next one.
-    pub(super) fn reply(self, reply: Reply, last: bool) -> Option<Self> {
-        let (next, replies) = (!last).then(line).unzip();
-        // Who no longer waits says so itself.
-        let _ = self.0.send((reply, replies));
-        next
-    }
-}
+/// The way back to who asks.
+pub(super) type Line = mpsc::Sender<Reply>;
 
 /// A request under way. Nobody waits for it any more when this is dropped; it may be carried out all the same.
 #[derive(Debug)]
 pub struct Call {
     ticket: u64,
-    /// None after the last reply.
-    replies: Option<Replies>,
+    replies: mpsc::Receiver<Reply>,
     forgotten: mpsc::UnboundedSender<u64>,
 }
 
 impl Call {
     pub(super) fn new(ticket: u64, forgotten: mpsc::UnboundedSender<u64>) -> (Line, Self) {
-        let (line, replies) = line();
-        (line, Self { ticket, replies: Some(replies), forgotten })
+        let (line, replies) = mpsc::channel(REPLIES);
+        (line, Self { ticket, replies, forgotten })
     }
 
-    /// The next reply; none after the last, and when the agent stops. Nothing is lost when the wait is given up.
+    /// The next reply; none after the last, and when the agent stops.
     pub async fn next(&mut self) -> Option<Reply> {
-        let (reply, replies) = (&mut self.replies.as_mut()?.0).await.ok().unzip();
-        self.replies = replies.flatten();
-        reply
+        self.replies.recv().await
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
-        // After the last reply the driver has forgotten it already.
-        if self.replies.is_some() {
+        // After the last reply the driver has forgotten it already; or it may be gone, and everything with it.
+        if !self.replies.is_closed() {
             let _ = self.forgotten.send(self.ticket);
         }
     }
@@ -83,7 +64,7 @@ impl Drop for Call {
 pub struct Access<'a> {
     node: &'a Node,
     now: Now,
-    live: &'a broadcast::Sender<Arc<Update>>,
+    live: &'a Audience<Update>,
     database: DiskUse,
     values: Usage,
 }
@@ -92,7 +73,7 @@ impl<'a> Access<'a> {
     pub(super) fn new(
         node: &'a Node,
         now: Now,
-        live: &'a broadcast::Sender<Arc<Update>>,
+        live: &'a Audience<Update>,
         (database, values): (DiskUse, Usage),
     ) -> Self {
         Self { node, now, live, database, values }
@@ -172,8 +153,8 @@ impl<'a> Access<'a> {
 
     /// What changes from here on, as far as it is committed.
     #[must_use]
-    pub fn watch(&self) -> broadcast::Receiver<Arc<Update>> {
-        self.live.subscribe()
+    pub fn watch(&self, interest: Interest) -> Reader<Update> {
+        self.live.join(interest)
     }
 
     /// How long nobody is granted a name, for a former holder may still rely on it.
@@ -192,6 +173,25 @@ impl<'a> Access<'a> {
     #[must_use]
     pub fn left(&self, session: SessionId) -> Option<Duration> {
         self.node.session_left(self.now, session)
+    }
+}
+
+impl Item for Update {
+    type Head = (Epoch, Revision);
+
+    fn head(&self) -> Self::Head {
+        (self.origin, self.revision)
+    }
+
+    fn topics(&self, (origin, _): Self::Head) -> impl Iterator<Item = Topic<'_>> {
+        let is_new_state = self.news.is_none() || self.origin != origin;
+        let topics = self.news.iter().flat_map(|news| news.iter()).map(|one| match &one.what {
+            What::Rules(_) => Topic::All,
+            What::Begun { .. } | What::Opened { .. } | What::Ended { .. } => Topic::Sessions,
+            What::Bound(binding) | What::Unbound { binding, .. } => Topic::Path(&binding.path),
+            What::Unqueued { path, .. } | What::Barrier { path, .. } => Topic::Path(path),
+        });
+        topics.chain(is_new_state.then_some(Topic::All))
     }
 }
 

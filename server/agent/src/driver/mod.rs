@@ -43,7 +43,7 @@ use quorate_core::{
 };
 use quorate_processes::Moment;
 use quorate_proto::store::v1::{AccessRequest, ProgramRequest, RecoveryRequest, leader_request::Kind as Asked};
-use tokio::sync::{broadcast, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
@@ -65,7 +65,8 @@ use self::{
     timers::Timers,
 };
 use crate::{
-    clock::{Alarm, Clock, wall},
+    audience::Audience,
+    clock::{Clock, wall},
     consensus::{Council, Happened, Reply, Served},
     metrics::Metrics,
     problems::Problems,
@@ -154,7 +155,7 @@ pub struct Driver<T> {
     lines: HashMap<u64, Line>,
     forgotten: mpsc::UnboundedReceiver<u64>,
     /// What changes there.
-    updates: broadcast::Sender<Arc<Update>>,
+    audience: Audience<Update>,
     committed: watch::Sender<Committed>,
     /// The revision of the access rules in the coordination log.
     rules_revision: watch::Sender<u64>,
@@ -206,7 +207,7 @@ impl<T: Connections> Driver<T> {
             recovery: Desk::new(parts.services),
             lines: HashMap::new(),
             forgotten,
-            updates: broadcast::Sender::new(parts.event_buffer.max(1)),
+            audience: Audience::new(parts.event_buffer, <_>::default()),
             committed,
             leading,
             rules_revision,
@@ -242,8 +243,7 @@ impl<T: Connections> Driver<T> {
     /// Runs until the node has left the cluster, or `cancel`.
     pub async fn run(mut self, cancel: CancellationToken) -> Ended {
         self.handle(Event::Start);
-        // Both stay registered with the runtime, so the loop does not register them again for each event.
-        let (mut cancelled, mut alarm) = (pin!(cancel.cancelled()), Alarm::default());
+        let mut cancelled = pin!(cancel.cancelled());
         let ended = loop {
             if let Departure::Departed { confirmed } = *self.departure.borrow() {
                 break Ended::Departed { confirmed };
@@ -262,7 +262,7 @@ impl<T: Connections> Driver<T> {
             let due = self.timers.next();
             tokio::select! {
                 () = &mut cancelled => break Ended::Cancelled,
-                () = alarm.until(&self.clock, due) => self.fire(),
+                () = self.clock.until(due) => self.fire(),
                 event = self.transport.next() => self.handle(event),
                 told = self.keep.next() => match told {
                     Told::Persisted(number) => self.handle(Event::Persisted { number }),
@@ -401,8 +401,7 @@ impl<T: Connections> Driver<T> {
                     self.quorum.send_replace(QuorumNews { granted: granted.clone(), lack: lack.clone() });
                 }
                 if let Publication::Coordination(update) = &publication {
-                    // Nobody may be watching.
-                    let _ = self.updates.send(Arc::new(update.clone()));
+                    self.audience.publish(update);
                 }
                 self.log.publish(publication, wall(), self.node.history());
             }
@@ -426,8 +425,12 @@ impl<T: Connections> Driver<T> {
                 }
             }
             Effect::Coordinated { ticket, reply, last } => {
-                if let Some(next) = self.lines.remove(&ticket).and_then(|line| line.reply(reply, last)) {
-                    self.lines.insert(ticket, next);
+                // A line has room for all replies that a request can have.
+                if let Some(line) = self.lines.get(&ticket) {
+                    let _ = line.try_send(reply);
+                }
+                if last {
+                    self.lines.remove(&ticket);
                 }
             }
             Effect::Outdated { newest } => self.unfit = Some(Ended::Outdated { newest }),
@@ -480,7 +483,7 @@ impl<T: Connections> Driver<T> {
             }
             Request::Look(look) => {
                 let used = (self.council.disk_use(), self.council.values_use());
-                look(Access::new(&self.node, self.clock.now(), &self.updates, used));
+                look(Access::new(&self.node, self.clock.now(), &self.audience, used));
             }
             Request::Join { about, calls, reply } => {
                 if let Some(id) = self.recovery.join(calls) {

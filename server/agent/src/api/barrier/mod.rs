@@ -26,7 +26,7 @@ use super::shared::{
     request::{claimable, client_of, label, path, prefix, proof, readable, request_id, span},
     watch::{Watch, stream},
 };
-use crate::{access::Permit, driver::Access};
+use crate::{access::Permit, audience::Interest, driver::Access};
 
 /// The time of a session that is a call.
 const TTL: Duration = Duration::from_secs(5);
@@ -180,7 +180,8 @@ impl BarrierService for Barriers {
             What::Ended { .. } => true,
             _ => false,
         };
-        let present = Present::new(move |access| seen(access, &wanted), concerns);
+        let interest = Interest::paths(wanted.as_str()).and_sessions();
+        let present = Present::new(&self.0, interest, move |access| seen(access, &wanted), concerns);
         let watch = BarrierWatch { context: Arc::clone(&self.0), present, _watcher: watcher };
         Ok(Response::new(Box::pin(stream(watch))))
     }

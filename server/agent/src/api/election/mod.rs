@@ -24,7 +24,7 @@ use super::shared::{
     request::{claimable, is_latest, path, proof, readable, request_id, span},
     watch::{Watch, stream},
 };
-use crate::{access::Permit, driver::Access};
+use crate::{access::Permit, audience::Interest, driver::Access};
 
 /// The service.
 #[derive(Clone, Debug)]
@@ -94,7 +94,8 @@ impl ElectionService for Elections {
             What::Bound(binding) | What::Unbound { binding, .. } => binding.path == name,
             _ => false,
         };
-        let present = Present::new(move |access| leader(access.state(), &election), concerns);
+        let interest = Interest::paths(election.as_str());
+        let present = Present::new(&self.0, interest, move |access| leader(access.state(), &election), concerns);
         let watch = LeaderWatch { context: Arc::clone(&self.0), present, _watcher: watcher };
         Ok(Response::new(Box::pin(stream(watch))))
     }

@@ -24,6 +24,7 @@ use crate::{
         page::pack,
         reasons::why_broken,
     },
+    audience::Interest,
     driver::{Access, Committed},
 };
 
@@ -227,7 +228,9 @@ impl StandingFeed {
             .await
             .map_err(|_| ApiError::Stopping)?;
         let wanted = self.wanted.clone();
-        let feed = NewsFeed::open(context, self.at, move |access, sight| wanted.standing(access, sight)).await?;
+        // The cursor of each event of the other sources has the place in this one, which must not get old.
+        let all = Interest::paths("").and_sessions();
+        let feed = NewsFeed::open(context, all, self.at, move |access, sight| wanted.standing(access, sight)).await?;
         self.feed.insert(feed).next(context).await
     }
 }

@@ -1,6 +1,6 @@
 //! One stream of `WatchNames`: all bindings first, then each change in order.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::sync::Arc;
 
 use quorate_core::{
     access::Sight,
@@ -20,6 +20,7 @@ use crate::api::shared::{
     page::pack,
     watch::Watch,
 };
+use crate::{audience::Interest, driver::Access};
 
 /// One stream of `WatchNames`.
 #[derive(Debug)]
@@ -27,7 +28,7 @@ pub struct NameWatch {
     context: Arc<Context>,
     prefix: String,
     feed: NewsFeed<Vec<Binding>>,
-    ready: VecDeque<WatchNamesResponse>,
+    ready: Vec<WatchNamesResponse>,
     _watcher: Watcher,
 }
 
@@ -40,19 +41,19 @@ impl NameWatch {
         let cursor = context.cursors.read_point(cursor)?;
         let watcher = context.watcher()?;
         let wanted = prefix.clone();
-        let snapshot = move |access: crate::driver::Access<'_>, sight: &Sight| {
+        let snapshot = move |access: Access<'_>, sight: &Sight| {
             let state = access.state().into_iter();
             state.flat_map(|state| bindings(state, sight, &wanted, "").collect::<Vec<_>>()).collect()
         };
-        let feed = NewsFeed::open(context, cursor, snapshot).await?;
-        let (context, ready) = (Arc::clone(context), VecDeque::new());
+        let feed = NewsFeed::open(context, Interest::paths(&prefix), cursor, snapshot).await?;
+        let (context, ready) = (Arc::clone(context), Vec::new());
         Ok(Self { context, prefix, feed, ready, _watcher: watcher })
     }
 
     fn say(&mut self, at: Point, resumable: bool, message: Message) {
         let cursor = if resumable { self.context.cursors.write_point(at) } else { String::new() };
         let header = filtered(self.context.header_when(At(at.revision)), self.feed.sight(), &self.prefix);
-        self.ready.push_back(WatchNamesResponse { header, cursor, message: Some(message) });
+        self.ready.push(WatchNamesResponse { header, cursor, message: Some(message) });
     }
 
     fn snapshot(&mut self, at: Point, reason: SnapshotReason, all: &[Binding]) {
@@ -92,6 +93,6 @@ impl Watch for NameWatch {
             }
         }
         self.feed.sent();
-        Ok(self.ready.drain(..).collect())
+        Ok(std::mem::take(&mut self.ready))
     }
 }

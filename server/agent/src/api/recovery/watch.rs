@@ -3,16 +3,13 @@
 use std::sync::Arc;
 
 use quorate_proto::v1::{Bookmark, NoRecovery, WatchRecoveryResponse, watch_recovery_response::Message};
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep_until},
-};
+use tokio::sync::watch;
 
 use crate::api::shared::{
     context::{Context, Watcher},
     error::ApiError,
     follower::Heard,
-    watch::{QUIET, Watch},
+    watch::{Lull, Watch},
 };
 
 /// One stream of `WatchRecovery`.
@@ -20,7 +17,7 @@ use crate::api::shared::{
 pub struct RecoveryWatch {
     context: Arc<Context>,
     heard: watch::Receiver<Heard>,
-    quiet_at: Instant,
+    lull: Lull,
     _watcher: Watcher,
 }
 
@@ -32,7 +29,7 @@ impl RecoveryWatch {
     pub fn open(context: Arc<Context>) -> Result<Self, ApiError> {
         let watcher = context.watcher()?;
         let heard = context.recovery.watch();
-        Ok(Self { context, heard, quiet_at: Instant::now() + QUIET, _watcher: watcher })
+        Ok(Self { lull: Lull::new(&context), context, heard, _watcher: watcher })
     }
 }
 
@@ -40,10 +37,8 @@ impl Watch for RecoveryWatch {
     type Message = WatchRecoveryResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchRecoveryResponse>, ApiError> {
-        let message = tokio::select! {
-            biased;
-            () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
-            changed = self.heard.changed() => {
+        let message = match self.lull.or(self.heard.changed()).await? {
+            Some(changed) => {
                 changed.map_err(|_| ApiError::Stopping)?;
                 match &*self.heard.borrow_and_update() {
                     Heard::Nothing => return Ok(Vec::new()),
@@ -51,9 +46,9 @@ impl Watch for RecoveryWatch {
                     Heard::Standing(standing) => Message::Recovery(standing.recovery()),
                 }
             }
-            () = sleep_until(self.quiet_at) => Message::Bookmark(Bookmark {}),
+            None => Message::Bookmark(Bookmark {}),
         };
-        self.quiet_at = Instant::now() + QUIET;
+        self.lull.sent();
         Ok(vec![WatchRecoveryResponse { header: self.context.header(), message: Some(message) }])
     }
 }

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::{coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map};
 use crate::{
     access::{Gate, Permit, WatchPlace},
+    api::value::relay::Relay,
     driver::Handle,
     metrics::Metrics,
     problems::Problems,
@@ -74,6 +75,8 @@ pub struct Context {
     pub problems: Problems,
     /// What changed of the values after a revision, as the leader tells it. All streams that show changes wait for the same answer.
     pub value_news: Coalesced<u64, Result<Since, ApiError>>,
+    /// Follows the changes of values for the streams that show them.
+    pub value_relay: Relay,
     metrics: Metrics,
     watchers: Arc<Semaphore>,
     /// Anybody may watch quorum, so these streams must not take the places of others.
@@ -114,6 +117,7 @@ impl Context {
             stopping,
             problems,
             value_news,
+            value_relay: Relay::default(),
             metrics,
             watchers,
             quorum_watchers,

@@ -9,10 +9,9 @@ use std::{fmt, sync::Arc};
 use quorate_core::{
     access::Sight,
     coordination::{News, Update, What},
-    types::Revision,
+    types::{Epoch, Revision},
 };
 use quorate_proto::v1::SnapshotReason;
-use tokio::sync::broadcast::{self, error::RecvError};
 
 use super::{
     context::Context,
@@ -20,7 +19,11 @@ use super::{
     error::ApiError,
     watch::Lull,
 };
-use crate::{access::Permit, driver::Access};
+use crate::{
+    access::Permit,
+    audience::{Interest, Missed, Reader},
+    driver::Access,
+};
 
 /// The next thing a reader has to deal with.
 #[derive(Debug)]
@@ -39,7 +42,8 @@ type Snapshot<T> = Arc<dyn Fn(Access<'_>, &Sight) -> T + Send + Sync>;
 /// The changes for one reader; `T` is what it begins with.
 pub struct NewsFeed<T> {
     snapshot: Snapshot<T>,
-    live: broadcast::Receiver<Arc<Update>>,
+    interest: Interest,
+    live: Reader<Update>,
     /// The next step, while the access rules for it are checked.
     pending: Option<Step<T>>,
     /// What the reader could see when the stream began, or started over.
@@ -57,12 +61,13 @@ impl<T> fmt::Debug for NewsFeed<T> {
 }
 
 impl<T: Send + 'static> NewsFeed<T> {
-    /// The changes after `cursor`, or from now on, after a `snapshot`.
+    /// The changes after `cursor`, or from now on, after a `snapshot`. Those that are of no `interest` may be left out.
     ///
     /// # Errors
     /// [`ApiError::NotServed`] when this agent has no copy.
     pub async fn open(
         context: &Context,
+        interest: Interest,
         cursor: Option<Point>,
         snapshot: impl Fn(Access<'_>, &Sight) -> T + Send + Sync + 'static,
     ) -> Result<Self, ApiError> {
@@ -74,9 +79,10 @@ impl<T: Send + 'static> NewsFeed<T> {
                 .await?;
         }
         let reason = if cursor.is_some() { SnapshotReason::HistoryDropped } else { SnapshotReason::Start };
-        let (live, beginning, at) = begin(context, cursor, reason, &snapshot).await?;
+        let (live, beginning, at) = begin(context, &interest, cursor, reason, &snapshot).await?;
         Ok(Self {
             snapshot,
+            interest,
             live,
             pending: Some(beginning),
             sight: Permit::current().sight(),
@@ -108,7 +114,8 @@ impl<T: Send + 'static> NewsFeed<T> {
                 let (cursor, reason) =
                     if sight == self.sight { (Some(self.at), reason) } else { (None, SnapshotReason::AccessChanged) };
                 let cursor = cursor.filter(|_| reason != SnapshotReason::AccessChanged);
-                let (live, beginning, at) = Box::pin(begin(context, cursor, reason, &self.snapshot)).await?;
+                let (live, beginning, at) =
+                    Box::pin(begin(context, &self.interest, cursor, reason, &self.snapshot)).await?;
                 self.sight = sight;
                 (self.live, self.pending, self.at, self.stale) = (live, Some(beginning), at, None);
             }
@@ -128,36 +135,48 @@ impl<T: Send + 'static> NewsFeed<T> {
                     }
                 }
             }
-            match self.lull.or(self.live.recv()).await? {
+            match self.lull.or(self.live.next()).await? {
                 Some(Ok(update)) => match &update.news {
                     Some(news) if update.origin == self.at.origin => {
                         self.pending = Some(Step::News(after(self.at, news)));
-                        if update.revision > self.at.revision {
-                            self.at = Point { revision: update.revision, told: WHOLE, ..self.at };
-                        }
+                        self.advance((update.origin, update.revision));
                     }
                     _ => self.stale = Some(SnapshotReason::HistoryDropped),
                 },
-                Some(Err(RecvError::Lagged(_))) => self.stale = Some(SnapshotReason::Lagged),
-                Some(Err(RecvError::Closed)) => return Err(ApiError::Stopping),
-                None => self.pending = Some(Step::Quiet(self.at)),
+                Some(Err(Missed::Lagged)) => {
+                    self.advance(self.live.passed());
+                    self.stale = Some(SnapshotReason::Lagged);
+                }
+                Some(Err(Missed::Closed)) => return Err(ApiError::Stopping),
+                None => {
+                    // The bookmark moves past the changes of other paths, so that it stays within the history.
+                    self.advance(self.live.passed());
+                    self.pending = Some(Step::Quiet(self.at));
+                }
             }
+        }
+    }
+
+    fn advance(&mut self, (origin, revision): (Epoch, Revision)) {
+        if origin == self.at.origin && revision > self.at.revision {
+            self.at = Point { origin, revision, told: WHOLE };
         }
     }
 }
 
-type Beginning<T> = (broadcast::Receiver<Arc<Update>>, Step<T>, Point);
+type Beginning<T> = (Reader<Update>, Step<T>, Point);
 
 /// A place in the stream of changes, and what comes before it.
 async fn begin<T: Send + 'static>(
     context: &Context,
+    interest: &Interest,
     cursor: Option<Point>,
     reason: SnapshotReason,
     snapshot: &Snapshot<T>,
 ) -> Result<Beginning<T>, ApiError> {
-    let (snapshot, sight) = (Arc::clone(snapshot), Permit::current().sight());
+    let (snapshot, interest, sight) = (Arc::clone(snapshot), interest.clone(), Permit::current().sight());
     let look = move |access: Access<'_>| {
-        let live = access.watch();
+        let live = access.watch(interest);
         let here = access.state().map(|state| (state.origin(), state.revision())).unwrap_or_default();
         let here = Point { origin: here.0, revision: here.1, told: WHOLE };
         // Of the last revision some may be told already.

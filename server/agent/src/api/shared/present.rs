@@ -4,13 +4,12 @@
 use std::{fmt, sync::Arc};
 
 use quorate_core::coordination::{News, Update};
-use tokio::{
-    sync::broadcast::{self, error::RecvError},
-    time::{Instant, sleep_until},
-};
 
-use super::{context::Context, error::ApiError, leader::At, watch::QUIET};
-use crate::driver::Access;
+use super::{context::Context, error::ApiError, leader::At, watch::Lull};
+use crate::{
+    audience::{Interest, Missed, Reader},
+    driver::Access,
+};
 
 /// What a reader sees next.
 #[derive(Debug)]
@@ -25,8 +24,10 @@ pub enum Seen<T> {
 pub struct Present<T> {
     look: Arc<dyn Fn(Access<'_>) -> T + Send + Sync>,
     concerns: Box<dyn Fn(&News) -> bool + Send + Sync>,
-    live: Option<broadcast::Receiver<Arc<Update>>>,
+    interest: Interest,
+    live: Option<Reader<Update>>,
     last: Option<(At, T)>,
+    lull: Lull,
 }
 
 impl<T> fmt::Debug for Present<T> {
@@ -36,12 +37,21 @@ impl<T> fmt::Debug for Present<T> {
 }
 
 impl<T: Clone + PartialEq + Send + Sync + 'static> Present<T> {
-    /// What `look` sees, as it changes with news that concern it.
+    /// What `look` sees, as it changes with news that concern it. `interest` must cover such news.
     pub fn new(
+        context: &Context,
+        interest: Interest,
         look: impl Fn(Access<'_>) -> T + Send + Sync + 'static,
         concerns: impl Fn(&News) -> bool + Send + Sync + 'static,
     ) -> Self {
-        Self { look: Arc::new(look), concerns: Box::new(concerns), live: None, last: None }
+        Self {
+            look: Arc::new(look),
+            concerns: Box::new(concerns),
+            interest,
+            live: None,
+            last: None,
+            lull: Lull::new(context),
+        }
     }
 
     /// What is to be told next.
@@ -49,29 +59,24 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Present<T> {
     /// # Errors
     /// [`ApiError::Stopping`] and [`ApiError::NotServed`] end the stream.
     pub async fn next(&mut self, context: &Context) -> Result<Seen<T>, ApiError> {
-        let quiet_at = Instant::now() + QUIET;
         loop {
             if self.live.is_none() || self.last.is_none() {
-                let look = Arc::clone(&self.look);
-                let seen = context.look(false, move |access| (access.watch(), look(access)));
+                let (look, interest) = (Arc::clone(&self.look), self.interest.clone());
+                let seen = context.look(false, move |access| (access.watch(interest), look(access)));
                 let ((live, now), at) = seen.await?;
                 self.live = Some(live);
                 if self.last.as_ref().is_none_or(|(_, last)| *last != now) {
                     self.last = Some((at, now.clone()));
+                    self.lull.sent();
                     return Ok(Seen::Changed(at, now));
                 }
             }
             let (Some(live), Some((at, _))) = (&mut self.live, &self.last) else { continue };
-            let at = *at;
-            let stale = tokio::select! {
-                biased;
-                () = context.stopping.cancelled() => return Err(ApiError::Stopping),
-                update = live.recv() => match update {
-                    Ok(update) => update.news.as_ref().is_none_or(|news| news.iter().any(&self.concerns)),
-                    Err(RecvError::Lagged(_)) => true,
-                    Err(RecvError::Closed) => return Err(ApiError::Stopping),
-                },
-                () = sleep_until(quiet_at) => return Ok(Seen::Quiet(at)),
+            let stale = match self.lull.or(live.next()).await? {
+                Some(Ok(update)) => update.news.as_ref().is_none_or(|news| news.iter().any(&self.concerns)),
+                Some(Err(Missed::Lagged)) => true,
+                Some(Err(Missed::Closed)) => return Err(ApiError::Stopping),
+                None => return Ok(Seen::Quiet(*at)),
             };
             if stale {
                 self.live = None;

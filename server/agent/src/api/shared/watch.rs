@@ -3,9 +3,16 @@
 //! The reader pulls the stream. For a reader that is too slow, events are dropped. Its stream then starts over with a
 //! snapshot that says so. Nothing waits for a slow reader.
 
-use std::{collections::VecDeque, future::Future, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    future::Future,
+    pin::Pin,
+    sync::Arc,
+    task::{Poll, ready},
+    time::Duration,
+};
 
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt, stream::poll_fn};
 use quorate_core::{status::ViewState, types::NodeName};
 use quorate_proto::v1::SnapshotReason;
 use tokio::{
@@ -216,21 +223,26 @@ pub trait Watch: Send + 'static {
 /// The messages of `watch` as a stream that ends with its error, or when the access rules stop allowing it.
 pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, Status>> + Send {
     let permit = Permit::current();
-    async_stream::stream! {
+    let mut batches = Box::pin(async_stream::try_stream! {
         loop {
-            match permit.clone().scope(allowed_next(&mut watch)).await {
-                Ok(messages) => {
-                    for message in messages {
-                        yield Ok(message);
-                    }
-                }
-                Err(error) => {
-                    yield Err(error.into());
-                    return;
-                }
+            yield allowed_next(&mut watch).await?;
+        }
+    });
+    // A generator would copy each message into its state. With many streams, that memory is not in the processor's cache.
+    let mut batch = Vec::new().into_iter();
+    poll_fn(move |cx| {
+        loop {
+            if let Some(message) = batch.next() {
+                return Poll::Ready(Some(Ok(message)));
+            }
+            batch = Vec::new().into_iter();
+            match ready!(permit.during(|| batches.poll_next_unpin(cx))) {
+                Some(Ok(messages)) => batch = messages.into_iter(),
+                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
+                None => return Poll::Ready(None),
             }
         }
-    }
+    })
 }
 
 async fn allowed_next<W: Watch>(watch: &mut W) -> Result<Vec<W::Message>, ApiError> {

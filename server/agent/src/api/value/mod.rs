@@ -1,6 +1,7 @@
 //! `ValueService`: durable values.
 
 mod message;
+pub(super) mod relay;
 mod route;
 mod visible;
 mod watch;

@@ -3,7 +3,7 @@
 //! The values come page by page, each as it is then. A change that a page has already is left out afterwards; when all of these have
 //! passed, the reader is at one moment, and messages have cursors from there on.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::sync::Arc;
 
 use quorate_core::{
     access::Sight,
@@ -19,7 +19,7 @@ use quorate_proto::{
 use quorate_values::{Changed, Since};
 use tokio::time::Instant;
 
-use super::message::value;
+use super::{message::value, relay::Changes};
 use crate::{
     access::Permit,
     api::shared::{
@@ -46,8 +46,9 @@ pub struct ValueWatch {
     pages: Vec<(String, u64)>,
     /// While all values are told: why, and up to which path.
     snapshot: Option<(SnapshotReason, String)>,
+    changes: Changes,
     quiet_at: Instant,
-    ready: VecDeque<WatchValuesResponse>,
+    ready: Vec<WatchValuesResponse>,
     _watcher: Watcher,
 }
 
@@ -73,8 +74,9 @@ impl ValueWatch {
             Some(_) => return Err(ApiError::BadCursor("is not a cursor of durable values")),
         };
         let (watcher, quiet_at) = (context.watcher()?, Instant::now() + QUIET);
-        let (context, pages, ready) = (Arc::clone(context), Vec::new(), VecDeque::new());
-        Ok(Self { context, prefix, sight, at, pages, snapshot, quiet_at, ready, _watcher: watcher })
+        let (context, pages, ready) = (Arc::clone(context), Vec::new(), Vec::new());
+        let changes = Changes::under(&prefix);
+        Ok(Self { context, prefix, sight, at, pages, snapshot, changes, quiet_at, ready, _watcher: watcher })
     }
 
     fn say(&mut self, revision: u64, resumable: bool, message: Message) {
@@ -83,7 +85,7 @@ impl ValueWatch {
         let is_whole = self.pages.iter().all(|(_, page)| *page <= self.at);
         let cursor = if resumable && is_whole { self.context.cursors.write_point(point) } else { String::new() };
         let header = self.context.header().map(|header| ResponseHeader { revision, ..header });
-        self.ready.push_back(WatchValuesResponse {
+        self.ready.push(WatchValuesResponse {
             header: filtered(header, &self.sight, &self.prefix),
             cursor,
             message: Some(message),
@@ -107,6 +109,7 @@ impl ValueWatch {
         let (revision, page) = self.context.visible_values(read, false, &self.sight).await?;
         if is_first {
             (self.at, self.pages) = (revision, Vec::new());
+            self.changes.reset();
         }
         let last = page.values.last().map(|(path, _)| path.to_string()).filter(|_| page.more);
         self.pages.push((last.clone().unwrap_or_else(|| char::MAX.to_string()), revision));
@@ -153,11 +156,11 @@ impl Watch for ValueWatch {
     async fn next(&mut self) -> Result<Vec<WatchValuesResponse>, ApiError> {
         while self.ready.is_empty() {
             if let Some((reason, after)) = self.snapshot.clone() {
-                self.page(reason, after).await?;
+                Box::pin(self.page(reason, after)).await?;
                 continue;
             }
             let quiet = self.quiet_at.saturating_duration_since(Instant::now());
-            let since = self.context.values_after(self.at, quiet).await?;
+            let since = self.changes.after(&self.context, &mut self.at, quiet).await?;
             Permit::current().review(0).await?;
             if self.follow_sight() {
                 continue;
@@ -177,6 +180,6 @@ impl Watch for ValueWatch {
             }
         }
         self.quiet_at = Instant::now() + QUIET;
-        Ok(self.ready.drain(..).collect())
+        Ok(std::mem::take(&mut self.ready))
     }
 }

@@ -1,0 +1,113 @@
+//! One task follows the changes of values for all streams that have caught up, and wakes only those that a change concerns.
+//!
+//! The task runs while there is such a stream. A stream that is behind reads the changes itself.
+
+use std::{
+    sync::{Arc, Mutex, PoisonError, Weak},
+    time::Duration,
+};
+
+use quorate_values::{Changed, Since};
+use tokio::time::timeout;
+
+use crate::{
+    api::shared::{context::Context, error::ApiError, watch::QUIET},
+    audience::{Audience, Interest, Item, Reader, Topic},
+};
+
+/// Batches by which a stream may lag before it reads the changes itself. A batch may have megabytes.
+const BATCHES: usize = 16;
+
+/// The streams of the task, while it runs.
+#[derive(Debug, Default)]
+pub struct Relay(Mutex<Weak<Audience<Batch>>>);
+
+/// The changes up to a revision, or why there are none.
+#[derive(Clone, Debug)]
+struct Batch(u64, Result<Vec<Arc<Changed>>, ApiError>);
+
+impl Item for Batch {
+    type Head = u64;
+
+    fn head(&self) -> u64 {
+        self.0
+    }
+
+    fn topics(&self, _: u64) -> impl Iterator<Item = Topic<'_>> {
+        let paths = self.1.iter().flatten().map(|changed| Topic::Path(&changed.path));
+        paths.chain(self.1.is_err().then_some(Topic::All))
+    }
+}
+
+/// The changes for one stream.
+#[derive(Debug)]
+pub(super) struct Changes {
+    interest: Interest,
+    reader: Option<Reader<Batch>>,
+}
+
+impl Changes {
+    pub(super) fn under(prefix: &str) -> Self {
+        Self { interest: Interest::paths(prefix), reader: None }
+    }
+
+    /// The stream starts over, possibly at an earlier revision.
+    pub(super) fn reset(&mut self) {
+        self.reader = None;
+    }
+
+    /// What changed after `at`; waits about `quiet` for it. Changes of other paths may be left out: `at` moves past them then.
+    pub(super) async fn after(
+        &mut self,
+        context: &Arc<Context>,
+        at: &mut u64,
+        quiet: Duration,
+    ) -> Result<Since, ApiError> {
+        if let Some(reader) = &mut self.reader {
+            let next = timeout(quiet, reader.next()).await;
+            if let Ok(Ok(batch)) = next {
+                let changes = batch.1.as_ref().map_err(Clone::clone)?;
+                return Ok(Since::Changes(changes.iter().filter(|one| one.revision > *at).cloned().collect()));
+            }
+            *at = reader.passed().max(*at);
+            if next.is_err() {
+                return Ok(Since::Changes(Vec::new()));
+            }
+            self.reader = None;
+        }
+        let since = Box::pin(context.values_after(*at, quiet)).await?;
+        if let Since::Changes(changes) = &since {
+            let reached = changes.last().map_or(*at, |last| last.revision);
+            self.reader = join(context, self.interest.clone(), reached);
+        }
+        Ok(since)
+    }
+}
+
+/// A reader of all changes after a revision; none if the task has passed that revision.
+fn join(context: &Arc<Context>, interest: Interest, revision: u64) -> Option<Reader<Batch>> {
+    let mut running = context.value_relay.0.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(audience) = running.upgrade() {
+        return Some(audience.join(interest)).filter(|reader| reader.passed() <= revision);
+    }
+    let audience = Arc::new(Audience::new(BATCHES, revision));
+    *running = Arc::downgrade(&audience);
+    let reader = audience.join(interest);
+    tokio::spawn(follow(Arc::clone(context), audience, revision));
+    Some(reader)
+}
+
+/// When this ends, its readers read the changes themselves.
+async fn follow(context: Arc<Context>, audience: Arc<Audience<Batch>>, mut at: u64) {
+    while !audience.is_empty() {
+        match context.values_after(at, QUIET).await {
+            Ok(Since::Changes(changes)) => {
+                let Some(last) = changes.last() else { continue };
+                at = last.revision;
+                audience.publish(&Batch(at, Ok(changes)));
+            }
+            Ok(Since::Forgotten) => return,
+            Err(why) => return audience.publish(&Batch(at, Err(why))),
+        }
+    }
+}

@@ -1,0 +1,367 @@
+//! The readers of a stream of changes. A change wakes only those that it concerns.
+//!
+//! A reader that has read everything is idle, and items about other paths pass it by. From the first item that concerns it, it reads
+//! all items until it is idle again. The readers share one buffer, and nothing waits for a slow one (L1).
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    fmt::Debug,
+    future::poll_fn,
+    ops::Bound::{Included, Unbounded},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    task::{Poll, Waker},
+};
+
+use quorate_core::types::Path;
+use slab::Slab;
+use tokio::task::coop::cooperative;
+
+/// What is published.
+pub trait Item: Clone {
+    /// A place in the stream.
+    type Head: Copy + Debug;
+
+    /// The place after this item.
+    fn head(&self) -> Self::Head;
+
+    /// What it is about, when it follows the place `before`.
+    fn topics(&self, before: Self::Head) -> impl Iterator<Item = Topic<'_>>;
+}
+
+/// What an item is about.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Topic<'a> {
+    /// This path.
+    Path(&'a Path),
+    /// A session or a grant, which have no path.
+    Sessions,
+    /// It concerns every reader.
+    All,
+}
+
+/// What concerns a reader.
+#[derive(Clone, Debug)]
+pub struct Interest {
+    prefix: Arc<str>,
+    sessions: bool,
+}
+
+impl Interest {
+    /// The paths that begin with `prefix`.
+    #[must_use]
+    pub fn paths(prefix: &str) -> Self {
+        Self { prefix: prefix.into(), sessions: false }
+    }
+
+    /// The same, and [`Topic::Sessions`].
+    #[must_use]
+    pub fn and_sessions(self) -> Self {
+        Self { sessions: true, ..self }
+    }
+}
+
+/// Why a reader gets no further item.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Missed {
+    /// It was too slow, and the next one is no longer in the buffer.
+    Lagged,
+    /// Nothing more is published.
+    Closed,
+}
+
+/// All readers.
+#[derive(Debug)]
+pub struct Audience<T: Item>(Arc<Mutex<Shared<T>>>);
+
+/// One reader.
+#[derive(Debug)]
+pub struct Reader<T: Item> {
+    shared: Arc<Mutex<Shared<T>>>,
+    key: usize,
+    interest: Interest,
+}
+
+#[derive(Debug)]
+struct Shared<T: Item> {
+    /// The newest items; the last one has the number `published - 1`.
+    buffer: VecDeque<Arc<T>>,
+    capacity: usize,
+    published: u64,
+    head: T::Head,
+    places: Slab<Place<T::Head>>,
+    /// How many readers are not idle.
+    behind: usize,
+    by_prefix: BTreeMap<Vec<u8>, BTreeSet<usize>>,
+    of_sessions: BTreeSet<usize>,
+    is_closed: bool,
+}
+
+#[derive(Debug)]
+struct Place<H> {
+    /// The number of the item that it reads next, and the place before that item; none while it is idle.
+    next: Option<(u64, H)>,
+    waker: Option<Waker>,
+}
+
+impl<T: Item> Audience<T> {
+    /// One whose readers may lag by so many items, and whose stream is at `head`.
+    #[must_use]
+    pub fn new(capacity: usize, head: T::Head) -> Self {
+        Self(Arc::new(Mutex::new(Shared {
+            buffer: VecDeque::new(),
+            capacity: capacity.max(1),
+            published: 0,
+            head,
+            places: Slab::new(),
+            behind: 0,
+            by_prefix: BTreeMap::new(),
+            of_sessions: BTreeSet::new(),
+            is_closed: false,
+        })))
+    }
+
+    /// A reader of what is published from now on.
+    #[must_use]
+    pub fn join(&self, interest: Interest) -> Reader<T> {
+        let mut shared = lock(&self.0);
+        let key = shared.places.insert(Place { next: None, waker: None });
+        shared.by_prefix.entry(interest.prefix.as_bytes().to_vec()).or_default().insert(key);
+        if interest.sessions {
+            shared.of_sessions.insert(key);
+        }
+        Reader { shared: Arc::clone(&self.0), key, interest }
+    }
+
+    /// Whether it has no reader.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        lock(&self.0).places.is_empty()
+    }
+
+    /// Adds an item to the stream.
+    pub fn publish(&self, item: &T) {
+        let woken = lock(&self.0).publish(item);
+        woken.into_iter().for_each(Waker::wake);
+    }
+}
+
+impl<T: Item> Drop for Audience<T> {
+    fn drop(&mut self) {
+        let mut shared = lock(&self.0);
+        shared.is_closed = true;
+        let woken: Vec<_> = shared.places.iter_mut().filter_map(|(_, place)| place.waker.take()).collect();
+        drop(shared);
+        woken.into_iter().for_each(Waker::wake);
+    }
+}
+
+impl<T: Item> Shared<T> {
+    /// Returns the wakers of the idle readers that the item concerns.
+    fn publish(&mut self, item: &T) -> Vec<Waker> {
+        if self.behind == 0 {
+            self.buffer.clear();
+        }
+        let mut woken = Vec::new();
+        for key in self.concerned(item) {
+            let place = &mut self.places[key];
+            if place.next.is_none() {
+                place.next = Some((self.published, self.head));
+                self.behind += 1;
+                woken.extend(place.waker.take());
+            }
+        }
+        if self.behind > 0 {
+            if self.buffer.len() == self.capacity {
+                self.buffer.pop_front();
+            }
+            self.buffer.push_back(Arc::new(item.clone()));
+        }
+        self.published += 1;
+        self.head = item.head();
+        woken
+    }
+
+    fn concerned(&self, item: &T) -> Vec<usize> {
+        let (mut groups, mut has_sessions) = (BTreeMap::new(), false);
+        for topic in item.topics(self.head) {
+            match topic {
+                Topic::Path(path) => groups.extend(prefixes_of(&self.by_prefix, path.as_str().as_bytes())),
+                Topic::Sessions => has_sessions = true,
+                Topic::All => return self.places.iter().map(|(key, _)| key).collect(),
+            }
+        }
+        groups.into_values().chain(has_sessions.then_some(&self.of_sessions)).flatten().copied().collect()
+    }
+
+    fn read(&mut self, key: usize, waker: &Waker) -> Poll<Result<Arc<T>, Missed>> {
+        let place = &mut self.places[key];
+        let Some((next, _)) = place.next else {
+            if self.is_closed {
+                return Poll::Ready(Err(Missed::Closed));
+            }
+            if !place.waker.as_ref().is_some_and(|known| known.will_wake(waker)) {
+                place.waker = Some(waker.clone());
+            }
+            return Poll::Pending;
+        };
+        let unread = usize::try_from(self.published - next).unwrap_or(usize::MAX);
+        let Some(index) = self.buffer.len().checked_sub(unread) else { return Poll::Ready(Err(Missed::Lagged)) };
+        place.next = (unread > 1).then(|| (next + 1, self.buffer[index].head()));
+        self.behind -= usize::from(place.next.is_none());
+        Poll::Ready(Ok(Arc::clone(&self.buffer[index])))
+    }
+}
+
+impl<T: Item> Reader<T> {
+    /// The next item. It may be of no concern. Nothing is lost when the call is given up.
+    ///
+    /// # Errors
+    /// [`Missed`].
+    pub async fn next(&mut self) -> Result<Arc<T>, Missed> {
+        cooperative(poll_fn(|cx| lock(&self.shared).read(self.key, cx.waker()))).await
+    }
+
+    /// The place up to which it has read all that concerns it.
+    #[must_use]
+    pub fn passed(&self) -> T::Head {
+        let shared = lock(&self.shared);
+        shared.places[self.key].next.map_or(shared.head, |(_, before)| before)
+    }
+}
+
+impl<T: Item> Drop for Reader<T> {
+    fn drop(&mut self) {
+        let (shared, prefix) = (&mut *lock(&self.shared), self.interest.prefix.as_bytes());
+        shared.behind -= usize::from(shared.places.remove(self.key).next.is_some());
+        shared.of_sessions.remove(&self.key);
+        if shared.by_prefix.get_mut(prefix).is_some_and(|group| group.remove(&self.key) && group.is_empty()) {
+            shared.by_prefix.remove(prefix);
+        }
+    }
+}
+
+/// The entries whose key is a prefix of `path`. Each look-up finds one, or shortens the part of the path that can still match.
+fn prefixes_of<'a, T>(map: &'a BTreeMap<Vec<u8>, T>, path: &'a [u8]) -> impl Iterator<Item = (&'a Vec<u8>, &'a T)> {
+    let mut rest = Some(path);
+    std::iter::from_fn(move || {
+        loop {
+            let (key, value) = map.range::<[u8], _>((Unbounded, Included(rest?))).next_back()?;
+            let common = key.iter().zip(rest?).take_while(|(one, other)| one == other).count();
+            if common == key.len() {
+                rest = common.checked_sub(1).map(|shorter| &path[..shorter]);
+                return Some((key, value));
+            }
+            rest = Some(&path[..common]);
+        }
+    })
+}
+
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use futures_util::FutureExt;
+    use proptest::{collection::btree_map, prelude::*};
+    use quorate_core::{
+        coordination::{End, News, Update, What},
+        types::{Epoch, Revision, SessionId},
+    };
+
+    use super::*;
+
+    fn update(revision: u64, what: What) -> Update {
+        let revision = Revision(revision);
+        Update { origin: Epoch(0), revision, news: Some([News { revision, what }].into()) }
+    }
+
+    fn at(revision: u64, path: &str) -> Update {
+        update(revision, What::Unqueued { path: Path::new(path).unwrap(), session: SessionId::default() })
+    }
+
+    fn audience(capacity: usize) -> Audience<Update> {
+        Audience::new(capacity, <_>::default())
+    }
+
+    fn join(audience: &Audience<Update>, prefix: &str) -> Reader<Update> {
+        audience.join(Interest::paths(prefix))
+    }
+
+    /// The revisions that it can read now.
+    fn read(reader: &mut Reader<Update>) -> Vec<u64> {
+        std::iter::from_fn(|| reader.next().now_or_never()).map(|update| update.unwrap().revision.0).collect()
+    }
+
+    #[test]
+    fn e1_an_idle_reader_gets_what_concerns_it_and_does_not_lag_by_the_rest() {
+        let audience = audience(2);
+        let (mut all, mut quiet) = (join(&audience, ""), join(&audience, "a/"));
+        for revision in 1..=10 {
+            audience.publish(&at(revision, "b"));
+            assert_eq!(read(&mut all), [revision]);
+        }
+        assert_eq!((read(&mut quiet), quiet.passed().1), (vec![], Revision(10)));
+        audience.publish(&at(11, "a/1"));
+        audience.publish(&at(12, "b"));
+        assert_eq!(quiet.passed().1, Revision(10), "a later bookmark would skip a change");
+        assert_eq!([read(&mut quiet), read(&mut all)], [[11, 12]; 2]);
+    }
+
+    #[test]
+    fn e1_new_rules_and_a_new_state_concern_every_reader_and_sessions_only_some() {
+        let audience = audience(8);
+        let mut names = join(&audience, "a");
+        let mut sessions = audience.join(Interest::paths("a").and_sessions());
+        audience.publish(&update(1, What::Ended { session: SessionId::default(), label: "".into(), end: End::Closed }));
+        assert_eq!((read(&mut names), read(&mut sessions)), (vec![], vec![1]));
+        let (replaced, elsewhere) = (Update { news: None, ..at(3, "b") }, Update { origin: Epoch(7), ..at(4, "b") });
+        for update in [update(2, What::Rules(1)), replaced, elsewhere] {
+            audience.publish(&update);
+            assert_eq!(read(&mut names), [update.revision.0]);
+        }
+    }
+
+    #[test]
+    fn l1_a_slow_reader_lags_and_nothing_is_kept_without_readers() {
+        let audience = audience(2);
+        let mut slow = join(&audience, "a");
+        audience.publish(&at(1, "b"));
+        (2..=4).for_each(|revision| audience.publish(&at(revision, "a")));
+        assert_eq!(slow.next().now_or_never(), Some(Err(Missed::Lagged)));
+        assert_eq!(slow.passed().1, Revision(1));
+        assert_eq!(lock(&audience.0).buffer.len(), 2);
+        drop(slow);
+        audience.publish(&at(5, "a"));
+        let shared = lock(&audience.0);
+        assert!(shared.buffer.is_empty() && shared.by_prefix.is_empty() && shared.places.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_reader_that_waits_is_woken_by_an_update_and_by_the_end() {
+        let audience = audience(2);
+        let mut reader = join(&audience, "a");
+        let waiting = tokio::spawn(async move { (reader.next().await, reader.next().await) });
+        let waits = || lock(&audience.0).places[0].waker.is_some();
+        while !waits() {
+            tokio::task::yield_now().await;
+        }
+        audience.publish(&at(1, "a"));
+        while !waits() {
+            tokio::task::yield_now().await;
+        }
+        drop(audience);
+        assert_eq!(waiting.await.unwrap(), (Ok(Arc::new(at(1, "a"))), Err(Missed::Closed)));
+    }
+
+    proptest! {
+        #[test]
+        fn e1_every_prefix_of_a_path_is_found(keys in btree_map("[abé]{0,4}", any::<u8>(), 0..40), path in "[abé]{0,6}") {
+            let map: BTreeMap<_, _> = keys.into_iter().map(|(key, value)| (key.into_bytes(), value)).collect();
+            let expected: Vec<_> = map.iter().rev().filter(|(key, _)| path.as_bytes().starts_with(key)).collect();
+            prop_assert_eq!(prefixes_of(&map, path.as_bytes()).collect::<Vec<_>>(), expected);
+        }
+    }
+}
