@@ -16,6 +16,7 @@ steps:
   - {on: b, do: resign, session: s, path: gives_up/election}
   - {on: b, do: leader, client: c, path: gives_up/election, until: true, expect: {value: null}}
   - {on: a, do: enter, session: s, path: gives_up/barrier, count: 2, departure: wait, timeout: 1.5, fails: {kind: deadline}}
+  - {on: b, do: barrier, client: c, path: gives_up/barrier, until: true, expect: {arrived: 0}}
   - {on: b, do: enter, session: s, path: gives_up/barrier, count: 2, departure: wait, begin: first}
   - {on: b, do: barrier, client: c, path: gives_up/barrier, until: true, expect: {arrived: 1, missing: 1}}
   - {on: b, do: enter, session: other, path: gives_up/barrier, count: 2, departure: wait, expect: {generation: any}}
