@@ -8,13 +8,15 @@ use std::{
     fmt::Debug,
     future::poll_fn,
     ops::Bound::{Included, Unbounded},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     task::{Poll, Waker},
 };
 
 use quorate_core::types::Path;
 use slab::Slab;
 use tokio::task::coop::cooperative;
+
+use crate::lock;
 
 /// What is published.
 pub trait Item: Clone {
@@ -254,10 +256,6 @@ fn prefixes_of<'a, T>(map: &'a BTreeMap<Vec<u8>, T>, path: &'a [u8]) -> impl Ite
             rest = Some(&path[..common]);
         }
     })
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

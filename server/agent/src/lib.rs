@@ -38,3 +38,8 @@ pub mod transport;
 pub mod upgrade;
 pub mod values;
 pub mod wire;
+
+/// Locks a mutex whose data is valid after a panic.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -33,8 +33,4 @@ pub use self::{
     permit::Permit,
     report::MAX_KINDS,
 };
-
-/// Locks a mutex whose data is valid after a panic.
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}
+use crate::lock;

@@ -235,6 +235,7 @@ pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, S
             if let Some(message) = batch.next() {
                 return Poll::Ready(Some(Ok(message)));
             }
+            // A stream that waits keeps no buffer.
             batch = Vec::new().into_iter();
             match ready!(permit.during(|| batches.poll_next_unpin(cx))) {
                 Some(Ok(messages)) => batch = messages.into_iter(),

@@ -3,7 +3,7 @@
 //! The task runs while there is such a stream. A stream that is behind reads the changes itself.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use crate::{
     api::shared::{context::Context, error::ApiError, watch::QUIET},
     audience::{Audience, Interest, Item, Reader, Topic},
+    lock,
 };
 
 /// Batches by which a stream may lag before it reads the changes itself. A batch may have megabytes.
@@ -86,7 +87,7 @@ impl Changes {
 
 /// A reader of all changes after a revision; none if the task has passed that revision.
 fn join(context: &Arc<Context>, interest: Interest, revision: u64) -> Option<Reader<Batch>> {
-    let mut running = context.value_relay.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut running = lock(&context.value_relay.0);
     if let Some(audience) = running.upgrade() {
         return Some(audience.join(interest)).filter(|reader| reader.passed() <= revision);
     }
