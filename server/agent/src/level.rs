@@ -28,6 +28,7 @@ use crate::{
     driver::{Driver, Ended, Handle, Keep, Parts},
     metrics::Metrics,
     problems::Problems,
+    scheduling,
     services::Ways,
     tls::PeerTls,
     transport::{AdmissionCall, EndedHolder, Entrance, Traffic, Transport, Tunnel},
@@ -120,6 +121,7 @@ impl Level {
             event_buffer: config.limits.event_buffer,
             services: from.services,
             problems: problems.clone(),
+            busy_poll: config.timing.busy_poll && scheduling::may_poll(),
         });
         let options = GateOptions {
             node: config.node_name.as_str().into(),

@@ -57,6 +57,14 @@ pub fn enable() {
     IS_ENABLED.store(thread_schedule_policy() == Ok(Normal(Other)), Ordering::Relaxed);
 }
 
+/// Whether this thread can poll without harm. It cannot with a real-time policy, under which it yields to no ordinary program, nor
+/// with less than two processors or a quota of less.
+#[must_use]
+pub fn may_poll() -> bool {
+    matches!(thread_schedule_policy(), Ok(Normal(_)))
+        && std::thread::available_parallelism().is_ok_and(|all| all.get() > 1)
+}
+
 /// Has the threads of a runtime follow the load.
 pub fn follow_load(builder: &mut Builder) -> &mut Builder {
     builder.on_thread_start(reset).on_thread_unpark(|| {

@@ -114,7 +114,11 @@ impl AboveDraft {
             tls: TlsDraft { peer: self.tls.peer, ..TlsDraft::default() },
             quorum: self.quorum,
             labels: self.labels,
-            timing: TimingDraft { priority: Some(Text(below.timing.priority)), ..self.timing },
+            timing: TimingDraft {
+                priority: Some(Text(below.timing.priority)),
+                busy_poll: Some(Text(below.timing.busy_poll)),
+                ..self.timing
+            },
             limits: LimitsDraft { history, max_nodes, ..LimitsDraft::from(&below.limits) },
             coordination: self.coordination,
             log: LogDraft { level: Some(Text(below.log.level.clone())), format: Some(Text(below.log.format)) },
@@ -150,7 +154,7 @@ impl From<&Config> for AboveDraft {
             tls: AboveTlsDraft { peer: tls.peer },
             quorum,
             labels,
-            timing: TimingDraft { priority: None, ..timing },
+            timing: TimingDraft { priority: None, busy_poll: None, ..timing },
             limits: AboveLimitsDraft { history, max_nodes },
             coordination,
             above: config.above.as_deref().map(|above| Box::new(Self::from(above))),

@@ -208,6 +208,10 @@ pub struct TimingArgs {
     /// [default: on]
     #[arg(long, env = "QUORATE_PRIORITY", value_name = "SWITCH")]
     pub priority: Option<String>,
+    /// Poll instead of sleeping between requests that follow each other closely, which takes up to one idle processor: on or
+    /// off [default: on]
+    #[arg(long, env = "QUORATE_BUSY_POLL", value_name = "SWITCH")]
+    pub busy_poll: Option<String>,
 }
 
 /// What keeps memory bounded.
@@ -375,7 +379,8 @@ impl Put<'_> {
         self.one("damping_min", "timing.damping_min", &mut timing.damping_min)?;
         self.one("damping_max", "timing.damping_max", &mut timing.damping_max)?;
         self.one("redial_max", "timing.redial_max", &mut timing.redial_max)?;
-        self.one("priority", "timing.priority", &mut timing.priority)
+        self.one("priority", "timing.priority", &mut timing.priority)?;
+        self.one("busy_poll", "timing.busy_poll", &mut timing.busy_poll)
     }
 
     fn limits(&mut self, draft: &mut Draft) -> Result<(), ConfigError> {

@@ -154,6 +154,7 @@ pub(super) struct TimingDraft {
     pub(super) damping_max: Slot<Duration>,
     pub(super) redial_max: Slot<Duration>,
     pub(super) priority: Slot<bool>,
+    pub(super) busy_poll: Slot<bool>,
 }
 
 /// `[limits]`
@@ -317,6 +318,7 @@ impl From<&TimingConfig> for TimingDraft {
             damping_max: some(&timing.damping_max),
             redial_max: some(&timing.redial_max),
             priority: some(&timing.priority),
+            busy_poll: some(&timing.busy_poll),
         }
     }
 }

@@ -194,6 +194,8 @@ pub struct TimingConfig {
     pub redial_max: Duration,
     /// Whether the threads for heartbeats and consensus go before other programs, where the system lets them.
     pub priority: bool,
+    /// Whether the driver polls instead of sleeping while events follow each other closely.
+    pub busy_poll: bool,
 }
 
 /// What keeps memory bounded.

@@ -20,6 +20,7 @@ pub(crate) mod fake;
 mod handle;
 mod keep;
 mod notes;
+mod polling;
 mod questions;
 mod recovery;
 mod reign;
@@ -30,7 +31,7 @@ mod writer;
 
 use std::{
     collections::{BTreeSet, HashMap},
-    pin::pin,
+    pin::{Pin, pin},
     sync::{Arc, atomic::AtomicU64},
 };
 
@@ -44,7 +45,7 @@ use quorate_core::{
 use quorate_processes::Moment;
 use quorate_proto::store::v1::{AccessRequest, ProgramRequest, RecoveryRequest, leader_request::Kind as Asked};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
 pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
 pub use coordination::{Access, Call, Committed};
@@ -60,6 +61,7 @@ use self::{
     events::EventLog,
     handle::Request,
     keep::{Deferred, Told},
+    polling::Polling,
     questions::Answerer,
     recovery::{Asker, Desk},
     timers::Timers,
@@ -106,6 +108,8 @@ pub struct Parts<T> {
     pub services: Ways,
     /// What is wrong with the agent.
     pub problems: Problems,
+    /// Whether the driver polls while events follow each other closely.
+    pub busy_poll: bool,
 }
 
 /// Why a driver ended.
@@ -173,6 +177,7 @@ pub struct Driver<T> {
     quorum: watch::Sender<QuorumNews>,
     cluster: watch::Sender<Option<ClusterUid>>,
     metrics: Metrics,
+    busy_poll: bool,
 }
 
 impl<T: Connections> Driver<T> {
@@ -222,6 +227,7 @@ impl<T: Connections> Driver<T> {
             quorum,
             cluster,
             metrics: parts.metrics,
+            busy_poll: parts.busy_poll,
         };
         let handle = Handle {
             requests: ask,
@@ -243,7 +249,7 @@ impl<T: Connections> Driver<T> {
     /// Runs until the node has left the cluster, or `cancel`.
     pub async fn run(mut self, cancel: CancellationToken) -> Ended {
         self.handle(Event::Start);
-        let mut cancelled = pin!(cancel.cancelled());
+        let (mut cancelled, mut polling) = (pin!(cancel.cancelled()), Polling::new(self.busy_poll));
         let ended = loop {
             if let Departure::Departed { confirmed } = *self.departure.borrow() {
                 break Ended::Departed { confirmed };
@@ -259,38 +265,8 @@ impl<T: Connections> Driver<T> {
                 }
                 continue;
             }
-            let due = self.timers.next();
-            tokio::select! {
-                () = &mut cancelled => break Ended::Cancelled,
-                () = self.clock.until(due) => self.fire(),
-                event = self.transport.next() => self.handle(event),
-                told = self.keep.next() => match told {
-                    Told::Persisted(number) => self.handle(Event::Persisted { number }),
-                    Told::Stored(number) => self.stored(number),
-                    Told::Failed => break Ended::StorageFailed,
-                    Told::Over => break Ended::Over,
-                },
-                happened = self.council.next() => match happened {
-                    Happened::Fact(fact) => self.handle(Event::Consensus(fact)),
-                    Happened::Served(Served { to, number, body }) => {
-                        self.handle(Event::Command(Command::Answer { to, number, body }));
-                    }
-                    Happened::Nothing => {}
-                },
-                Some((source, addresses)) = self.discovered.recv() => {
-                    self.handle(Event::Discovered { source, addresses });
-                }
-                Ok(()) = self.carriers.changed() => {
-                    let dead = self.carriers.borrow_and_update().clone();
-                    self.handle(Event::Carrier { dead });
-                }
-                Some(fact) = self.recovery.fact() => self.handle(Event::Process(fact)),
-                Some(request) = self.requests.recv() => self.answer(request),
-                Some(ticket) = self.forgotten.recv() => {
-                    if self.lines.remove(&ticket).is_some() {
-                        self.handle(Event::Command(Command::Forget { ticket }));
-                    }
-                }
+            if let Some(ended) = polling.wait(self.step(cancelled.as_mut())).await {
+                break ended;
             }
         };
         // Callers still waiting learn that nobody answers any more; the last frames and the last write get out.
@@ -305,6 +281,44 @@ impl<T: Connections> Driver<T> {
             }
         }
         ended
+    }
+
+    /// Waits for one thing to happen, and handles it. Returns why the driver ends, if it does.
+    async fn step(&mut self, cancelled: Pin<&mut WaitForCancellationFuture<'_>>) -> Option<Ended> {
+        let due = self.timers.next();
+        tokio::select! {
+            () = cancelled => return Some(Ended::Cancelled),
+            () = self.clock.until(due) => self.fire(),
+            event = self.transport.next() => self.handle(event),
+            told = self.keep.next() => match told {
+                Told::Persisted(number) => self.handle(Event::Persisted { number }),
+                Told::Stored(number) => self.stored(number),
+                Told::Failed => return Some(Ended::StorageFailed),
+                Told::Over => return Some(Ended::Over),
+            },
+            happened = self.council.next() => match happened {
+                Happened::Fact(fact) => self.handle(Event::Consensus(fact)),
+                Happened::Served(Served { to, number, body }) => {
+                    self.handle(Event::Command(Command::Answer { to, number, body }));
+                }
+                Happened::Nothing => {}
+            },
+            Some((source, addresses)) = self.discovered.recv() => {
+                self.handle(Event::Discovered { source, addresses });
+            }
+            Ok(()) = self.carriers.changed() => {
+                let dead = self.carriers.borrow_and_update().clone();
+                self.handle(Event::Carrier { dead });
+            }
+            Some(fact) = self.recovery.fact() => self.handle(Event::Process(fact)),
+            Some(request) = self.requests.recv() => self.answer(request),
+            Some(ticket) = self.forgotten.recv() => {
+                if self.lines.remove(&ticket).is_some() {
+                    self.handle(Event::Command(Command::Forget { ticket }));
+                }
+            }
+        }
+        None
     }
 
     /// Whether events have to wait: the node is a seat, and its agent is between two grants or has not caught up since.

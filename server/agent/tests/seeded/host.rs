@@ -198,6 +198,7 @@ impl Host {
             event_buffer: 64,
             services: Ways::closed(),
             problems: Problems::default(),
+            busy_poll: false,
         });
         let driver = tokio::spawn(driver.run(CancellationToken::new()));
         drop(inside);
