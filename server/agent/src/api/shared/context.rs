@@ -14,10 +14,9 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map};
+use super::{coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map, relay::Relay};
 use crate::{
     access::{Gate, Permit, WatchPlace},
-    api::value::relay::Relay,
     driver::Handle,
     metrics::Metrics,
     problems::Problems,

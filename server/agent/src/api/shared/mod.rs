@@ -18,6 +18,8 @@ pub mod page;
 pub mod present;
 pub mod quorum;
 pub mod reasons;
+pub mod relay;
 pub mod request;
 pub mod settings;
+mod values;
 pub mod watch;

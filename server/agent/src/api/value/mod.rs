@@ -1,8 +1,6 @@
 //! `ValueService`: durable values.
 
 mod message;
-pub(super) mod relay;
-mod route;
 mod visible;
 mod watch;
 

@@ -19,13 +19,14 @@ use quorate_proto::{
 use quorate_values::{Changed, Since};
 use tokio::time::Instant;
 
-use super::{message::value, relay::Changes};
+use super::message::value;
 use crate::{
     access::Permit,
     api::shared::{
         context::{Context, Watcher, filtered},
         cursor::{Point, WHOLE},
         error::ApiError,
+        relay::Changes,
         watch::{QUIET, Watch},
     },
 };

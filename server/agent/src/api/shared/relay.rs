@@ -10,8 +10,8 @@ use std::{
 use quorate_values::{Changed, Since};
 use tokio::time::timeout;
 
+use super::{context::Context, error::ApiError, watch::QUIET};
 use crate::{
-    api::shared::{context::Context, error::ApiError, watch::QUIET},
     audience::{Audience, Interest, Item, Reader, Topic},
     lock,
 };
@@ -42,28 +42,28 @@ impl Item for Batch {
 
 /// The changes for one stream.
 #[derive(Debug)]
-pub(super) struct Changes {
+pub struct Changes {
     interest: Interest,
     reader: Option<Reader<Batch>>,
 }
 
 impl Changes {
-    pub(super) fn under(prefix: &str) -> Self {
+    /// The changes of the paths that begin with `prefix`.
+    #[must_use]
+    pub fn under(prefix: &str) -> Self {
         Self { interest: Interest::paths(prefix), reader: None }
     }
 
     /// The stream starts over, possibly at an earlier revision.
-    pub(super) fn reset(&mut self) {
+    pub fn reset(&mut self) {
         self.reader = None;
     }
 
     /// What changed after `at`; waits about `quiet` for it. Changes of other paths may be left out: `at` moves past them then.
-    pub(super) async fn after(
-        &mut self,
-        context: &Arc<Context>,
-        at: &mut u64,
-        quiet: Duration,
-    ) -> Result<Since, ApiError> {
+    ///
+    /// # Errors
+    /// Those of [`Context::values_after`].
+    pub async fn after(&mut self, context: &Arc<Context>, at: &mut u64, quiet: Duration) -> Result<Since, ApiError> {
         if let Some(reader) = &mut self.reader {
             let next = timeout(quiet, reader.next()).await;
             if let Ok(Ok(batch)) = next {

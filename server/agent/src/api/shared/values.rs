@@ -11,9 +11,9 @@ use quorate_proto::store::v1::{
 use quorate_values::{Page, Since};
 use tokio::time::{Instant, timeout};
 
+use super::{context::Context, deadline::patience, error::ApiError};
 use crate::{
     access::Permit,
-    api::shared::{context::Context, deadline::patience, error::ApiError},
     values::{self, changes_after, find},
 };
 
