@@ -121,7 +121,7 @@ impl Args {
             idle: vec![3, 16, 64],
             quorate: vec![3, 9],
             window: seconds(15),
-            writing: seconds(5),
+            writing: seconds(3),
             values: vec![100_000, 1_000_000],
             parts,
         };

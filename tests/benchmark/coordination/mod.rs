@@ -151,7 +151,12 @@ impl Run<'_> {
     async fn zookeeper(&mut self) {
         let mut figures = Vec::new();
         let result = guarded(zookeeper::measure(self.plan.quick, |figure| figures.push(figure))).await.flatten();
-        figures.into_iter().for_each(|figure| self.add(figure));
+        for figure in figures {
+            match figure.seconds().is_empty() {
+                true => self.note(format!("ZooKeeper, {}: the clients did not finish in time", figure.what)),
+                false => self.add(figure),
+            }
+        }
         if let Err(why) = result {
             self.note(format!("ZooKeeper: {why}"));
         }

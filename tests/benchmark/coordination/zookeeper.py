@@ -168,8 +168,7 @@ def double_barrier(addresses, parties, rounds):
     for process in processes:
         process.kill()
         process.join()
-    if taken:
-        tell(f"double barrier {parties}", taken)
+    tell(f"double barrier {parties}", taken)
 
 
 def fan_out(addresses, watchers, rounds):

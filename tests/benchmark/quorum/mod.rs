@@ -32,7 +32,7 @@ use crate::{
 /// Most rounds of all faults: each takes three minutes.
 const ROUNDS_OF_FAULTS: usize = 5;
 /// Most rounds of writing: each writes long enough to be like the others.
-const ROUNDS_OF_WRITES: usize = 3;
+const ROUNDS_OF_WRITES: usize = 5;
 
 /// All that was measured.
 #[derive(Debug, Default)]
@@ -101,13 +101,24 @@ impl Run<'_> {
     async fn writes(&mut self) {
         let stores: &[Store] = if self.peer { &Store::ALL } else { &[Store::Quorate] };
         for _ in 0..self.plan.runs.min(ROUNDS_OF_WRITES) {
+            let mut groups = Vec::new();
             for &store in stores {
-                match guarded(writes::measure(store, Load::ALL, self.plan.writing)).await.flatten() {
-                    Ok(rates) => {
-                        rates.iter().for_each(|rate| self.say(&format!("{rate}")));
-                        self.found.rates.extend(rates);
-                    }
+                match guarded(writes::Group::start(store)).await.flatten() {
+                    Ok(group) => groups.push(group),
                     Err(why) => self.note(format!("writes to {store}: {why}")),
+                }
+            }
+            sleep(CALM).await;
+            // In turn at each load, because the speed of a virtual machine changes within seconds.
+            for load in Load::ALL {
+                for group in &groups {
+                    match guarded(group.measure(load, self.plan.writing)).await.flatten() {
+                        Ok(rate) => {
+                            self.say(&format!("{rate}"));
+                            self.found.rates.push(rate);
+                        }
+                        Err(why) => self.note(format!("writes to {}: {why}", group.store)),
+                    }
                 }
             }
         }

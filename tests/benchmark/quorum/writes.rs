@@ -12,13 +12,12 @@ use quorate_proto::v1::{
     value_service_client::ValueServiceClient,
 };
 use quorate_tests::Plan;
-use tokio::{task::JoinSet, time::sleep};
+use tokio::task::JoinSet;
 use tonic::{Status, transport::Channel};
 
 use crate::{
     coordination::BareServer,
     etcd::{Api, Members},
-    run::CALM,
 };
 
 /// Voters, and members of etcd.
@@ -62,7 +61,7 @@ pub(super) struct Rate {
 }
 
 impl Store {
-    pub(super) const ALL: [Self; 4] = [Self::Quorate, Self::Unary, Self::Etcd, Self::Bare];
+    pub(super) const ALL: [Self; 4] = [Self::Quorate, Self::Etcd, Self::Unary, Self::Bare];
 }
 
 impl Load {
@@ -75,15 +74,15 @@ impl Load {
 }
 
 /// Members of a store on this machine, which run until this is dropped.
-struct Group {
-    store: Store,
+pub(super) struct Group {
+    pub(super) store: Store,
     /// Where who leads is reached, and another one.
     addresses: [String; 2],
     _members: Box<dyn Any>,
 }
 
 impl Group {
-    async fn start(store: Store) -> Result<Self, String> {
+    pub(super) async fn start(store: Store) -> Result<Self, String> {
         match store {
             Store::Quorate | Store::Unary => {
                 let cluster = Plan::new(SIZE).quorate().start();
@@ -105,6 +104,20 @@ impl Group {
                 Ok(Self { store, addresses, _members: Box::new(server) })
             }
         }
+    }
+
+    /// Puts a load on the group for so long.
+    ///
+    /// # Errors
+    /// When a write fails.
+    pub(super) async fn measure(&self, load: Load, time: Duration) -> Result<Rate, String> {
+        press(self, load, time / WARM).await?;
+        let start = Instant::now();
+        let mut taken = press(self, load, time).await?;
+        let per_second = taken.len() as f64 / start.elapsed().as_secs_f64();
+        taken.sort_unstable();
+        let at = |share: f64| taken.get((share * taken.len() as f64) as usize).map_or(0.0, Duration::as_secs_f64);
+        Ok(Rate { store: self.store, load, per_second, median: at(0.5), slow: at(0.99) })
     }
 
     /// A client of who leads, or of another one, with a connection of its own.
@@ -147,27 +160,6 @@ impl Writer {
             Self::Bare(client) => client.get_session(GetSessionRequest::default()).await.map(drop),
         }
     }
-}
-
-/// Puts each of these loads on a fresh group for so long.
-///
-/// # Errors
-/// When a write fails, or the group does not start.
-pub(super) async fn measure(store: Store, loads: [Load; 4], time: Duration) -> Result<Vec<Rate>, String> {
-    let group = Group::start(store).await?;
-    sleep(CALM).await;
-    let mut rates = Vec::new();
-    for load in loads {
-        press(&group, load, time / WARM).await?;
-        let start = Instant::now();
-        let mut taken = press(&group, load, time).await?;
-        let seconds = start.elapsed().as_secs_f64();
-        taken.sort_unstable();
-        let at = |share: f64| taken.get((share * taken.len() as f64) as usize).map_or(0.0, Duration::as_secs_f64);
-        let per_second = taken.len() as f64 / seconds;
-        rates.push(Rate { store, load, per_second, median: at(0.5), slow: at(0.99) });
-    }
-    Ok(rates)
 }
 
 /// So many clients write for so long; how long each write took.
