@@ -35,11 +35,14 @@ impl Polling {
     /// Waits for an event. The other tasks of the thread run meanwhile, whether it polls or not.
     pub(super) async fn wait<T>(&mut self, event: impl Future<Output = T>) -> T {
         let (began, mut event) = (Instant::now(), pin!(event));
-        let early = tokio::select! {
-            biased;
-            happened = &mut event, if self.polls_at(began) => Some(happened),
-            () = stay_awake(began + self.window), if self.polls_at(began) => None,
-            else => None,
+        let early = if self.polls_at(began) {
+            tokio::select! {
+                biased;
+                happened = &mut event => Some(happened),
+                () = stay_awake(began + self.window) => None,
+            }
+        } else {
+            None
         };
         let polled = began.elapsed();
         let happened = match early {

@@ -5,10 +5,12 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use tokio::sync::watch;
+
+use crate::lock;
 
 /// Which values a request is about.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -51,7 +53,7 @@ impl Gates {
     /// A request comes. With `fenced` others wait for its end.
     #[must_use]
     pub fn enter(&self, touched: &Touched, fenced: bool) -> Pass {
-        let mut open = self.lock();
+        let mut open = lock(&self.0);
         let before = open.under_way.values().filter(|(paths, _)| touched.meets(paths)).map(|(_, end)| end.clone());
         let before = before.collect();
         let own = match touched {
@@ -65,10 +67,6 @@ impl Gates {
             _ => None,
         };
         Pass { gates: self.clone(), own, before }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Open> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -86,7 +84,7 @@ impl Pass {
 impl Drop for Pass {
     fn drop(&mut self) {
         if let Some((number, _)) = &self.own {
-            self.gates.lock().under_way.remove(number);
+            lock(&self.gates.0).under_way.remove(number);
         }
     }
 }
@@ -95,7 +93,7 @@ impl Drop for Pass {
 mod tests {
     use futures_util::FutureExt;
 
-    use super::{Gates, Touched};
+    use super::{Gates, Touched, lock};
 
     fn paths(all: &[&str]) -> Touched {
         Touched::Paths(all.iter().map(ToString::to_string).collect())
@@ -116,6 +114,6 @@ mod tests {
         second.wait().await;
         drop(second);
         assert!(gates.enter(&paths(&["b"]), false).wait().now_or_never().is_some());
-        assert!(gates.lock().under_way.is_empty());
+        assert!(lock(&gates.0).under_way.is_empty());
     }
 }
