@@ -23,6 +23,7 @@ GO_SDK := sdk-bindings/go
 TS_SDK := sdk-bindings/typescript
 TS_INSTALLED := $(TS_SDK)/node_modules/.package-lock.json
 TS_BUILT := $(TS_SDK)/conformance/dist/driver.js
+TS_API := tests/released/api_typescript.txt
 JAVA_SDK := sdk-bindings/java
 JAVA_BUILT := $(JAVA_SDK)/target/classpath
 # What an agent serves to browsers, made from the TypeScript SDK.
@@ -37,11 +38,13 @@ GO_WRITTEN := . ./benchmark ./conformance ./examples/... ./tests
 GENERATORS := $(BUF) $(VENV)/installed
 # The public and peer API as last released; `make check-api` compares with it.
 RELEASED := proto/released.binpb
-# The SDKs of the released baseline (tests/released), taken from the history of this clone.
-BASELINE := $(TARGET)/released
-# The release from which `make check-upgrade` upgrades, and its programs.
-FROM_COMMIT ?= $(file <tests/upgrade/previous)
-PREVIOUS = $(TARGET)/previous/$(FROM_COMMIT)
+# The SDKs of releases (tests/released), taken from the history of this clone: a folder for each commit.
+BASELINES := $(addprefix $(TARGET)/released/,$(file <tests/released/commits))
+# The programs of the releases from which clusters upgrade: a folder for each commit.
+PREVIOUS := $(TARGET)/previous
+FROM_COMMITS ?= $(file <tests/upgrade/previous)
+PREVIOUS_BUILT = $(FROM_COMMITS:%=$(PREVIOUS)/%/built)
+UPGRADING = QUORATE_PREVIOUS_PROGRAMS='$(subst $() ,:,$(abspath $(PREVIOUS_BUILT:/built=)))'
 # Flags for `quorated dev` and the benchmark, as in: make dev ARGS='--nodes 5'
 ARGS ?=
 # For `make page-dev`: the HTTP address of an agent, by default the first one of `make dev`.
@@ -94,10 +97,11 @@ $(call say,The page works in a browser; every SDK plays the conformance scenario
   'QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug $(TARGET)/debug/quorate-conformance'
 endef
 define check-released
-$(call say,Programs and data of the released baseline work with these agents; every alert fires)
+$(call say,Programs and data of the releases work with these agents; every alert fires)
 @$(SHARING) sdk-bindings/tools/at-once --again \
-  'tests/monitoring/check $(TARGET)/debug' 'tests/released/play $(BASELINE) $(TARGET)/debug' \
+  'tests/monitoring/check $(TARGET)/debug' \
   'tests/released/stored $(TARGET)/debug' '$(WITH_CLUSTER) tests/released/interface $(TARGET)/debug' \
+  '$(foreach folder,$(BASELINES),tests/released/play $(folder) $(TARGET)/debug &&) true' \
   $(call or-else,keep what was released and add beside it)
 endef
 define go-driver
@@ -237,9 +241,10 @@ check-java: ## The Java SDK: format, lint, unit tests, docs
 	@$(call maven,spotless:check test javadoc:javadoc) $(call or-else,"make fix" mends the format)
 
 .PHONY: check-released-apis
-check-released-apis: $(BASELINE)/built $(JAVA_BUILT) ## The SDKs have everything that their released versions have
+check-released-apis: $(BASELINES:=/built) $(JAVA_BUILT) ## The SDKs have everything that their released versions have
 	$(call say,The SDKs have everything that their released versions have)
-	@sdk-bindings/tools/at-once $(foreach sdk,python go typescript java,'tests/released/api $(sdk) $(BASELINE)') \
+	@sdk-bindings/tools/at-once \
+	  $(foreach sdk,python go typescript java,'$(foreach folder,$(BASELINES),tests/released/api $(sdk) $(folder) &&) true') \
 	  $(call or-else,keep what was released and add beside it)
 
 .PHONY: check-lint
@@ -266,7 +271,7 @@ check-tests: ## Unit, API, SDK and process tests, doc tests, and the fixed seeds
 
 # The steps of verify.
 .PHONY: test-programs check-computing check-with-agents
-test-programs: $(PREVIOUS)/built
+test-programs: $(PREVIOUS_BUILT)
 	$(call say,Building the tests of all crates)
 	@.ci/tests build
 
@@ -276,7 +281,7 @@ check-computing:
 
 check-with-agents:
 	$(call say,Tests of all crates and whole-system tests)
-	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug .ci/tests waiting
+	@$(UPGRADING) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug .ci/tests waiting
 	$(go-driver)
 	$(check-sdks)
 	$(check-released)
@@ -307,14 +312,14 @@ conformance: build drivers ## Plays tests/conformance with every SDK (two minute
 	@QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug $(TARGET)/debug/quorate-conformance $(ARGS)
 
 .PHONY: check-released
-check-released: build drivers check-released-apis ## What was made for the released baseline works: SDKs, commands, configuration, data (root)
+check-released: build drivers check-released-apis ## What was made for a release works: SDKs, commands, configuration, data (root)
 	$(check-released)
 
 .PHONY: check-upgrade
-check-upgrade: $(PREVIOUS)/built ## Builds the previous release, and takes running clusters to this one and back; FROM_COMMIT=b8a8264 ARGS=all_agents_stop
+check-upgrade: $(PREVIOUS_BUILT) ## Builds the previous releases, and takes running clusters to this one and back; FROM_COMMITS=b8a8264 ARGS=all_agents_stop
 	$(call say,Clusters go from the previous release to this one and back)
 	cargo build --locked --workspace --bins --test upgrade
-	@QUORATE_PREVIOUS_PROGRAMS=$(abspath $(PREVIOUS)) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug \
+	@$(UPGRADING) QUORATE_TEST_PROGRAMS=$(abspath $(TARGET))/debug \
 	  cargo test --locked --workspace --test upgrade -- $(ARGS)
 
 .PHONY: check-monitoring
@@ -323,9 +328,9 @@ check-monitoring: build ## Every alert of server/monitoring fires on real agents
 	@$(SHARING) tests/monitoring/check $(TARGET)/debug
 
 .PHONY: check-system
-check-system: check-machine ## The whole-system tests of tests/: real processes in network namespaces (root)
+check-system: check-machine $(PREVIOUS_BUILT) ## The whole-system tests of tests/: real processes in network namespaces (root)
 	$(call say,Whole-system tests: real processes in network namespaces)
-	@cargo test --locked -p quorate-tests
+	@$(UPGRADING) cargo test --locked -p quorate-tests
 
 .PHONY: faults
 faults: build ## A database, a web server and a virtual address through twenty faults (four minutes; root, PostgreSQL); ARGS='--only cut'
@@ -444,6 +449,10 @@ release-api: $(BUF) ## At a release: makes the present schema the one that later
 	$(call say,Renewing $(RELEASED))
 	$(BUF) build proto --exclude-source-info --output $(RELEASED)
 
+.PHONY: release-typescript-api
+release-typescript-api: $(TS_INSTALLED) ## At a release: adds the present API of the TypeScript SDK to the recorded one
+	cd $(TS_SDK) && node tools/list_api.mjs | LC_ALL=C sort --unique --output=$(abspath $(TS_API)) - $(abspath $(TS_API))
+
 ##@ Packaging
 
 .PHONY: packages
@@ -528,13 +537,13 @@ $(TS_INSTALLED): $(TS_SDK)/package.json $(TS_SDK)/package-lock.json
 $(TS_BUILT): $(TS_INSTALLED) $(shell find $(TS_SDK)/src $(TS_SDK)/conformance/*.ts -name '*.ts' 2>/dev/null)
 	@cd $(TS_SDK) && npm run --silent build && npm run --silent build:tests
 
-$(BASELINE)/built: tests/released/build tests/released/commit | $(VENV)/installed $(TS_INSTALLED)
-	$(call say,Building the SDKs of the released baseline)
-	@tests/released/build $(BASELINE)
+$(TARGET)/released/%/built: tests/released/build | $(VENV)/installed $(TS_INSTALLED)
+	$(call say,Building the SDKs of release $*)
+	@tests/released/build $(@D) $*
 
-$(PREVIOUS)/built: tests/upgrade/build
-	$(call say,Building the previous release)
-	@tests/upgrade/build $(PREVIOUS) $(FROM_COMMIT)
+$(PREVIOUS)/%/built: tests/upgrade/build
+	$(call say,Building the programs of release $*)
+	@tests/upgrade/build $(@D) $*
 
 $(JAVA_BUILT): $(JAVA_SDK)/pom.xml $(wildcard proto/quorate/v1/*.proto) \
     $(shell find $(JAVA_SDK)/{src,conformance,tools} -name '*.java' 2>/dev/null)

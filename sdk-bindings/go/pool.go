@@ -21,7 +21,7 @@ import (
 )
 
 // Version is the version of this package.
-const Version = "0.3.0"
+const Version = "0.4.0"
 
 // Stubs are the generated clients of one endpoint, for [Call].
 type Stubs struct {

@@ -10,6 +10,8 @@ use std::{
 
 /// Names the folder of programs that are to be tested as they are.
 const GIVEN: &str = "QUORATE_TEST_PROGRAMS";
+/// Lists the folders with the programs of previous releases.
+const PREVIOUS: &str = "QUORATE_PREVIOUS_PROGRAMS";
 
 /// Where the programs are.
 pub(crate) struct Binaries {
@@ -31,19 +33,20 @@ pub fn agent_program() -> &'static Path {
     &binaries().quorated
 }
 
-/// Puts `quorated` and `quorate` of the previous release into a folder. `make check-upgrade` builds them, and names their folder in
-/// `QUORATE_PREVIOUS_PROGRAMS`. Without that variable, copies of the programs under test take their place.
+/// Returns the folders with `quorated` and `quorate` of the releases from which clusters upgrade, the oldest first.
+/// `make check-upgrade` builds them, and lists their folders in `QUORATE_PREVIOUS_PROGRAMS`, separated by colons.
 ///
 /// # Panics
-/// When they cannot be copied.
-pub fn copy_previous_programs(folder: &Path) {
-    let given = env::var_os("QUORATE_PREVIOUS_PROGRAMS").map(PathBuf::from);
-    for (name, own) in [("quorated", &binaries().quorated), ("quorate", &binaries().quorate)] {
-        let from = given.as_ref().map_or_else(|| own.clone(), |given| given.join(name));
-        // Another process writes the copy: a file that this one has open for writing could not be executed.
-        let copied = Command::new("cp").arg(&from).arg(folder).status();
-        assert!(copied.is_ok_and(|status| status.success()), "{} cannot be copied", from.display());
+/// When that variable is not set, or a program is missing.
+#[must_use]
+pub fn previous_programs() -> Vec<PathBuf> {
+    let given = env::var_os(PREVIOUS).filter(|given| !given.is_empty());
+    let given = given.unwrap_or_else(|| panic!("{PREVIOUS} is not set: run `make check-upgrade`"));
+    let folders: Vec<PathBuf> = env::split_paths(&given).collect();
+    for program in folders.iter().flat_map(|folder| ["quorated", "quorate"].map(|name| folder.join(name))) {
+        assert!(program.is_file(), "{} is missing: run `make check-upgrade`", program.display());
     }
+    folders
 }
 
 /// The programs, fresh.

@@ -5,5 +5,6 @@
 mod calls;
 mod recovery;
 mod released;
+mod released_0_3;
 mod support;
 mod watches;

@@ -15,7 +15,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_endpoint_upgrades_all_nodes_and_the_leader_goes_last() {
-    let (previous, stage) = (Previous::new(), Stage::default());
+    let (previous, stage) = (Previous::latest(), Stage::default());
     let mut cluster = previous.form(3).await;
     let (cli, client) = (cluster.cli(&["n1"]), client(&cluster));
     let services = vec![stage.everywhere("web")];

@@ -8,6 +8,7 @@ use quorate_tests::{
     services::{Stage, ready},
     shop::Shop,
     sites::Sites,
+    tls::Certificates,
     wait_until,
 };
 
@@ -40,7 +41,7 @@ async fn crash(cluster: &mut Cluster, probe: &Probe) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
-    let previous = Previous::new();
+    let previous = Previous::latest();
     let (old, new) = (previous.file("quorated"), agent_program());
     let mut sites = Sites::form_with_program(&[("berlin", 5), ("paris", 1), ("rome", 1)], &old).await;
     let (stage, shop, client) = (Stage::default(), Shop::default(), client(sites.site("berlin")));
@@ -98,10 +99,45 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
     streams.verify(sites.site("berlin"), &[]).await;
 }
 
-/// The way for agents of 0.1.0. `make check-upgrade FROM_COMMIT=b8a8264` runs it with those.
+/// Upgrades three nodes of each previous release one after the other, while clients work and one of them holds a lock.
+async fn upgrade_each_release(certificates: Option<&Certificates>) {
+    for previous in Previous::all() {
+        let mut plan = previous.plan(3);
+        if let Some(certificates) = certificates {
+            plan.specs().iter_mut().for_each(|spec| certificates.secure_peers(spec));
+        }
+        let mut cluster = plan.start();
+        cluster.quorum_all().await;
+        let (cli, client) = (cli(&cluster), client(&cluster));
+        let holder = client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+        let token = holder.acquire(v1::LockClaim { path: "held".into(), ..<_>::default() }).await.unwrap().token;
+        let mut load = Load::start(&client).await;
+        for node in &NODES[..3] {
+            cluster.agent_mut(node).spec_mut().install(agent_program());
+            cli.stdout(&[&RUN[..], &["--wait=40s", node]].concat()).await;
+            assert_eq!(running_program(&cluster, node), agent_program().canonicalize().unwrap());
+            cluster.quorum_all().await;
+            load.goes_on().await;
+        }
+        assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
+        assert!(holder.is_live());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn g1_each_previous_release_upgrades_in_plain_text_and_keeps_a_lock() {
+    upgrade_each_release(None).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn g1_each_previous_release_upgrades_with_tls_and_keeps_a_lock() {
+    upgrade_each_release(Some(&Certificates::new("ours"))).await;
+}
+
+/// The way for agents of 0.1.0. `make check-upgrade FROM_COMMITS=b8a8264` runs it with those.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_agents_stop_and_start_as_this_release_with_their_data() {
-    let (previous, stage) = (Previous::new(), Stage::default());
+    let (previous, stage) = (Previous::latest(), Stage::default());
     let mut cluster = previous.form(3).await;
     let client = client(&cluster);
     client.set_setting("voter_grace", "2m").await.unwrap();

@@ -3,31 +3,38 @@
 use std::path::PathBuf;
 
 use quorate::{Client, ClientOptions};
-use quorate_tests::{Cli, Cluster, LIMIT, Plan, copy_previous_programs, services::PATIENT};
-use tempfile::TempDir;
+use quorate_tests::{Cli, Cluster, LIMIT, Plan, previous_programs, services::PATIENT};
 
 /// Restarts agents without a question.
 pub const RUN: [&str; 4] = ["upgrade", "--run", "--yes", "--timeout=30s"];
 
-/// The programs of the previous release.
-pub struct Previous(TempDir);
+/// The programs of a previous release.
+pub struct Previous(PathBuf);
 
 impl Previous {
-    pub fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        copy_previous_programs(folder.path());
-        Self(folder)
+    /// Returns all releases from which clusters upgrade.
+    pub fn all() -> Vec<Self> {
+        previous_programs().into_iter().map(|folder| Self(folder.canonicalize().unwrap())).collect()
+    }
+
+    pub fn latest() -> Self {
+        Self::all().pop().unwrap()
     }
 
     pub fn file(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
+        self.0.join(name)
     }
 
-    /// A cluster of this release in which all nodes vote.
-    pub async fn form(&self, size: usize) -> Cluster {
+    /// Plans a cluster of this release in which all nodes vote.
+    pub fn plan(&self, size: usize) -> Plan {
         let mut plan = Plan::new(size).flags(&PATIENT).quorate();
         plan.specs().iter_mut().for_each(|spec| spec.install(&self.file("quorated")));
-        let cluster = plan.start();
+        plan
+    }
+
+    /// Starts such a cluster, and waits for quorum.
+    pub async fn form(&self, size: usize) -> Cluster {
+        let cluster = self.plan(size).start();
         cluster.quorum_all().await;
         cluster
     }

@@ -13,7 +13,7 @@ from quorate._core.key import load_key
 from quorate.errors import OptionsError
 from quorate.options import ClientOptions, TlsOptions
 
-VERSION = "0.3.0"
+VERSION = "0.4.0"
 
 
 Metadata = tuple[tuple[str, str], ...]

@@ -23,7 +23,7 @@ import java.util.concurrent.TimeUnit;
 
 /** An endpoint and its channel, which connects when it is first used. */
 record Endpoint(String name, ManagedChannel channel) {
-    private static final String VERSION = "0.3.0";
+    private static final String VERSION = "0.4.0";
 
     static Endpoint open(
             String name,
