@@ -18,7 +18,6 @@
     <maven.compiler.release>17</maven.compiler.release>
     <grpc.version>1.76.0</grpc.version>
     <protobuf.version>4.31.1</protobuf.version>
-    <schema>${project.build.directory}/schema</schema>
     <!-- Which tests are run: those that need no cluster, unless it is said that it is there. -->
     <tests>io/quorate/*Test.java</tests>
   </properties>
@@ -76,31 +75,7 @@
     </resources>
     <plugins>
       <plugin>
-        <!-- The stubs are generated from the schema of this checkout: see tools/JavaSchema.java. -->
-        <groupId>org.codehaus.mojo</groupId>
-        <artifactId>exec-maven-plugin</artifactId>
-        <version>3.6.2</version>
-        <executions>
-          <execution>
-            <id>schema</id>
-            <phase>initialize</phase>
-            <goals>
-              <goal>exec</goal>
-            </goals>
-            <configuration>
-              <executable>${java.home}/bin/java</executable>
-              <arguments>
-                <argument>-XX:TieredStopAtLevel=1</argument>
-                <argument>tools/JavaSchema.java</argument>
-                <argument>../../proto/quorate/v1</argument>
-                <argument>${schema}/quorate/v1</argument>
-              </arguments>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
-      <plugin>
-        <!-- It fetches protoc and its plugin for gRPC from where Maven has all else. Later versions need Maven 3.9. -->
+        <!-- Generates the stubs from the public schema of this checkout, and fetches protoc. Later versions need Maven 3.9. -->
         <groupId>io.github.ascopes</groupId>
         <artifactId>protobuf-maven-plugin</artifactId>
         <version>3.10.3</version>
@@ -112,8 +87,11 @@
             <configuration>
               <protocVersion>${protobuf.version}</protocVersion>
               <sourceDirectories>
-                <sourceDirectory>${schema}</sourceDirectory>
+                <sourceDirectory>${project.basedir}/../../proto</sourceDirectory>
               </sourceDirectories>
+              <includes>
+                <include>quorate/v1/*.proto</include>
+              </includes>
               <binaryMavenPlugins>
                 <binaryMavenPlugin>
                   <groupId>io.grpc</groupId>
@@ -287,7 +265,6 @@
               <include>examples/**/*.java</include>
               <include>conformance/**/*.java</include>
               <include>benchmark/**/*.java</include>
-              <include>tools/*.java</include>
             </includes>
             <palantirJavaFormat>
               <version>2.71.0</version>
