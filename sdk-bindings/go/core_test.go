@@ -44,6 +44,7 @@ func TestEveryReasonOfTheSchemaIsAnError(t *testing.T) {
 		ErrSessionRequired, ErrSessionUnknown, ErrSessionEnded, ErrSessionLost, ErrSessionTokenWrong, ErrNameHeld, ErrNameDelayed,
 		ErrNameNotHeld, ErrNameChanged, ErrNameMismatch, ErrBarrierMismatch, ErrBarrierNotThere, ErrBarrierBroken,
 		ErrRequestIDUsed, ErrServiceInvalid, ErrServiceNotFound, ErrCannotMove, ErrHostNotAllowed, ErrValueChanged, ErrAccessDenied, ErrBadKey,
+		ErrStale,
 	}
 	for number, name := range v1.ErrorReason_name {
 		reason := Reason(strings.TrimPrefix(name, "ERROR_REASON_"))
@@ -104,7 +105,7 @@ func TestACallGoesToTheNextEndpointUntilTheRoundsAreOver(t *testing.T) {
 		if err != nil || step.index != index {
 			t.Fatalf("%+v %v", step, err)
 		}
-		if err := call.failed(later(options.Endpoints[index])); err != nil {
+		if _, err := call.failed(later(options.Endpoints[index])); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -121,7 +122,7 @@ func TestACallGoesToTheNextEndpointUntilTheRoundsAreOver(t *testing.T) {
 func TestAnAnswerThatAllWouldGiveEndsTheCall(t *testing.T) {
 	call := newPlan(checked(t, Options{Endpoints: []string{"n1:1", "n2:1"}}), 0, 5*time.Second, kind{})
 	held := failed("n1:1", refusal(codes.FailedPrecondition, "held", "NAME_HELD", errorDomain))
-	if err := call.failed(held); !errors.Is(err, ErrNameHeld) {
+	if _, err := call.failed(held); !errors.Is(err, ErrNameHeld) {
 		t.Errorf("%v", err)
 	}
 }
@@ -130,12 +131,12 @@ func TestWhatMayHaveBeenCarriedOutIsNotRepeatedWhereThatIsNotSafe(t *testing.T) 
 	call := newPlan(checked(t, Options{Endpoints: []string{"n1:1"}}), 0, 5*time.Second, kind{once: true})
 	dial := status.Error(codes.Unavailable, `connection error: desc = "transport: Error while dialing: refused"`)
 	for _, harmless := range []failure{failed("n1:1", dial), later("n1:1")} {
-		if err := call.failed(harmless); err != nil {
+		if _, err := call.failed(harmless); err != nil {
 			t.Errorf("%v", err)
 		}
 	}
 	broken := status.Error(codes.Unavailable, "error reading from server: EOF")
-	if err := call.failed(failed("n1:1", broken)); !errors.Is(err, ErrConnectionLost) {
+	if _, err := call.failed(failed("n1:1", broken)); !errors.Is(err, ErrConnectionLost) {
 		t.Errorf("%v", err)
 	}
 }
@@ -151,7 +152,7 @@ func TestADeadlineIsToldFromAnOutage(t *testing.T) {
 		if step, err := endless.step(); err != nil || step.limit != 0 {
 			t.Errorf("%+v %v", step, err)
 		}
-		if err := endless.failed(later("n1:1")); err != nil {
+		if _, err := endless.failed(later("n1:1")); err != nil {
 			t.Error(err)
 		}
 	}
@@ -168,32 +169,32 @@ func TestEndpointsShareTheTimeOfACall(t *testing.T) {
 }
 
 func TestAWatchGoesOnAfterItsLastMessage(t *testing.T) {
-	watch := newResume(2, 0, WatchOptions{})
+	watch := newResume(2, 0, false, WatchOptions{})
 	first, _ := watch.step()
 	watch.opened = time.Now()
-	watch.received("c1")
-	watch.received("")
+	watch.received("c1", false)
+	watch.received("", false)
 	if watch.cursor != "c1" {
 		t.Error("a part of a snapshot has no cursor")
 	}
-	if err := watch.failed(later("n1:1")); err != nil {
+	if _, err := watch.failed(later("n1:1")); err != nil {
 		t.Fatal(err)
 	}
 	if second, _ := watch.step(); first.index != 0 || second.index != 1 {
 		t.Error(first, second)
 	}
 	bad := failed("n2:1", refusal(codes.InvalidArgument, "?", "BAD_CURSOR", errorDomain))
-	if err := watch.failed(bad); !errors.Is(err, ErrBadCursor) {
+	if _, err := watch.failed(bad); !errors.Is(err, ErrBadCursor) {
 		t.Errorf("%v", err)
 	}
 }
 
 func TestAWatchGivesUpWhenItWasToldTo(t *testing.T) {
-	watch := newResume(1, 0, WatchOptions{GiveUpAfter: time.Nanosecond})
+	watch := newResume(1, 0, false, WatchOptions{GiveUpAfter: time.Nanosecond})
 	if _, err := watch.step(); err != nil {
 		t.Fatal(err)
 	}
-	if err := watch.failed(later("n1:1")); err != nil {
+	if _, err := watch.failed(later("n1:1")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := watch.step(); !errors.Is(err, ErrUnavailable) {

@@ -122,6 +122,9 @@ const (
 	ErrAccessDenied Reason = "ACCESS_DENIED"
 	// ErrBadKey: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry.
 	ErrBadKey Reason = "BAD_KEY"
+	// ErrStale: the agent is cut off or has not joined, and the call requires quorum. The client asks other agents. With
+	// [Options.RequireQuorum], the call then fails with [ErrUnavailable], and [ReasonOf] returns this reason.
+	ErrStale Reason = "STALE"
 )
 
 // Error returns the reason as it is documented.

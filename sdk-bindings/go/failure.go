@@ -12,11 +12,18 @@ import (
 const errorDomain = "quorate.v1"
 
 // failure is the error of an attempt at one endpoint.
-type failure struct{ RefusedError }
+type failure struct {
+	RefusedError
+	// isLocal tells whether this process made the error: the function of a [Call], or the codec of gRPC.
+	isLocal bool
+}
 
 func failed(endpoint string, err error) failure {
-	said := status.Convert(err)
-	f := failure{RefusedError{Endpoint: endpoint, Code: said.Code(), Message: said.Message()}}
+	said, isStatus := status.FromError(err)
+	f := failure{
+		RefusedError: RefusedError{Endpoint: endpoint, Code: said.Code(), Message: said.Message()},
+		isLocal:      !isStatus || strings.HasPrefix(said.Message(), "grpc: "),
+	}
 	for _, detail := range said.Details() {
 		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.GetDomain() == errorDomain {
 			f.Reason, f.Metadata = Reason(info.GetReason()), info.GetMetadata()
@@ -29,6 +36,15 @@ func failed(endpoint string, err error) failure {
 // CANCELLED.
 func (f *failure) isSilence() bool {
 	return f.Reason == "" && (f.Code == codes.DeadlineExceeded || f.Code == codes.Canceled)
+}
+
+// isCut tells whether the error may be that of a lost connection. Proxies end idle calls with any of these codes.
+func (f *failure) isCut() bool {
+	switch f.Code {
+	case codes.Unavailable, codes.Canceled, codes.DeadlineExceeded, codes.Internal, codes.Unknown:
+		return f.Reason == "" && !f.isLocal
+	}
+	return false
 }
 
 // mayPass tells whether another agent, or the same one a little later, may serve the call.

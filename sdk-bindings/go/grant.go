@@ -139,7 +139,7 @@ func withdraw(queue func(context.Context, *Stubs) (granted, error), leave withdr
 			short, cancel := context.WithTimeout(ctx, span)
 			_, why := queue(short, stubs)
 			cancel()
-			if refused := failed(stubs.Endpoint, why); why != nil && !refused.mayPass() {
+			if refused := failed(stubs.Endpoint, why); why != nil && !refused.mayPass() && !refused.isCut() {
 				// The agents would also refuse the late request.
 				return first
 			}

@@ -44,7 +44,7 @@ type Options struct {
 	// Default: 5 s.
 	KeepAliveTimeout time.Duration
 	// Logger gets messages about failover, retries and interrupted watches at debug level, and about the loss of a
-	// session at warning level. Default: only panics of callbacks are logged, to [slog.Default].
+	// session and stale data at warning level. Default: only panics of callbacks are logged, to [slog.Default].
 	Logger *slog.Logger
 	// DialOptions are further options for each gRPC connection, such as interceptors, or the stats handler of an
 	// instrumentation. They take precedence over those of this package.
@@ -54,6 +54,10 @@ type Options struct {
 	// KeyFile is the file with the access key. It is read when the client is made. Default without Key: the file in the
 	// variable QUORATE_KEY_FILE, unless it is missing or may not be read.
 	KeyFile string
+	// RequireQuorum refuses the data of agents that are cut off or have not joined, even if there is no other agent.
+	// Calls then fail with [ErrUnavailable] and the reason [ErrStale], and watches reconnect until they give up.
+	// Default: the client accepts stale data when it finds no current agent.
+	RequireQuorum bool
 }
 
 // TLS has the certificates for TLS. All files are in PEM format.

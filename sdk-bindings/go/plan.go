@@ -5,10 +5,17 @@ import (
 	"time"
 )
 
+const (
+	// lastedAfter is how long an attempt must last for a cut to cost no round and no pause.
+	lastedAfter = 500 * time.Millisecond
+	// early is how long before its limit an agent may end an attempt.
+	early = 100 * time.Millisecond
+)
+
 // A plan has the attempts of one call over several endpoints, and decides which error ends the call. It does no IO.
 type plan struct {
-	options  *Options
-	rotation rotation
+	options *Options
+	route   route
 	// limit is the maximum time for all attempts; 0 for no limit.
 	limit  time.Duration
 	end    time.Time
@@ -16,6 +23,10 @@ type plan struct {
 	waits  bool
 	repeat bool
 	tried  tries
+	// started and attemptLimit describe the last attempt. wasCut tells whether it lasted, and then lost its connection.
+	started      time.Time
+	attemptLimit time.Duration
+	wasCut       bool
 }
 
 // kind describes a call.
@@ -36,7 +47,7 @@ type attempt struct {
 
 func newPlan(options *Options, first int, limit time.Duration, what kind) plan {
 	p := plan{
-		options: options, rotation: newRotation(len(options.Endpoints), first), limit: limit,
+		options: options, route: newRoute(len(options.Endpoints), first, options.RequireQuorum), limit: limit,
 		waits: what.waits, repeat: !what.once,
 	}
 	if limit > 0 {
@@ -50,7 +61,8 @@ func newPlan(options *Options, first int, limit time.Duration, what kind) plan {
 
 // step returns the next attempt, or the error that ends the call.
 func (p *plan) step() (attempt, error) {
-	next := p.rotation.step()
+	next := p.route.step()
+	p.started = time.Now().Add(next.pause)
 	if p.limit == 0 {
 		return attempt{index: next.index, pause: next.pause}, nil
 	}
@@ -59,28 +71,48 @@ func (p *plan) step() (attempt, error) {
 	// A call that waits for other sessions also waits for agents that do not respond, so only the time limits it, and
 	// not the number of rounds.
 	if left <= 0 || next.rounds >= p.options.Rounds && !(p.waits && silent) {
-		if left <= 0 && (len(p.tried) == 0 || silent) {
+		if left <= 0 && (len(p.tried) == 0 || silent || p.wasCut) {
 			return attempt{}, &DeadlineError{p.limit, p.tried}
 		}
 		return attempt{}, &UnavailableError{p.tried}
 	}
-	limit := left
+	p.attemptLimit = left
 	if p.share > 0 {
-		limit = min(left, p.share)
+		p.attemptLimit = min(left, p.share)
 	}
-	return attempt{next.index, next.pause, limit}, nil
+	return attempt{next.index, next.pause, p.attemptLimit}, nil
 }
 
-// failed records a failed attempt. It returns an error if that ends the call.
-func (p *plan) failed(f failure) error {
-	if !f.mayPass() {
-		return f.refused()
+// searchLimit returns the maximum time for a search for a current agent. It leaves time for the attempt after it.
+func (p *plan) searchLimit() time.Duration {
+	if p.limit == 0 {
+		return searchTime
+	}
+	return min(searchTime, time.Until(p.end)/2)
+}
+
+// failed records a failed attempt. It returns an error if that ends the call. After a STALE refusal, search tells
+// whether to search for a current agent, and to tell the route the result.
+func (p *plan) failed(f failure) (search bool, err error) {
+	lasted := time.Since(p.started)
+	p.wasCut = f.isCut() && f.wasSent() && lasted >= lastedAfter && (p.limit == 0 || lasted < p.attemptLimit-early)
+	if f.Reason == ErrStale && p.route.requiresQuorum() {
+		if p.route.strict {
+			p.tried.note(f.tried())
+		}
+		return p.route.refused(), nil
+	}
+	if !f.mayPass() && !(p.repeat && f.isCut()) {
+		return false, f.refused()
 	}
 	if !p.repeat && f.wasSent() {
-		return fmt.Errorf("%w: %v", ErrConnectionLost, triedList{f.tried()})
+		return false, fmt.Errorf("%w: %v", ErrConnectionLost, triedList{f.tried()})
 	}
 	p.tried.note(f.tried())
-	return nil
+	if p.wasCut {
+		p.route.rotation.reset()
+	}
+	return false, nil
 }
 
 func anySilent(tried []Tried) bool {
@@ -99,43 +131,58 @@ const goodAfter = 2 * time.Second
 // message.
 type resume struct {
 	cursor      string
-	rotation    rotation
+	stale       bool
+	route       route
 	giveUpAfter time.Duration
 	tried       tries
 	cutOff      time.Time
 	opened      time.Time
+	lastSearch  time.Time
 }
 
-func newResume(endpoints, first int, options WatchOptions) resume {
+func newResume(endpoints, first int, strict bool, options WatchOptions) resume {
 	return resume{
-		cursor: options.Cursor, rotation: newRotation(endpoints, first), giveUpAfter: options.GiveUpAfter, cutOff: time.Now(),
+		cursor: options.Cursor, route: newRoute(endpoints, first, strict), giveUpAfter: options.GiveUpAfter,
+		cutOff: time.Now(),
 	}
 }
 
 // step returns the next attempt to open a stream, or the error that ends the watch.
 func (r *resume) step() (turn, error) {
-	next := r.rotation.step()
-	if r.giveUpAfter > 0 && len(r.tried) > 0 && time.Since(r.cutOff)+next.pause >= r.giveUpAfter {
+	isMove := r.route.isMoving
+	next := r.route.step()
+	if !isMove && r.giveUpAfter > 0 && len(r.tried) > 0 && time.Since(r.cutOff)+next.pause >= r.giveUpAfter {
 		return next, &UnavailableError{r.tried}
 	}
 	return next, nil
 }
 
-// received records a message, and its cursor if it has one.
-func (r *resume) received(cursor string) {
-	r.tried = nil
+// received records a message, and its cursor if it has one. It returns whether to search for a current agent.
+func (r *resume) received(cursor string, stale bool) (search bool) {
+	r.tried, r.route.refusals, r.stale = nil, 0, stale
 	if cursor != "" {
 		r.cursor = cursor
 	}
+	return stale && r.route.hasFallenBack && time.Since(r.lastSearch) >= searchTime
 }
 
-// failed records a stream that failed, or could not be opened. It returns an error if that ends the watch.
-func (r *resume) failed(f failure) error {
+// searched records the result of a search: the index of a current agent, or notFound.
+func (r *resume) searched(found int) {
+	r.lastSearch = time.Now()
+	r.route.searched(found)
+}
+
+// failed records a stream that failed, or could not be opened. It returns whether to search for a current agent, or the
+// error that ends the watch.
+func (r *resume) failed(f failure) (search bool, err error) {
 	if f.isFinal() {
-		return f.refused()
+		return false, f.refused()
 	}
-	r.ended(f.tried())
-	return nil
+	isRefusal := f.Reason == ErrStale && r.route.requiresQuorum()
+	if r.route.strict || !isRefusal {
+		r.ended(f.tried())
+	}
+	return isRefusal && r.route.refused(), nil
 }
 
 // ended records that an agent ended the stream without an error.
@@ -144,7 +191,8 @@ func (r *resume) ended(one Tried) {
 		r.cutOff = time.Now()
 	}
 	if time.Since(r.opened) >= goodAfter {
-		r.rotation.reset()
+		r.route.rotation.reset()
 	}
+	r.route.hasFallenBack = false
 	r.tried.note(one)
 }

@@ -51,6 +51,8 @@ type pool struct {
 	stubs   []*Stubs
 	// preferred is the index of the endpoint that answered last.
 	preferred atomic.Int64
+	// stale tells for each endpoint whether its last data was stale.
+	stale []atomic.Bool
 	// panics gets the panics of callbacks.
 	panics *slog.Logger
 	// ctx ends when the client is closed. All calls and watches depend on it.
@@ -76,7 +78,7 @@ func newPool(options Options) (*pool, error) {
 		}
 		transport = credentials.NewTLS(config)
 	}
-	p := &pool{options: options, panics: panics}
+	p := &pool{options: options, panics: panics, stale: make([]atomic.Bool, len(options.Endpoints))}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	for _, endpoint := range options.Endpoints {
 		conn, err := dial(endpoint, &options, transport, key)
@@ -185,30 +187,63 @@ func call[T any](
 			return none, err
 		}
 		stubs := p.stubs[next.index]
-		answer, err := once(ctx, next.limit, func(ctx context.Context) (T, error) {
+		answer, err := once(attemptContext(ctx, &plan.route), next.limit, func(ctx context.Context) (T, error) {
 			if what.waits {
-				guarded, done := guard(ctx, stubs)
-				defer done()
-				ctx = guarded
+				return waitAt(ctx, p, next.index, plan.route.hasFallenBack, invoke)
 			}
 			return invoke(ctx, stubs)
 		})
 		if err == nil {
 			p.preferred.Store(int64(next.index))
+			p.noteAnswer(next.index, answer)
 			return answer, nil
 		}
 		if err := p.over(ctx); err != nil {
 			return none, err
 		}
-		failure := failed(stubs.Endpoint, err)
-		if failure.isSilence() && ctx.Err() == nil {
-			p.avoid(next.index)
-		}
-		if err := plan.failed(failure); err != nil {
+		if err := p.failOver(ctx, &plan, next.index, err); err != nil {
 			return none, err
 		}
-		p.options.Logger.DebugContext(ctx, "call failed, trying the next agent", "endpoint", stubs.Endpoint, "error", err)
 	}
+}
+
+// failOver prepares the next attempt after a failed one. It returns an error if the call must end.
+func (p *pool) failOver(ctx context.Context, plan *plan, index int, cause error) error {
+	if to, ok := cause.(move); ok {
+		plan.route.searched(to.index)
+		return nil
+	}
+	failure := failed(p.stubs[index].Endpoint, cause)
+	if failure.isSilence() && ctx.Err() == nil {
+		p.avoid(index)
+	}
+	search, err := plan.failed(failure)
+	if err != nil {
+		return err
+	}
+	p.options.Logger.DebugContext(ctx, "call failed, trying the next agent", "endpoint", failure.Endpoint, "error", cause)
+	if search {
+		plan.route.searched(p.findCurrent(ctx, index, plan.searchLimit()))
+	}
+	return nil
+}
+
+// waitAt makes one attempt of a call that waits for other sessions. After a fallback, the attempt ends with a move when
+// its agent is stale and another one is current.
+func waitAt[T any](
+	ctx context.Context, p *pool, index int, hasFallenBack bool, invoke func(context.Context, *Stubs) (T, error),
+) (T, error) {
+	var search func(context.Context) int
+	if hasFallenBack {
+		search = func(ctx context.Context) int { return p.findCurrent(ctx, index, searchTime) }
+	}
+	guarded, done := guard(ctx, p.stubs[index], search)
+	defer done()
+	answer, err := invoke(guarded, p.stubs[index])
+	if to, ok := context.Cause(guarded).(move); ok && err != nil {
+		return answer, to
+	}
+	return answer, err
 }
 
 // once makes one attempt with a time limit.

@@ -44,5 +44,11 @@ func (r *rotation) step() turn {
 	return next
 }
 
+// jump returns an extra attempt, which has no pause and belongs to no round. The rotation continues after it.
+func (r *rotation) jump(index int) turn {
+	r.next = (index + 1) % r.endpoints
+	return turn{index: index}
+}
+
 // reset starts again without a pause, at the endpoint after the last one.
 func (r *rotation) reset() { r.attempts, r.pause = 0, leastPause }

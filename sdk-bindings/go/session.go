@@ -370,7 +370,7 @@ func (s *Session) keepAt(ctx context.Context, stubs *Stubs, pace time.Duration) 
 func answered(ctx context.Context, stubs *Stubs, answers <-chan error, limit time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	guarded, done := guard(limited, stubs)
+	guarded, done := guard(limited, stubs, nil)
 	defer done()
 	select {
 	case err := <-answers:

@@ -35,6 +35,8 @@ type WatchOptions struct {
 // that changes are missing, and that the snapshot replaces them. ACCESS_CHANGED replaces the state, too: the client
 // may now see other paths. The watch returns all of these messages.
 //
+// When its agent is cut off, the watch moves to a current one. If there is none, it stays, and [Watch.Stale] is true.
+//
 // The watch ends with an error only if every agent would answer the same, such as [ErrBadCursor], or with
 // [ErrUnavailable] if [WatchOptions.GiveUpAfter] is set. A slow reader is held back by flow control, and gets a LAGGED
 // snapshot if it falls too far behind.
@@ -49,6 +51,14 @@ type Watch[M any] struct {
 	lock   sync.Mutex
 	resume resume
 	reader *reader[M]
+	search *search
+}
+
+// search is a search for a current agent. It outlives the context of [Watch.Next], so that short reads make progress.
+type search struct {
+	done chan struct{}
+	// found is the result, when done is closed.
+	found int
 }
 
 // reader reads one stream.
@@ -68,7 +78,7 @@ func newWatch[M any](
 	pool *pool, options WatchOptions, open func(context.Context, *Stubs, string) (grpc.ServerStreamingClient[M], error),
 ) *Watch[M] {
 	ctx, stop := context.WithCancel(pool.ctx)
-	resume := newResume(len(pool.stubs), int(pool.preferred.Load()), options)
+	resume := newResume(len(pool.stubs), int(pool.preferred.Load()), pool.options.RequireQuorum, options)
 	return &Watch[M]{pool: pool, open: open, ctx: ctx, stop: stop, resume: resume}
 }
 
@@ -90,10 +100,20 @@ func (w *Watch[M]) Endpoint() string {
 	return w.pool.stubs[w.reader.index].Endpoint
 }
 
+// Stale tells whether the last message, which may be a bookmark, came from an agent that is cut off or has not joined.
+func (w *Watch[M]) Stale() bool {
+	w.lock.Lock()
+	defer w.lock.Unlock()
+	return w.resume.stale
+}
+
 // Next returns the next message, and waits for it until the context ends. After that, no message is lost: the next call
 // returns it. After [Watch.Close] or [Client.Close], the error is [ErrClosed].
 func (w *Watch[M]) Next(ctx context.Context) (*M, error) {
 	for {
+		if err := w.finishSearch(ctx); err != nil {
+			return nil, err
+		}
 		reader, err := w.current(ctx)
 		if err != nil {
 			return nil, err
@@ -111,6 +131,7 @@ func (w *Watch[M]) Next(ctx context.Context) (*M, error) {
 			return nil, err
 		}
 		if next.message != nil {
+			w.pool.noteStaleness(reader.index, headerOf(next.message).GetStale())
 			return next.message, nil
 		}
 	}
@@ -145,12 +166,48 @@ func (w *Watch[M]) All(ctx context.Context) iter.Seq2[*M, error] {
 	}
 }
 
-// Close ends the watch, and waits until its goroutine has ended.
+// Close ends the watch, and waits until its goroutines have ended.
 func (w *Watch[M]) Close() {
 	w.stop()
 	w.lock.Lock()
 	defer w.lock.Unlock()
 	w.drop()
+	if w.search != nil {
+		<-w.search.done
+	}
+}
+
+// startSearch starts to search for a current agent, at all endpoints but the stale one.
+func (w *Watch[M]) startSearch(stale int) {
+	running := &search{done: make(chan struct{})}
+	w.search = running
+	go func() {
+		defer close(running.done)
+		running.found = w.pool.findCurrent(w.ctx, stale, searchTime)
+	}()
+}
+
+// finishSearch waits for the result of the search, if there is one. It leaves the stream if another agent is current.
+func (w *Watch[M]) finishSearch(ctx context.Context) error {
+	w.lock.Lock()
+	running := w.search
+	w.lock.Unlock()
+	if running == nil {
+		return nil
+	}
+	select {
+	case <-running.done:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	w.lock.Lock()
+	defer w.lock.Unlock()
+	w.search = nil
+	w.resume.searched(running.found)
+	if running.found != notFound {
+		w.drop()
+	}
+	return nil
 }
 
 // current returns the open stream, or opens one.
@@ -182,7 +239,7 @@ func (w *Watch[M]) current(ctx context.Context) (*reader[M], error) {
 
 // read starts to read a stream, a few messages ahead.
 func (w *Watch[M]) read(index int, cursor string) *reader[M] {
-	ctx, stop := context.WithCancel(w.ctx)
+	ctx, stop := context.WithCancel(attemptContext(w.ctx, &w.resume.route))
 	reader := &reader[M]{index: index, messages: make(chan received[M], ahead), stop: stop}
 	tell := func(next received[M]) bool {
 		select {
@@ -213,8 +270,13 @@ func (w *Watch[M]) take(from *reader[M], next received[M]) error {
 		return ErrClosed
 	}
 	if next.err == nil {
-		w.pool.preferred.Store(int64(from.index))
-		w.resume.received(cursorOf(next.message))
+		stale := headerOf(next.message).GetStale()
+		if !stale {
+			w.pool.preferred.Store(int64(from.index))
+		}
+		if w.resume.received(cursorOf(next.message), stale) {
+			w.startSearch(from.index)
+		}
 		return nil
 	}
 	w.drop()
@@ -226,7 +288,11 @@ func (w *Watch[M]) take(from *reader[M], next received[M]) error {
 	case errors.Is(next.err, io.EOF):
 		w.resume.ended(Tried{Endpoint: endpoint, What: "the stream was ended"})
 	default:
-		return w.resume.failed(failed(endpoint, next.err))
+		search, err := w.resume.failed(failed(endpoint, next.err))
+		if search {
+			w.startSearch(from.index)
+		}
+		return err
 	}
 	return nil
 }

@@ -46,6 +46,7 @@ type step struct {
 	KeepPlace                                                                    bool    `json:"keep_place"`
 	StaysOpen                                                                    bool    `json:"stays_open"`
 	ReleaseNow                                                                   bool    `json:"release_now"`
+	RequireQuorum                                                                bool    `json:"require_quorum"`
 }
 
 type seconds float64
@@ -87,6 +88,7 @@ type driver struct {
 type watch struct {
 	next   func(context.Context) (protoreflect.ProtoMessage, error)
 	cursor func() string
+	stale  func() bool
 	close  func()
 }
 
@@ -190,7 +192,7 @@ func (d *driver) do(s step) (result, error) {
 	case "connect":
 		made, err := quorate.Connect(quorate.Options{
 			Endpoints: s.Endpoints, CallTimeout: s.CallTimeout.span(), AttemptTimeout: s.AttemptTimeout.span(), Rounds: s.Rounds,
-			At: s.At, Key: quorate.Key(s.Key),
+			At: s.At, Key: quorate.Key(s.Key), RequireQuorum: s.RequireQuorum,
 		})
 		put(d, d.clients, s.Client, made)
 		return result{}, err
@@ -316,6 +318,8 @@ func (d *driver) do(s step) (result, error) {
 		return result{}, err
 	case "next":
 		return next(found(d, d.watches, s.Watch), s)
+	case "stale":
+		return result{"stale": found(d, d.watches, s.Watch).stale()}, nil
 	case "close_watch":
 		found(d, d.watches, s.Watch).close()
 		return result{}, nil
@@ -445,7 +449,7 @@ func anyWatch[M any](of *quorate.Watch[M]) watch {
 		message, err := of.Next(ctx)
 		return any(message).(protoreflect.ProtoMessage), err
 	}
-	return watch{read, of.Cursor, of.Close}
+	return watch{read, of.Cursor, of.Stale, of.Close}
 }
 
 // next returns the next message that is not a bookmark.

@@ -1912,10 +1912,10 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\x0fCreateAccessKey\x12\".quorate.v1.CreateAccessKeyRequest\x1a#.quorate.v1.CreateAccessKeyResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
 	"\x0fRevokeAccessKey\x12\".quorate.v1.RevokeAccessKeyRequest\x1a#.quorate.v1.RevokeAccessKeyResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
 	"\x0fGetAccessReport\x12\".quorate.v1.GetAccessReportRequest\x1a#.quorate.v1.GetAccessReportResponse\"\x04\xe8\xe0\x18\b\x12Z\n" +
-	"\rExplainAccess\x12 .quorate.v1.ExplainAccessRequest\x1a!.quorate.v1.ExplainAccessResponse\"\x04\xe8\xe0\x18\bB\x97\x01\n" +
-	"\rio.quorate.v1B\vAccessProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\rExplainAccess\x12 .quorate.v1.ExplainAccessRequest\x1a!.quorate.v1.ExplainAccessResponse\"\x04\xe8\xe0\x18\bB~\n" +
+	"\rio.quorate.v1B\vAccessProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_access_proto_rawDescOnce sync.Once

@@ -303,7 +303,9 @@ type RestartAgentRequest struct {
 	// Name of the member. Required.
 	NodeName string `protobuf:"bytes,1,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
 	// Identity of the run that is to end, as returned by GetUpgrade. Required.
-	BootId        string `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	BootId string `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	// True to go ahead even if the remaining nodes lose quorum.
+	EndQuorum     bool `protobuf:"varint,3,opt,name=end_quorum,json=endQuorum,proto3" json:"end_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +352,13 @@ func (x *RestartAgentRequest) GetBootId() string {
 		return x.BootId
 	}
 	return ""
+}
+
+func (x *RestartAgentRequest) GetEndQuorum() bool {
+	if x != nil {
+		return x.EndQuorum
+	}
+	return false
 }
 
 // Response message for RestartAgent.
@@ -1007,7 +1016,9 @@ func (x *SetSettingResponse) GetHeader() *ResponseHeader {
 
 // Request message for Backup.
 type BackupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1040,6 +1051,13 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *BackupRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the Backup stream.
@@ -1293,10 +1311,12 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x0eClusterFeature\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
 	"\x06in_use\x18\x02 \x01(\bR\x05inUse\x12#\n" +
-	"\rlacking_nodes\x18\x03 \x03(\tR\flackingNodes\"K\n" +
+	"\rlacking_nodes\x18\x03 \x03(\tR\flackingNodes\"j\n" +
 	"\x13RestartAgentRequest\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x17\n" +
-	"\aboot_id\x18\x02 \x01(\tR\x06bootId\"J\n" +
+	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12\x1d\n" +
+	"\n" +
+	"end_quorum\x18\x03 \x01(\bR\tendQuorum\"J\n" +
 	"\x14RestartAgentResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x11\n" +
 	"\x0fGetAgentRequest\"o\n" +
@@ -1342,8 +1362,9 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"H\n" +
 	"\x12SetSettingResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x0f\n" +
-	"\rBackupRequest\"{\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"6\n" +
+	"\rBackupRequest\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"{\n" +
 	"\x0eBackupResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x14\n" +
 	"\x05chunk\x18\x02 \x01(\fR\x05chunk\x12\x1f\n" +
@@ -1372,11 +1393,11 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse\"\x04\xe8\xe0\x18\b(\x01\x12Q\n" +
 	"\n" +
 	"GetUpgrade\x12\x1d.quorate.v1.GetUpgradeRequest\x1a\x1e.quorate.v1.GetUpgradeResponse\"\x04\xe8\xe0\x18\x05\x12W\n" +
-	"\fRestartAgent\x12\x1f.quorate.v1.RestartAgentRequest\x1a .quorate.v1.RestartAgentResponse\"\x04\xe8\xe0\x18\x05B\x96\x01\n" +
+	"\fRestartAgent\x12\x1f.quorate.v1.RestartAgentRequest\x1a .quorate.v1.RestartAgentResponse\"\x04\xe8\xe0\x18\x05B}\n" +
 	"\rio.quorate.v1B\n" +
-	"AdminProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"AdminProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_admin_proto_rawDescOnce sync.Once

@@ -552,10 +552,10 @@ const file_quorate_v1_admission_proto_rawDesc = "" +
 	"\n" +
 	"InviteNode\x12\x1d.quorate.v1.InviteNodeRequest\x1a\x1e.quorate.v1.InviteNodeResponse\"\x04\xe8\xe0\x18\b\x12c\n" +
 	"\x10CancelInvitation\x12#.quorate.v1.CancelInvitationRequest\x1a$.quorate.v1.CancelInvitationResponse\"\x04\xe8\xe0\x18\b\x12W\n" +
-	"\fGetAdmission\x12\x1f.quorate.v1.GetAdmissionRequest\x1a .quorate.v1.GetAdmissionResponse\"\x04\xe8\xe0\x18\x03B\x9a\x01\n" +
-	"\rio.quorate.v1B\x0eAdmissionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\fGetAdmission\x12\x1f.quorate.v1.GetAdmissionRequest\x1a .quorate.v1.GetAdmissionResponse\"\x04\xe8\xe0\x18\x03B\x81\x01\n" +
+	"\rio.quorate.v1B\x0eAdmissionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_admission_proto_rawDescOnce sync.Once

@@ -692,6 +692,203 @@ func (x *EnterBarrierResponse) GetGeneration() uint64 {
 	return 0
 }
 
+// Request message for AwaitBarrier.
+type AwaitBarrierRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The barrier to enter; required.
+	Enter *EnterBarrierRequest `protobuf:"bytes,1,opt,name=enter,proto3" json:"enter,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or while the call waits.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitBarrierRequest) Reset() {
+	*x = AwaitBarrierRequest{}
+	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitBarrierRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitBarrierRequest) ProtoMessage() {}
+
+func (x *AwaitBarrierRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitBarrierRequest.ProtoReflect.Descriptor instead.
+func (*AwaitBarrierRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AwaitBarrierRequest) GetEnter() *EnterBarrierRequest {
+	if x != nil {
+		return x.Enter
+	}
+	return nil
+}
+
+func (x *AwaitBarrierRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
+}
+
+// One message of the AwaitBarrier stream.
+type AwaitBarrierResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this message reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Content of the message.
+	//
+	// Types that are valid to be assigned to Message:
+	//
+	//	*AwaitBarrierResponse_Bookmark
+	//	*AwaitBarrierResponse_Passed
+	Message       isAwaitBarrierResponse_Message `protobuf_oneof:"message"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitBarrierResponse) Reset() {
+	*x = AwaitBarrierResponse{}
+	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitBarrierResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitBarrierResponse) ProtoMessage() {}
+
+func (x *AwaitBarrierResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitBarrierResponse.ProtoReflect.Descriptor instead.
+func (*AwaitBarrierResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AwaitBarrierResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AwaitBarrierResponse) GetMessage() isAwaitBarrierResponse_Message {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *AwaitBarrierResponse) GetBookmark() *Bookmark {
+	if x != nil {
+		if x, ok := x.Message.(*AwaitBarrierResponse_Bookmark); ok {
+			return x.Bookmark
+		}
+	}
+	return nil
+}
+
+func (x *AwaitBarrierResponse) GetPassed() *BarrierPassed {
+	if x != nil {
+		if x, ok := x.Message.(*AwaitBarrierResponse_Passed); ok {
+			return x.Passed
+		}
+	}
+	return nil
+}
+
+type isAwaitBarrierResponse_Message interface {
+	isAwaitBarrierResponse_Message()
+}
+
+type AwaitBarrierResponse_Bookmark struct {
+	// The call still waits for other participants.
+	Bookmark *Bookmark `protobuf:"bytes,2,opt,name=bookmark,proto3,oneof"`
+}
+
+type AwaitBarrierResponse_Passed struct {
+	// All participants have arrived. This is the last message.
+	Passed *BarrierPassed `protobuf:"bytes,3,opt,name=passed,proto3,oneof"`
+}
+
+func (*AwaitBarrierResponse_Bookmark) isAwaitBarrierResponse_Message() {}
+
+func (*AwaitBarrierResponse_Passed) isAwaitBarrierResponse_Message() {}
+
+// All participants have arrived at a barrier.
+type BarrierPassed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of the generation that the caller passed.
+	Generation    uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BarrierPassed) Reset() {
+	*x = BarrierPassed{}
+	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BarrierPassed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BarrierPassed) ProtoMessage() {}
+
+func (x *BarrierPassed) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BarrierPassed.ProtoReflect.Descriptor instead.
+func (*BarrierPassed) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BarrierPassed) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
 // Request message for LeaveBarrier.
 type LeaveBarrierRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -707,7 +904,7 @@ type LeaveBarrierRequest struct {
 
 func (x *LeaveBarrierRequest) Reset() {
 	*x = LeaveBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +916,7 @@ func (x *LeaveBarrierRequest) String() string {
 func (*LeaveBarrierRequest) ProtoMessage() {}
 
 func (x *LeaveBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +929,7 @@ func (x *LeaveBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveBarrierRequest.ProtoReflect.Descriptor instead.
 func (*LeaveBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LeaveBarrierRequest) GetSession() string {
@@ -769,7 +966,7 @@ type LeaveBarrierResponse struct {
 
 func (x *LeaveBarrierResponse) Reset() {
 	*x = LeaveBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +978,7 @@ func (x *LeaveBarrierResponse) String() string {
 func (*LeaveBarrierResponse) ProtoMessage() {}
 
 func (x *LeaveBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +991,7 @@ func (x *LeaveBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveBarrierResponse.ProtoReflect.Descriptor instead.
 func (*LeaveBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LeaveBarrierResponse) GetHeader() *ResponseHeader {
@@ -815,14 +1012,16 @@ func (x *LeaveBarrierResponse) GetGeneration() uint64 {
 type GetBarrierRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the barrier.
-	Path          string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBarrierRequest) Reset() {
 	*x = GetBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +1033,7 @@ func (x *GetBarrierRequest) String() string {
 func (*GetBarrierRequest) ProtoMessage() {}
 
 func (x *GetBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +1046,7 @@ func (x *GetBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBarrierRequest.ProtoReflect.Descriptor instead.
 func (*GetBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetBarrierRequest) GetPath() string {
@@ -855,6 +1054,13 @@ func (x *GetBarrierRequest) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *GetBarrierRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for GetBarrier.
@@ -870,7 +1076,7 @@ type GetBarrierResponse struct {
 
 func (x *GetBarrierResponse) Reset() {
 	*x = GetBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +1088,7 @@ func (x *GetBarrierResponse) String() string {
 func (*GetBarrierResponse) ProtoMessage() {}
 
 func (x *GetBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +1101,7 @@ func (x *GetBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBarrierResponse.ProtoReflect.Descriptor instead.
 func (*GetBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetBarrierResponse) GetHeader() *ResponseHeader {
@@ -920,14 +1126,16 @@ type ListBarriersRequest struct {
 	// Maximum number of barriers in a page: 1 to 1,000. 0 means 100.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
-	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListBarriersRequest) Reset() {
 	*x = ListBarriersRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +1147,7 @@ func (x *ListBarriersRequest) String() string {
 func (*ListBarriersRequest) ProtoMessage() {}
 
 func (x *ListBarriersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1160,7 @@ func (x *ListBarriersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBarriersRequest.ProtoReflect.Descriptor instead.
 func (*ListBarriersRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListBarriersRequest) GetPrefix() string {
@@ -976,6 +1184,13 @@ func (x *ListBarriersRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListBarriersRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
+}
+
 // Response message for ListBarriers.
 type ListBarriersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -991,7 +1206,7 @@ type ListBarriersResponse struct {
 
 func (x *ListBarriersResponse) Reset() {
 	*x = ListBarriersResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +1218,7 @@ func (x *ListBarriersResponse) String() string {
 func (*ListBarriersResponse) ProtoMessage() {}
 
 func (x *ListBarriersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +1231,7 @@ func (x *ListBarriersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBarriersResponse.ProtoReflect.Descriptor instead.
 func (*ListBarriersResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListBarriersResponse) GetHeader() *ResponseHeader {
@@ -1044,14 +1259,17 @@ func (x *ListBarriersResponse) GetNextPageToken() string {
 type WatchBarrierRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the barrier.
-	Path          string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+	// `header.stale` says so in each message.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchBarrierRequest) Reset() {
 	*x = WatchBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1281,7 @@ func (x *WatchBarrierRequest) String() string {
 func (*WatchBarrierRequest) ProtoMessage() {}
 
 func (x *WatchBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1294,7 @@ func (x *WatchBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBarrierRequest.ProtoReflect.Descriptor instead.
 func (*WatchBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchBarrierRequest) GetPath() string {
@@ -1084,6 +1302,13 @@ func (x *WatchBarrierRequest) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *WatchBarrierRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the WatchBarrier stream.
@@ -1105,7 +1330,7 @@ type WatchBarrierResponse struct {
 
 func (x *WatchBarrierResponse) Reset() {
 	*x = WatchBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1342,7 @@ func (x *WatchBarrierResponse) String() string {
 func (*WatchBarrierResponse) ProtoMessage() {}
 
 func (x *WatchBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1355,7 @@ func (x *WatchBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBarrierResponse.ProtoReflect.Descriptor instead.
 func (*WatchBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WatchBarrierResponse) GetHeader() *ResponseHeader {
@@ -1208,7 +1433,7 @@ type NoBarrier struct {
 
 func (x *NoBarrier) Reset() {
 	*x = NoBarrier{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1445,7 @@ func (x *NoBarrier) String() string {
 func (*NoBarrier) ProtoMessage() {}
 
 func (x *NoBarrier) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1458,7 @@ func (x *NoBarrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoBarrier.ProtoReflect.Descriptor instead.
 func (*NoBarrier) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{18}
 }
 
 // Request message for AbortBarrier.
@@ -1253,7 +1478,7 @@ type AbortBarrierRequest struct {
 
 func (x *AbortBarrierRequest) Reset() {
 	*x = AbortBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1490,7 @@ func (x *AbortBarrierRequest) String() string {
 func (*AbortBarrierRequest) ProtoMessage() {}
 
 func (x *AbortBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1503,7 @@ func (x *AbortBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortBarrierRequest.ProtoReflect.Descriptor instead.
 func (*AbortBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AbortBarrierRequest) GetSession() string {
@@ -1322,7 +1547,7 @@ type AbortBarrierResponse struct {
 
 func (x *AbortBarrierResponse) Reset() {
 	*x = AbortBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1559,7 @@ func (x *AbortBarrierResponse) String() string {
 func (*AbortBarrierResponse) ProtoMessage() {}
 
 func (x *AbortBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1572,7 @@ func (x *AbortBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortBarrierResponse.ProtoReflect.Descriptor instead.
 func (*AbortBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AbortBarrierResponse) GetHeader() *ResponseHeader {
@@ -1425,6 +1650,18 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\"s\n" +
+	"\x13AwaitBarrierRequest\x125\n" +
+	"\x05enter\x18\x01 \x01(\v2\x1f.quorate.v1.EnterBarrierRequestR\x05enter\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xbe\x01\n" +
+	"\x14AwaitBarrierResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x122\n" +
+	"\bbookmark\x18\x02 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmark\x123\n" +
+	"\x06passed\x18\x03 \x01(\v2\x19.quorate.v1.BarrierPassedH\x00R\x06passedB\t\n" +
+	"\amessage\"/\n" +
+	"\rBarrierPassed\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\"b\n" +
 	"\x13LeaveBarrierRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
@@ -1435,23 +1672,26 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"'\n" +
+	"generation\"N\n" +
 	"\x11GetBarrierRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"w\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"w\n" +
 	"\x12GetBarrierResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n" +
-	"\abarrier\x18\x02 \x01(\v2\x13.quorate.v1.BarrierR\abarrier\"i\n" +
+	"\abarrier\x18\x02 \x01(\v2\x13.quorate.v1.BarrierR\abarrier\"\x90\x01\n" +
 	"\x13ListBarriersRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x03 \x01(\tR\tpageToken\"\xa3\x01\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xa3\x01\n" +
 	"\x14ListBarriersResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n" +
 	"\bbarriers\x18\x02 \x03(\v2\x13.quorate.v1.BarrierR\bbarriers\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\")\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"P\n" +
 	"\x13WatchBarrierRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"\xf2\x01\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xf2\x01\n" +
 	"\x14WatchBarrierResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n" +
 	"\abarrier\x18\x02 \x01(\v2\x13.quorate.v1.BarrierH\x00R\abarrier\x126\n" +
@@ -1475,18 +1715,19 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x1cDEPARTURE_POLICY_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16DEPARTURE_POLICY_ABORT\x10\x01\x12\x19\n" +
 	"\x15DEPARTURE_POLICY_WAIT\x10\x02\x12\x1b\n" +
-	"\x17DEPARTURE_POLICY_SHRINK\x10\x032\xa2\x04\n" +
+	"\x17DEPARTURE_POLICY_SHRINK\x10\x032\xfd\x04\n" +
 	"\x0eBarrierService\x12W\n" +
-	"\fEnterBarrier\x12\x1f.quorate.v1.EnterBarrierRequest\x1a .quorate.v1.EnterBarrierResponse\"\x04\xe8\xe0\x18\x04\x12W\n" +
+	"\fEnterBarrier\x12\x1f.quorate.v1.EnterBarrierRequest\x1a .quorate.v1.EnterBarrierResponse\"\x04\xe8\xe0\x18\x04\x12Y\n" +
+	"\fAwaitBarrier\x12\x1f.quorate.v1.AwaitBarrierRequest\x1a .quorate.v1.AwaitBarrierResponse\"\x04\xe8\xe0\x18\x040\x01\x12W\n" +
 	"\fLeaveBarrier\x12\x1f.quorate.v1.LeaveBarrierRequest\x1a .quorate.v1.LeaveBarrierResponse\"\x04\xe8\xe0\x18\x02\x12Q\n" +
 	"\n" +
 	"GetBarrier\x12\x1d.quorate.v1.GetBarrierRequest\x1a\x1e.quorate.v1.GetBarrierResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListBarriers\x12\x1f.quorate.v1.ListBarriersRequest\x1a .quorate.v1.ListBarriersResponse\"\x04\xe8\xe0\x18\x03\x12Y\n" +
 	"\fWatchBarrier\x12\x1f.quorate.v1.WatchBarrierRequest\x1a .quorate.v1.WatchBarrierResponse\"\x04\xe8\xe0\x18\x030\x01\x12W\n" +
-	"\fAbortBarrier\x12\x1f.quorate.v1.AbortBarrierRequest\x1a .quorate.v1.AbortBarrierResponse\"\x04\xe8\xe0\x18\x04B\x98\x01\n" +
-	"\rio.quorate.v1B\fBarrierProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\fAbortBarrier\x12\x1f.quorate.v1.AbortBarrierRequest\x1a .quorate.v1.AbortBarrierResponse\"\x04\xe8\xe0\x18\x04B\x7f\n" +
+	"\rio.quorate.v1B\fBarrierProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_barrier_proto_rawDescOnce sync.Once
@@ -1501,7 +1742,7 @@ func file_quorate_v1_barrier_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_barrier_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_barrier_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_quorate_v1_barrier_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_quorate_v1_barrier_proto_goTypes = []any{
 	(DeparturePolicy)(0),         // 0: quorate.v1.DeparturePolicy
 	(*BarrierPlan)(nil),          // 1: quorate.v1.BarrierPlan
@@ -1511,59 +1752,68 @@ var file_quorate_v1_barrier_proto_goTypes = []any{
 	(*PastGeneration)(nil),       // 5: quorate.v1.PastGeneration
 	(*EnterBarrierRequest)(nil),  // 6: quorate.v1.EnterBarrierRequest
 	(*EnterBarrierResponse)(nil), // 7: quorate.v1.EnterBarrierResponse
-	(*LeaveBarrierRequest)(nil),  // 8: quorate.v1.LeaveBarrierRequest
-	(*LeaveBarrierResponse)(nil), // 9: quorate.v1.LeaveBarrierResponse
-	(*GetBarrierRequest)(nil),    // 10: quorate.v1.GetBarrierRequest
-	(*GetBarrierResponse)(nil),   // 11: quorate.v1.GetBarrierResponse
-	(*ListBarriersRequest)(nil),  // 12: quorate.v1.ListBarriersRequest
-	(*ListBarriersResponse)(nil), // 13: quorate.v1.ListBarriersResponse
-	(*WatchBarrierRequest)(nil),  // 14: quorate.v1.WatchBarrierRequest
-	(*WatchBarrierResponse)(nil), // 15: quorate.v1.WatchBarrierResponse
-	(*NoBarrier)(nil),            // 16: quorate.v1.NoBarrier
-	(*AbortBarrierRequest)(nil),  // 17: quorate.v1.AbortBarrierRequest
-	(*AbortBarrierResponse)(nil), // 18: quorate.v1.AbortBarrierResponse
-	nil,                          // 19: quorate.v1.MemberParties.LabelsEntry
-	(*durationpb.Duration)(nil),  // 20: google.protobuf.Duration
-	(*ResponseHeader)(nil),       // 21: quorate.v1.ResponseHeader
-	(*Bookmark)(nil),             // 22: quorate.v1.Bookmark
+	(*AwaitBarrierRequest)(nil),  // 8: quorate.v1.AwaitBarrierRequest
+	(*AwaitBarrierResponse)(nil), // 9: quorate.v1.AwaitBarrierResponse
+	(*BarrierPassed)(nil),        // 10: quorate.v1.BarrierPassed
+	(*LeaveBarrierRequest)(nil),  // 11: quorate.v1.LeaveBarrierRequest
+	(*LeaveBarrierResponse)(nil), // 12: quorate.v1.LeaveBarrierResponse
+	(*GetBarrierRequest)(nil),    // 13: quorate.v1.GetBarrierRequest
+	(*GetBarrierResponse)(nil),   // 14: quorate.v1.GetBarrierResponse
+	(*ListBarriersRequest)(nil),  // 15: quorate.v1.ListBarriersRequest
+	(*ListBarriersResponse)(nil), // 16: quorate.v1.ListBarriersResponse
+	(*WatchBarrierRequest)(nil),  // 17: quorate.v1.WatchBarrierRequest
+	(*WatchBarrierResponse)(nil), // 18: quorate.v1.WatchBarrierResponse
+	(*NoBarrier)(nil),            // 19: quorate.v1.NoBarrier
+	(*AbortBarrierRequest)(nil),  // 20: quorate.v1.AbortBarrierRequest
+	(*AbortBarrierResponse)(nil), // 21: quorate.v1.AbortBarrierResponse
+	nil,                          // 22: quorate.v1.MemberParties.LabelsEntry
+	(*durationpb.Duration)(nil),  // 23: google.protobuf.Duration
+	(*ResponseHeader)(nil),       // 24: quorate.v1.ResponseHeader
+	(*Bookmark)(nil),             // 25: quorate.v1.Bookmark
 }
 var file_quorate_v1_barrier_proto_depIdxs = []int32{
 	2,  // 0: quorate.v1.BarrierPlan.members:type_name -> quorate.v1.MemberParties
 	3,  // 1: quorate.v1.BarrierPlan.group:type_name -> quorate.v1.GroupParties
 	0,  // 2: quorate.v1.BarrierPlan.departure:type_name -> quorate.v1.DeparturePolicy
-	20, // 3: quorate.v1.BarrierPlan.deadline:type_name -> google.protobuf.Duration
-	19, // 4: quorate.v1.MemberParties.labels:type_name -> quorate.v1.MemberParties.LabelsEntry
+	23, // 3: quorate.v1.BarrierPlan.deadline:type_name -> google.protobuf.Duration
+	22, // 4: quorate.v1.MemberParties.labels:type_name -> quorate.v1.MemberParties.LabelsEntry
 	1,  // 5: quorate.v1.Barrier.plan:type_name -> quorate.v1.BarrierPlan
 	5,  // 6: quorate.v1.Barrier.past:type_name -> quorate.v1.PastGeneration
 	1,  // 7: quorate.v1.EnterBarrierRequest.plan:type_name -> quorate.v1.BarrierPlan
-	21, // 8: quorate.v1.EnterBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	21, // 9: quorate.v1.LeaveBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	21, // 10: quorate.v1.GetBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 11: quorate.v1.GetBarrierResponse.barrier:type_name -> quorate.v1.Barrier
-	21, // 12: quorate.v1.ListBarriersResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 13: quorate.v1.ListBarriersResponse.barriers:type_name -> quorate.v1.Barrier
-	21, // 14: quorate.v1.WatchBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 15: quorate.v1.WatchBarrierResponse.barrier:type_name -> quorate.v1.Barrier
-	16, // 16: quorate.v1.WatchBarrierResponse.no_barrier:type_name -> quorate.v1.NoBarrier
-	22, // 17: quorate.v1.WatchBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
-	21, // 18: quorate.v1.AbortBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,  // 19: quorate.v1.BarrierService.EnterBarrier:input_type -> quorate.v1.EnterBarrierRequest
-	8,  // 20: quorate.v1.BarrierService.LeaveBarrier:input_type -> quorate.v1.LeaveBarrierRequest
-	10, // 21: quorate.v1.BarrierService.GetBarrier:input_type -> quorate.v1.GetBarrierRequest
-	12, // 22: quorate.v1.BarrierService.ListBarriers:input_type -> quorate.v1.ListBarriersRequest
-	14, // 23: quorate.v1.BarrierService.WatchBarrier:input_type -> quorate.v1.WatchBarrierRequest
-	17, // 24: quorate.v1.BarrierService.AbortBarrier:input_type -> quorate.v1.AbortBarrierRequest
-	7,  // 25: quorate.v1.BarrierService.EnterBarrier:output_type -> quorate.v1.EnterBarrierResponse
-	9,  // 26: quorate.v1.BarrierService.LeaveBarrier:output_type -> quorate.v1.LeaveBarrierResponse
-	11, // 27: quorate.v1.BarrierService.GetBarrier:output_type -> quorate.v1.GetBarrierResponse
-	13, // 28: quorate.v1.BarrierService.ListBarriers:output_type -> quorate.v1.ListBarriersResponse
-	15, // 29: quorate.v1.BarrierService.WatchBarrier:output_type -> quorate.v1.WatchBarrierResponse
-	18, // 30: quorate.v1.BarrierService.AbortBarrier:output_type -> quorate.v1.AbortBarrierResponse
-	25, // [25:31] is the sub-list for method output_type
-	19, // [19:25] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	24, // 8: quorate.v1.EnterBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 9: quorate.v1.AwaitBarrierRequest.enter:type_name -> quorate.v1.EnterBarrierRequest
+	24, // 10: quorate.v1.AwaitBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	25, // 11: quorate.v1.AwaitBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
+	10, // 12: quorate.v1.AwaitBarrierResponse.passed:type_name -> quorate.v1.BarrierPassed
+	24, // 13: quorate.v1.LeaveBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	24, // 14: quorate.v1.GetBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 15: quorate.v1.GetBarrierResponse.barrier:type_name -> quorate.v1.Barrier
+	24, // 16: quorate.v1.ListBarriersResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 17: quorate.v1.ListBarriersResponse.barriers:type_name -> quorate.v1.Barrier
+	24, // 18: quorate.v1.WatchBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 19: quorate.v1.WatchBarrierResponse.barrier:type_name -> quorate.v1.Barrier
+	19, // 20: quorate.v1.WatchBarrierResponse.no_barrier:type_name -> quorate.v1.NoBarrier
+	25, // 21: quorate.v1.WatchBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
+	24, // 22: quorate.v1.AbortBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 23: quorate.v1.BarrierService.EnterBarrier:input_type -> quorate.v1.EnterBarrierRequest
+	8,  // 24: quorate.v1.BarrierService.AwaitBarrier:input_type -> quorate.v1.AwaitBarrierRequest
+	11, // 25: quorate.v1.BarrierService.LeaveBarrier:input_type -> quorate.v1.LeaveBarrierRequest
+	13, // 26: quorate.v1.BarrierService.GetBarrier:input_type -> quorate.v1.GetBarrierRequest
+	15, // 27: quorate.v1.BarrierService.ListBarriers:input_type -> quorate.v1.ListBarriersRequest
+	17, // 28: quorate.v1.BarrierService.WatchBarrier:input_type -> quorate.v1.WatchBarrierRequest
+	20, // 29: quorate.v1.BarrierService.AbortBarrier:input_type -> quorate.v1.AbortBarrierRequest
+	7,  // 30: quorate.v1.BarrierService.EnterBarrier:output_type -> quorate.v1.EnterBarrierResponse
+	9,  // 31: quorate.v1.BarrierService.AwaitBarrier:output_type -> quorate.v1.AwaitBarrierResponse
+	12, // 32: quorate.v1.BarrierService.LeaveBarrier:output_type -> quorate.v1.LeaveBarrierResponse
+	14, // 33: quorate.v1.BarrierService.GetBarrier:output_type -> quorate.v1.GetBarrierResponse
+	16, // 34: quorate.v1.BarrierService.ListBarriers:output_type -> quorate.v1.ListBarriersResponse
+	18, // 35: quorate.v1.BarrierService.WatchBarrier:output_type -> quorate.v1.WatchBarrierResponse
+	21, // 36: quorate.v1.BarrierService.AbortBarrier:output_type -> quorate.v1.AbortBarrierResponse
+	30, // [30:37] is the sub-list for method output_type
+	23, // [23:30] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_barrier_proto_init() }
@@ -1579,7 +1829,11 @@ func file_quorate_v1_barrier_proto_init() {
 		(*BarrierPlan_Members)(nil),
 		(*BarrierPlan_Group)(nil),
 	}
-	file_quorate_v1_barrier_proto_msgTypes[14].OneofWrappers = []any{
+	file_quorate_v1_barrier_proto_msgTypes[8].OneofWrappers = []any{
+		(*AwaitBarrierResponse_Bookmark)(nil),
+		(*AwaitBarrierResponse_Passed)(nil),
+	}
+	file_quorate_v1_barrier_proto_msgTypes[17].OneofWrappers = []any{
 		(*WatchBarrierResponse_Barrier)(nil),
 		(*WatchBarrierResponse_NoBarrier)(nil),
 		(*WatchBarrierResponse_Bookmark)(nil),
@@ -1590,7 +1844,7 @@ func file_quorate_v1_barrier_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_barrier_proto_rawDesc), len(file_quorate_v1_barrier_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

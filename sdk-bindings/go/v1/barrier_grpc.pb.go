@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	BarrierService_EnterBarrier_FullMethodName = "/quorate.v1.BarrierService/EnterBarrier"
+	BarrierService_AwaitBarrier_FullMethodName = "/quorate.v1.BarrierService/AwaitBarrier"
 	BarrierService_LeaveBarrier_FullMethodName = "/quorate.v1.BarrierService/LeaveBarrier"
 	BarrierService_GetBarrier_FullMethodName   = "/quorate.v1.BarrierService/GetBarrier"
 	BarrierService_ListBarriers_FullMethodName = "/quorate.v1.BarrierService/ListBarriers"
@@ -47,6 +48,11 @@ type BarrierServiceClient interface {
 	// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
 	// BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
 	EnterBarrier(ctx context.Context, in *EnterBarrierRequest, opts ...grpc.CallOption) (*EnterBarrierResponse, error)
+	// Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+	// proxies keep it open. Its last message is `passed`.
+	//
+	// Errors: those of EnterBarrier.
+	AwaitBarrier(ctx context.Context, in *AwaitBarrierRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[AwaitBarrierResponse], error)
 	// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
 	// ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
 	// continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
@@ -97,6 +103,25 @@ func (c *barrierServiceClient) EnterBarrier(ctx context.Context, in *EnterBarrie
 	return out, nil
 }
 
+func (c *barrierServiceClient) AwaitBarrier(ctx context.Context, in *AwaitBarrierRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[AwaitBarrierResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &BarrierService_ServiceDesc.Streams[0], BarrierService_AwaitBarrier_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[AwaitBarrierRequest, AwaitBarrierResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type BarrierService_AwaitBarrierClient = grpc.ServerStreamingClient[AwaitBarrierResponse]
+
 func (c *barrierServiceClient) LeaveBarrier(ctx context.Context, in *LeaveBarrierRequest, opts ...grpc.CallOption) (*LeaveBarrierResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LeaveBarrierResponse)
@@ -129,7 +154,7 @@ func (c *barrierServiceClient) ListBarriers(ctx context.Context, in *ListBarrier
 
 func (c *barrierServiceClient) WatchBarrier(ctx context.Context, in *WatchBarrierRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchBarrierResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &BarrierService_ServiceDesc.Streams[0], BarrierService_WatchBarrier_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &BarrierService_ServiceDesc.Streams[1], BarrierService_WatchBarrier_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -174,6 +199,11 @@ type BarrierServiceServer interface {
 	// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
 	// BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
 	EnterBarrier(context.Context, *EnterBarrierRequest) (*EnterBarrierResponse, error)
+	// Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+	// proxies keep it open. Its last message is `passed`.
+	//
+	// Errors: those of EnterBarrier.
+	AwaitBarrier(*AwaitBarrierRequest, grpc.ServerStreamingServer[AwaitBarrierResponse]) error
 	// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
 	// ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
 	// continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
@@ -216,6 +246,9 @@ type UnimplementedBarrierServiceServer struct{}
 
 func (UnimplementedBarrierServiceServer) EnterBarrier(context.Context, *EnterBarrierRequest) (*EnterBarrierResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EnterBarrier not implemented")
+}
+func (UnimplementedBarrierServiceServer) AwaitBarrier(*AwaitBarrierRequest, grpc.ServerStreamingServer[AwaitBarrierResponse]) error {
+	return status.Error(codes.Unimplemented, "method AwaitBarrier not implemented")
 }
 func (UnimplementedBarrierServiceServer) LeaveBarrier(context.Context, *LeaveBarrierRequest) (*LeaveBarrierResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method LeaveBarrier not implemented")
@@ -270,6 +303,17 @@ func _BarrierService_EnterBarrier_Handler(srv interface{}, ctx context.Context, 
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _BarrierService_AwaitBarrier_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(AwaitBarrierRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(BarrierServiceServer).AwaitBarrier(m, &grpc.GenericServerStream[AwaitBarrierRequest, AwaitBarrierResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type BarrierService_AwaitBarrierServer = grpc.ServerStreamingServer[AwaitBarrierResponse]
 
 func _BarrierService_LeaveBarrier_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LeaveBarrierRequest)
@@ -383,6 +427,11 @@ var BarrierService_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "AwaitBarrier",
+			Handler:       _BarrierService_AwaitBarrier_Handler,
+			ServerStreams: true,
+		},
 		{
 			StreamName:    "WatchBarrier",
 			Handler:       _BarrierService_WatchBarrier_Handler,

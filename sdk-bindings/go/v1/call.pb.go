@@ -43,7 +43,9 @@ type StreamCallsRequest struct {
 	//	*StreamCallsRequest_PutValue
 	//	*StreamCallsRequest_DeleteValue
 	//	*StreamCallsRequest_ChangeValues
-	Call          isStreamCallsRequest_Call `protobuf_oneof:"call"`
+	Call isStreamCallsRequest_Call `protobuf_oneof:"call"`
+	// True to execute this call as with the metadata `quorate-require-quorum: true`.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +173,13 @@ func (x *StreamCallsRequest) GetChangeValues() *ChangeValuesRequest {
 		}
 	}
 	return nil
+}
+
+func (x *StreamCallsRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 type isStreamCallsRequest_Call interface {
@@ -451,7 +460,7 @@ var File_quorate_v1_call_proto protoreflect.FileDescriptor
 const file_quorate_v1_call_proto_rawDesc = "" +
 	"\n" +
 	"\x15quorate/v1/call.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18quorate/v1/barrier.proto\x1a\x15quorate/v1/lock.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\x1a\x16quorate/v1/value.proto\"\xb2\x05\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18quorate/v1/barrier.proto\x1a\x15quorate/v1/lock.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\x1a\x16quorate/v1/value.proto\"\xd9\x05\n" +
 	"\x12StreamCallsRequest\x123\n" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12C\n" +
 	"\facquire_lock\x18\x02 \x01(\v2\x1e.quorate.v1.AcquireLockRequestH\x00R\vacquireLock\x12C\n" +
@@ -464,7 +473,8 @@ const file_quorate_v1_call_proto_rawDesc = "" +
 	"\tput_value\x18\b \x01(\v2\x1b.quorate.v1.PutValueRequestH\x00R\bputValue\x12C\n" +
 	"\fdelete_value\x18\t \x01(\v2\x1e.quorate.v1.DeleteValueRequestH\x00R\vdeleteValue\x12F\n" +
 	"\rchange_values\x18\n" +
-	" \x01(\v2\x1f.quorate.v1.ChangeValuesRequestH\x00R\fchangeValuesB\x06\n" +
+	" \x01(\v2\x1f.quorate.v1.ChangeValuesRequestH\x00R\fchangeValues\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorumB\x06\n" +
 	"\x04call\"\x87\x05\n" +
 	"\x13StreamCallsResponse\x12D\n" +
 	"\facquire_lock\x18\x02 \x01(\v2\x1f.quorate.v1.AcquireLockResponseH\x00R\vacquireLock\x12D\n" +
@@ -480,10 +490,10 @@ const file_quorate_v1_call_proto_rawDesc = "" +
 	" \x01(\v2 .quorate.v1.ChangeValuesResponseH\x00R\fchangeValuesB\x06\n" +
 	"\x04call2g\n" +
 	"\vCallService\x12X\n" +
-	"\vStreamCalls\x12\x1e.quorate.v1.StreamCallsRequest\x1a\x1f.quorate.v1.StreamCallsResponse\"\x04\xe8\xe0\x18\x02(\x010\x01B\x95\x01\n" +
-	"\rio.quorate.v1B\tCallProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\vStreamCalls\x12\x1e.quorate.v1.StreamCallsRequest\x1a\x1f.quorate.v1.StreamCallsResponse\"\x04\xe8\xe0\x18\x02(\x010\x01B|\n" +
+	"\rio.quorate.v1B\tCallProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_call_proto_rawDescOnce sync.Once

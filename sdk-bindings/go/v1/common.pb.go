@@ -355,7 +355,10 @@ type ResponseHeader struct {
 	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Set in lists and watches when access rules hide some of the requested paths from the caller. It does not say
 	// whether anything exists at these paths.
-	Filtered      bool `protobuf:"varint,6,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	Filtered bool `protobuf:"varint,6,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	// True if the answering agent is cut off or has not joined: it has been without quorum or without a current copy of the
+	// cluster's data for 0.5 s, or since it started. The response may then be out of date by any time: ask another agent.
+	Stale         bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +431,13 @@ func (x *ResponseHeader) GetRevision() uint64 {
 func (x *ResponseHeader) GetFiltered() bool {
 	if x != nil {
 		return x.Filtered
+	}
+	return false
+}
+
+func (x *ResponseHeader) GetStale() bool {
+	if x != nil {
+		return x.Stale
 	}
 	return false
 }
@@ -1390,7 +1400,7 @@ var File_quorate_v1_common_proto protoreflect.FileDescriptor
 const file_quorate_v1_common_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/common.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc7\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xdd\x01\n" +
 	"\x0eResponseHeader\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -1398,7 +1408,8 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\aview_id\x18\x03 \x01(\v2\x12.quorate.v1.ViewIdR\x06viewId\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x1a\n" +
-	"\bfiltered\x18\x06 \x01(\bR\bfiltered\"J\n" +
+	"\bfiltered\x18\x06 \x01(\bR\bfiltered\x12\x14\n" +
+	"\x05stale\x18\a \x01(\bR\x05stale\"J\n" +
 	"\x06ViewId\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1e\n" +
 	"\n" +
@@ -1512,10 +1523,10 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\x19CHANNEL_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CHANNEL_STATE_DOWN\x10\x01\x12\x19\n" +
 	"\x15CHANNEL_STATE_GREETED\x10\x02\x12\x14\n" +
-	"\x10CHANNEL_STATE_UP\x10\x03B\x97\x01\n" +
-	"\rio.quorate.v1B\vCommonProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\x10CHANNEL_STATE_UP\x10\x03B~\n" +
+	"\rio.quorate.v1B\vCommonProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_common_proto_rawDescOnce sync.Once

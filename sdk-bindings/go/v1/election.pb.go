@@ -396,7 +396,9 @@ type GetLeaderRequest struct {
 	// Path of the election.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// How current the response must be.
-	Consistency   Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -443,6 +445,13 @@ func (x *GetLeaderRequest) GetConsistency() Consistency {
 		return x.Consistency
 	}
 	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *GetLeaderRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for GetLeader.
@@ -504,7 +513,10 @@ func (x *GetLeaderResponse) GetLeader() *Binding {
 type ObserveLeaderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the election.
-	Path          string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+	// `header.stale` says so in each message.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,6 +556,13 @@ func (x *ObserveLeaderRequest) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *ObserveLeaderRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the ObserveLeader stream.
@@ -726,15 +745,17 @@ const file_quorate_v1_election_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\"D\n" +
 	"\x0eResignResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"a\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x88\x01\n" +
 	"\x10GetLeaderRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
-	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\"t\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"t\n" +
 	"\x11GetLeaderResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n" +
-	"\x06leader\x18\x02 \x01(\v2\x13.quorate.v1.BindingR\x06leader\"*\n" +
+	"\x06leader\x18\x02 \x01(\v2\x13.quorate.v1.BindingR\x06leader\"Q\n" +
 	"\x14ObserveLeaderRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"\xee\x01\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xee\x01\n" +
 	"\x15ObserveLeaderResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n" +
 	"\x06leader\x18\x02 \x01(\v2\x13.quorate.v1.BindingH\x00R\x06leader\x123\n" +
@@ -748,10 +769,10 @@ const file_quorate_v1_election_proto_rawDesc = "" +
 	"\bProclaim\x12\x1b.quorate.v1.ProclaimRequest\x1a\x1c.quorate.v1.ProclaimResponse\"\x04\xe8\xe0\x18\x04\x12E\n" +
 	"\x06Resign\x12\x19.quorate.v1.ResignRequest\x1a\x1a.quorate.v1.ResignResponse\"\x04\xe8\xe0\x18\x02\x12N\n" +
 	"\tGetLeader\x12\x1c.quorate.v1.GetLeaderRequest\x1a\x1d.quorate.v1.GetLeaderResponse\"\x04\xe8\xe0\x18\x03\x12\\\n" +
-	"\rObserveLeader\x12 .quorate.v1.ObserveLeaderRequest\x1a!.quorate.v1.ObserveLeaderResponse\"\x04\xe8\xe0\x18\x030\x01B\x99\x01\n" +
-	"\rio.quorate.v1B\rElectionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\rObserveLeader\x12 .quorate.v1.ObserveLeaderRequest\x1a!.quorate.v1.ObserveLeaderResponse\"\x04\xe8\xe0\x18\x030\x01B\x80\x01\n" +
+	"\rio.quorate.v1B\rElectionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_election_proto_rawDescOnce sync.Once

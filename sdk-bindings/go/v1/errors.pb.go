@@ -67,7 +67,7 @@ const (
 	// why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
 	// agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
 	// does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-	// disabled) or "agent" (the session belongs to an agent).
+	// disabled), "agent" (the session belongs to an agent) or "ends_quorum" (the remaining nodes would lose quorum).
 	ErrorReason_ERROR_REASON_CLUSTER_STATE ErrorReason = 13
 	// INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
 	// says which. Nothing was changed. Do not retry.
@@ -139,6 +139,10 @@ const (
 	// UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
 	// retry: use another key.
 	ErrorReason_ERROR_REASON_BAD_KEY ErrorReason = 37
+	// UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
+	// the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+	// session whose call was waiting for a lock, an election or a barrier keeps its place.
+	ErrorReason_ERROR_REASON_STALE ErrorReason = 38
 )
 
 // Enum value maps for ErrorReason.
@@ -182,6 +186,7 @@ var (
 		35: "ERROR_REASON_VALUE_CHANGED",
 		36: "ERROR_REASON_ACCESS_DENIED",
 		37: "ERROR_REASON_BAD_KEY",
+		38: "ERROR_REASON_STALE",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":         0,
@@ -222,6 +227,7 @@ var (
 		"ERROR_REASON_VALUE_CHANGED":       35,
 		"ERROR_REASON_ACCESS_DENIED":       36,
 		"ERROR_REASON_BAD_KEY":             37,
+		"ERROR_REASON_STALE":               38,
 	}
 )
 
@@ -257,7 +263,7 @@ var File_quorate_v1_errors_proto protoreflect.FileDescriptor
 const file_quorate_v1_errors_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/errors.proto\x12\n" +
-	"quorate.v1*\xbc\t\n" +
+	"quorate.v1*\xd4\t\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18ERROR_REASON_BAD_REQUEST\x10\x01\x12\x1f\n" +
@@ -297,10 +303,11 @@ const file_quorate_v1_errors_proto_rawDesc = "" +
 	"\x1dERROR_REASON_HOST_NOT_ALLOWED\x10\"\x12\x1e\n" +
 	"\x1aERROR_REASON_VALUE_CHANGED\x10#\x12\x1e\n" +
 	"\x1aERROR_REASON_ACCESS_DENIED\x10$\x12\x18\n" +
-	"\x14ERROR_REASON_BAD_KEY\x10%B\x97\x01\n" +
-	"\rio.quorate.v1B\vErrorsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\x14ERROR_REASON_BAD_KEY\x10%\x12\x16\n" +
+	"\x12ERROR_REASON_STALE\x10&B~\n" +
+	"\rio.quorate.v1B\vErrorsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_errors_proto_rawDescOnce sync.Once

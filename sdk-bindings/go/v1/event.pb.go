@@ -1079,7 +1079,11 @@ type WatchEventsRequest struct {
 	// starts with a new CoordinationSnapshot.
 	Kinds []EventKind `protobuf:"varint,2,rep,packed,name=kinds,proto3,enum=quorate.v1.EventKind" json:"kinds,omitempty"`
 	// Sends only names and barriers whose paths begin with this prefix: at most 1,024 bytes. Empty means all.
-	PathPrefix    string `protobuf:"bytes,3,opt,name=path_prefix,json=pathPrefix,proto3" json:"path_prefix,omitempty"`
+	PathPrefix string `protobuf:"bytes,3,opt,name=path_prefix,json=pathPrefix,proto3" json:"path_prefix,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+	// `header.stale` says so in each message. A stream of only views, transitions and quorum always goes on, since it
+	// reports the loss.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1133,6 +1137,13 @@ func (x *WatchEventsRequest) GetPathPrefix() string {
 		return x.PathPrefix
 	}
 	return ""
+}
+
+func (x *WatchEventsRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the WatchEvents stream.
@@ -2560,12 +2571,13 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x05stage\x18\x01 \x01(\x0e2\x19.quorate.v1.RecoveryStageR\x05stage\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\rR\x05level\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12/\n" +
-	"\x05since\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05since\"z\n" +
+	"\x05since\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05since\"\xa1\x01\n" +
 	"\x12WatchEventsRequest\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12+\n" +
 	"\x05kinds\x18\x02 \x03(\x0e2\x15.quorate.v1.EventKindR\x05kinds\x12\x1f\n" +
 	"\vpath_prefix\x18\x03 \x01(\tR\n" +
-	"pathPrefix\"\x88\x03\n" +
+	"pathPrefix\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\x88\x03\n" +
 	"\x13WatchEventsResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x127\n" +
@@ -2691,11 +2703,11 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\vWatchEvents\x12\x1e.quorate.v1.WatchEventsRequest\x1a\x1f.quorate.v1.WatchEventsResponse\"\x04\xe8\xe0\x18\x030\x01\x12Q\n" +
 	"\n" +
 	"ListEvents\x12\x1d.quorate.v1.ListEventsRequest\x1a\x1e.quorate.v1.ListEventsResponse\"\x04\xe8\xe0\x18\x03\x12T\n" +
-	"\vListHistory\x12\x1e.quorate.v1.ListHistoryRequest\x1a\x1f.quorate.v1.ListHistoryResponse\"\x04\xe8\xe0\x18\x03B\x96\x01\n" +
+	"\vListHistory\x12\x1e.quorate.v1.ListHistoryRequest\x1a\x1f.quorate.v1.ListHistoryResponse\"\x04\xe8\xe0\x18\x03B}\n" +
 	"\rio.quorate.v1B\n" +
-	"EventProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"EventProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_event_proto_rawDescOnce sync.Once

@@ -208,7 +208,10 @@ func (x *ListSitesResponse) GetSites() []*Site {
 
 // Request message for WatchSites.
 type WatchSitesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+	// `header.stale` says so in each message.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +244,13 @@ func (x *WatchSitesRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use WatchSitesRequest.ProtoReflect.Descriptor instead.
 func (*WatchSitesRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_hierarchy_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *WatchSitesRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of WatchSites.
@@ -582,8 +592,9 @@ const file_quorate_v1_hierarchy_proto_rawDesc = "" +
 	"\x10ListSitesRequest\"o\n" +
 	"\x11ListSitesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12&\n" +
-	"\x05sites\x18\x02 \x03(\v2\x10.quorate.v1.SiteR\x05sites\"\x13\n" +
-	"\x11WatchSitesRequest\"\xb5\x01\n" +
+	"\x05sites\x18\x02 \x03(\v2\x10.quorate.v1.SiteR\x05sites\":\n" +
+	"\x11WatchSitesRequest\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xb5\x01\n" +
 	"\x12WatchSitesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n" +
 	"\x05sites\x18\x02 \x01(\v2\x14.quorate.v1.SiteListH\x00R\x05sites\x122\n" +
@@ -614,10 +625,10 @@ const file_quorate_v1_hierarchy_proto_rawDesc = "" +
 	"ListLevels\x12\x1d.quorate.v1.ListLevelsRequest\x1a\x1e.quorate.v1.ListLevelsResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
 	"\tListSites\x12\x1c.quorate.v1.ListSitesRequest\x1a\x1d.quorate.v1.ListSitesResponse\"\x04\xe8\xe0\x18\x03\x12S\n" +
 	"\n" +
-	"WatchSites\x12\x1d.quorate.v1.WatchSitesRequest\x1a\x1e.quorate.v1.WatchSitesResponse\"\x04\xe8\xe0\x18\x030\x01B\x9a\x01\n" +
-	"\rio.quorate.v1B\x0eHierarchyProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"WatchSites\x12\x1d.quorate.v1.WatchSitesRequest\x1a\x1e.quorate.v1.WatchSitesResponse\"\x04\xe8\xe0\x18\x030\x01B\x81\x01\n" +
+	"\rio.quorate.v1B\x0eHierarchyProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_hierarchy_proto_rawDescOnce sync.Once

@@ -361,11 +361,13 @@ type HoldLockRequest struct {
 	Session string `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	// The lock to acquire.
 	Claim *LockClaim `protobuf:"bytes,2,opt,name=claim,proto3" json:"claim,omitempty"`
-	// Without a session: time for which the lock stays reserved if the agent dies during the call, 1 s to 1 h; 5 s if
-	// unset.
+	// Without a session: time for which the lock stays reserved if the agent dies or the client falls silent, 1 s to 1 h; 5
+	// s if unset.
 	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Without a session: human-readable label of the holder, at most 128 bytes.
-	Label         string `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
+	Label string `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or while the call waits for the lock.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +428,13 @@ func (x *HoldLockRequest) GetLabel() string {
 		return x.Label
 	}
 	return ""
+}
+
+func (x *HoldLockRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the HoldLock stream.
@@ -531,12 +540,12 @@ type isHoldLockResponse_Message interface {
 }
 
 type HoldLockResponse_Held struct {
-	// The lock is granted. This is the first message, or the one after `queued`.
+	// The lock is granted. This is the first message, or the one after the last `queued`.
 	Held *LockHeld `protobuf:"bytes,2,opt,name=held,proto3,oneof"`
 }
 
 type HoldLockResponse_Extended struct {
-	// The time of the lock was extended. Sent only if the request had no session.
+	// The lock is still held.
 	Extended *LockExtended `protobuf:"bytes,3,opt,name=extended,proto3,oneof"`
 }
 
@@ -546,7 +555,7 @@ type HoldLockResponse_Lost struct {
 }
 
 type HoldLockResponse_Queued struct {
-	// The lock is not free, and the call is waiting. Sent at most once, as the first message.
+	// The lock is not free, and the call is waiting. Sent first, and again every 5 s.
 	Queued *LockQueued `protobuf:"bytes,5,opt,name=queued,proto3,oneof"`
 }
 
@@ -688,10 +697,10 @@ func (x *LockHeld) GetValidFor() *durationpb.Duration {
 	return nil
 }
 
-// The time of the lock was extended.
+// The lock is still held.
 type LockExtended struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The client may use the lock for this long after the message was sent.
+	// The client may use the lock for this long after the message was sent. Unset if the request had a session.
 	ValidFor      *durationpb.Duration `protobuf:"bytes,1,opt,name=valid_for,json=validFor,proto3" json:"valid_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -795,7 +804,9 @@ type GetLockRequest struct {
 	// Path of the lock.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// How current the response must be.
-	Consistency   Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -842,6 +853,13 @@ func (x *GetLockRequest) GetConsistency() Consistency {
 		return x.Consistency
 	}
 	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *GetLockRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for GetLock.
@@ -982,12 +1000,13 @@ const file_quorate_v1_lock_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tR\trequestId\"I\n" +
 	"\x13ReleaseLockResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x9b\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\xc2\x01\n" +
 	"\x0fHoldLockRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12+\n" +
 	"\x05claim\x18\x02 \x01(\v2\x15.quorate.v1.LockClaimR\x05claim\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n" +
-	"\x05label\x18\x04 \x01(\tR\x05label\"\x93\x02\n" +
+	"\x05label\x18\x04 \x01(\tR\x05label\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\x93\x02\n" +
 	"\x10HoldLockResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n" +
 	"\x04held\x18\x02 \x01(\v2\x14.quorate.v1.LockHeldH\x00R\x04held\x126\n" +
@@ -1009,10 +1028,11 @@ const file_quorate_v1_lock_proto_rawDesc = "" +
 	"\tvalid_for\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\bvalidFor\"M\n" +
 	"\bLockLost\x12-\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x15.quorate.v1.EndReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"_\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\x86\x01\n" +
 	"\x0eGetLockRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
-	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\"\xcf\x02\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xcf\x02\n" +
 	"\x0fGetLockResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n" +
 	"\aholders\x18\x02 \x03(\v2\x13.quorate.v1.BindingR\aholders\x12\x18\n" +
@@ -1026,10 +1046,10 @@ const file_quorate_v1_lock_proto_rawDesc = "" +
 	"\vAcquireLock\x12\x1e.quorate.v1.AcquireLockRequest\x1a\x1f.quorate.v1.AcquireLockResponse\"\x04\xe8\xe0\x18\x04\x12T\n" +
 	"\vReleaseLock\x12\x1e.quorate.v1.ReleaseLockRequest\x1a\x1f.quorate.v1.ReleaseLockResponse\"\x04\xe8\xe0\x18\x02\x12M\n" +
 	"\bHoldLock\x12\x1b.quorate.v1.HoldLockRequest\x1a\x1c.quorate.v1.HoldLockResponse\"\x04\xe8\xe0\x18\x040\x01\x12H\n" +
-	"\aGetLock\x12\x1a.quorate.v1.GetLockRequest\x1a\x1b.quorate.v1.GetLockResponse\"\x04\xe8\xe0\x18\x03B\x95\x01\n" +
-	"\rio.quorate.v1B\tLockProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\aGetLock\x12\x1a.quorate.v1.GetLockRequest\x1a\x1b.quorate.v1.GetLockResponse\"\x04\xe8\xe0\x18\x03B|\n" +
+	"\rio.quorate.v1B\tLockProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_lock_proto_rawDescOnce sync.Once

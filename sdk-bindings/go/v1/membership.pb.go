@@ -91,7 +91,9 @@ func (SnapshotReason) EnumDescriptor() ([]byte, []int) {
 
 // Request message for GetView.
 type GetViewRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -124,6 +126,13 @@ func (x *GetViewRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetViewRequest.ProtoReflect.Descriptor instead.
 func (*GetViewRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_membership_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *GetViewRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for GetView.
@@ -895,7 +904,7 @@ func (x *NodeForgotten) GetNodeName() string {
 	return ""
 }
 
-// Sent from time to time while nothing changes.
+// Sent every 2 s while nothing changes. `header.stale` of its message says whether the agent would know of a change.
 type Bookmark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -934,7 +943,9 @@ func (*Bookmark) Descriptor() ([]byte, []int) {
 
 // Request message for Leave.
 type LeaveRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True to go ahead even if the remaining nodes lose quorum.
+	EndQuorum     bool `protobuf:"varint,1,opt,name=end_quorum,json=endQuorum,proto3" json:"end_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -967,6 +978,13 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_membership_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *LeaveRequest) GetEndQuorum() bool {
+	if x != nil {
+		return x.EndQuorum
+	}
+	return false
 }
 
 // Response message for Leave.
@@ -1030,7 +1048,9 @@ type EvictNodeRequest struct {
 	// Name of the node. The node does not have to be running.
 	NodeName string `protobuf:"bytes,1,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
 	// Human-readable reason: at most 256 bytes. It is shown in the causes of the next view and to the evicted node.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// True to go ahead even if the remaining nodes lose quorum.
+	EndQuorum     bool `protobuf:"varint,3,opt,name=end_quorum,json=endQuorum,proto3" json:"end_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1077,6 +1097,13 @@ func (x *EvictNodeRequest) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *EvictNodeRequest) GetEndQuorum() bool {
+	if x != nil {
+		return x.EndQuorum
+	}
+	return false
 }
 
 // Response message for EvictNode.
@@ -1222,8 +1249,9 @@ var File_quorate_v1_membership_proto protoreflect.FileDescriptor
 const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\n" +
 	"\x1bquorate/v1/membership.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x10\n" +
-	"\x0eGetViewRequest\"\x98\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"7\n" +
+	"\x0eGetViewRequest\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\x98\x01\n" +
 	"\x0fGetViewResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n" +
 	"\x04view\x18\x02 \x01(\v2\x10.quorate.v1.ViewR\x04view\x12+\n" +
@@ -1275,14 +1303,18 @@ const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\rNodeForgotten\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\"\n" +
 	"\n" +
-	"\bBookmark\"\x0e\n" +
-	"\fLeaveRequest\"a\n" +
+	"\bBookmark\"-\n" +
+	"\fLeaveRequest\x12\x1d\n" +
+	"\n" +
+	"end_quorum\x18\x01 \x01(\bR\tendQuorum\"a\n" +
 	"\rLeaveResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n" +
-	"\tconfirmed\x18\x02 \x01(\bR\tconfirmed\"G\n" +
+	"\tconfirmed\x18\x02 \x01(\bR\tconfirmed\"f\n" +
 	"\x10EvictNodeRequest\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"G\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"end_quorum\x18\x03 \x01(\bR\tendQuorum\"G\n" +
 	"\x11EvictNodeResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"1\n" +
 	"\x12ReadmitNodeRequest\x12\x1b\n" +
@@ -1303,10 +1335,10 @@ const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\x030\x01\x12B\n" +
 	"\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\"\x04\xe8\xe0\x18\x05\x12N\n" +
 	"\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\"\x04\xe8\xe0\x18\x05\x12T\n" +
-	"\vReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05B\x9b\x01\n" +
-	"\rio.quorate.v1B\x0fMembershipProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\vReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05B\x82\x01\n" +
+	"\rio.quorate.v1B\x0fMembershipProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_membership_proto_rawDescOnce sync.Once

@@ -700,7 +700,9 @@ type GetNameRequest struct {
 	// Path of the name.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// How current the response must be.
-	Consistency   Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,6 +749,13 @@ func (x *GetNameRequest) GetConsistency() Consistency {
 		return x.Consistency
 	}
 	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *GetNameRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for GetName.
@@ -833,7 +842,9 @@ type ListNamesRequest struct {
 	// Maximum number of bindings in a page: 1 to 1,000. 0 means 100.
 	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
-	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -894,6 +905,13 @@ func (x *ListNamesRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListNamesRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for ListNames.
@@ -977,7 +995,10 @@ type WatchNamesRequest struct {
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
 	// bindings.
-	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+	// `header.stale` says so in each message.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1024,6 +1045,13 @@ func (x *WatchNamesRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *WatchNamesRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the WatchNames stream.
@@ -1417,29 +1445,32 @@ const file_quorate_v1_name_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tR\trequestIdB\x14\n" +
 	"\x12_expected_revision\"H\n" +
 	"\x12UnbindNameResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"_\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x86\x01\n" +
 	"\x0eGetNameRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
-	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\"\xd9\x01\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xd9\x01\n" +
 	"\x0fGetNameResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n" +
 	"\bbindings\x18\x02 \x03(\v2\x13.quorate.v1.BindingR\bbindings\x12#\n" +
 	"\rbinding_count\x18\x03 \x01(\rR\fbindingCount\x12<\n" +
-	"\freserved_for\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\vreservedFor\"\xa1\x01\n" +
+	"\freserved_for\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\vreservedFor\"\xc8\x01\n" +
 	"\x10ListNamesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x129\n" +
 	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tR\tpageToken\"\xe5\x01\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xe5\x01\n" +
 	"\x11ListNamesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n" +
 	"\bbindings\x18\x02 \x03(\v2\x13.quorate.v1.BindingR\bbindings\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12C\n" +
-	"\x10all_reserved_for\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x0eallReservedFor\"C\n" +
+	"\x10all_reserved_for\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x0eallReservedFor\"j\n" +
 	"\x11WatchNamesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xb9\x02\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xb9\x02\n" +
 	"\x12WatchNamesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x126\n" +
@@ -1487,10 +1518,10 @@ const file_quorate_v1_name_proto_rawDesc = "" +
 	"\tListNames\x12\x1c.quorate.v1.ListNamesRequest\x1a\x1d.quorate.v1.ListNamesResponse\"\x04\xe8\xe0\x18\x03\x12S\n" +
 	"\n" +
 	"WatchNames\x12\x1d.quorate.v1.WatchNamesRequest\x1a\x1e.quorate.v1.WatchNamesResponse\"\x04\xe8\xe0\x18\x030\x01\x12]\n" +
-	"\x0eEndReservation\x12!.quorate.v1.EndReservationRequest\x1a\".quorate.v1.EndReservationResponse\"\x04\xe8\xe0\x18\x05B\x95\x01\n" +
-	"\rio.quorate.v1B\tNameProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\x0eEndReservation\x12!.quorate.v1.EndReservationRequest\x1a\".quorate.v1.EndReservationResponse\"\x04\xe8\xe0\x18\x05B|\n" +
+	"\rio.quorate.v1B\tNameProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_name_proto_rawDescOnce sync.Once

@@ -1211,10 +1211,10 @@ const file_quorate_v1_quorum_proto_rawDesc = "" +
 	"ListVoters\x12\x1d.quorate.v1.ListVotersRequest\x1a\x1e.quorate.v1.ListVotersResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
 	"\tSetVoters\x12\x1c.quorate.v1.SetVotersRequest\x1a\x1d.quorate.v1.SetVotersResponse\"\x04\xe8\xe0\x18\x05\x12Z\n" +
 	"\rExplainQuorum\x12 .quorate.v1.ExplainQuorumRequest\x1a!.quorate.v1.ExplainQuorumResponse\"\x04\xe8\xe0\x18\x03\x12`\n" +
-	"\x0fForceNewCluster\x12\".quorate.v1.ForceNewClusterRequest\x1a#.quorate.v1.ForceNewClusterResponse\"\x04\xe8\xe0\x18\bB\x97\x01\n" +
-	"\rio.quorate.v1B\vQuorumProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\x0fForceNewCluster\x12\".quorate.v1.ForceNewClusterRequest\x1a#.quorate.v1.ForceNewClusterResponse\"\x04\xe8\xe0\x18\bB~\n" +
+	"\rio.quorate.v1B\vQuorumProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_quorum_proto_rawDescOnce sync.Once

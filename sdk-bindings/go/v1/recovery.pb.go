@@ -3859,7 +3859,10 @@ func (x *GetRecoveryResponse) GetRecovery() *Recovery {
 
 // Request message for WatchRecovery.
 type WatchRecoveryRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+	// `header.stale` says so in each message.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3892,6 +3895,13 @@ func (x *WatchRecoveryRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use WatchRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*WatchRecoveryRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *WatchRecoveryRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the WatchRecovery stream.
@@ -5417,8 +5427,9 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x12GetRecoveryRequest\"{\n" +
 	"\x13GetRecoveryResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x120\n" +
-	"\brecovery\x18\x02 \x01(\v2\x14.quorate.v1.RecoveryR\brecovery\"\x16\n" +
-	"\x14WatchRecoveryRequest\"\xf9\x01\n" +
+	"\brecovery\x18\x02 \x01(\v2\x14.quorate.v1.RecoveryR\brecovery\"=\n" +
+	"\x14WatchRecoveryRequest\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xf9\x01\n" +
 	"\x15WatchRecoveryResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x122\n" +
 	"\brecovery\x18\x02 \x01(\v2\x14.quorate.v1.RecoveryH\x00R\brecovery\x129\n" +
@@ -5569,10 +5580,10 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x0fExplainRecovery\x12\".quorate.v1.ExplainRecoveryRequest\x1a#.quorate.v1.ExplainRecoveryResponse\"\x04\xe8\xe0\x18\x03\x12f\n" +
 	"\x11ReadServiceOutput\x12$.quorate.v1.ReadServiceOutputRequest\x1a%.quorate.v1.ReadServiceOutputResponse\"\x04\xe8\xe0\x18\x03\x12f\n" +
 	"\x11ListServiceAgents\x12$.quorate.v1.ListServiceAgentsRequest\x1a%.quorate.v1.ListServiceAgentsResponse\"\x04\xe8\xe0\x18\x03\x12X\n" +
-	"\vParticipate\x12\x1e.quorate.v1.ParticipateRequest\x1a\x1f.quorate.v1.ParticipateResponse\"\x04\xe8\xe0\x18\x04(\x010\x01B\x99\x01\n" +
-	"\rio.quorate.v1B\rRecoveryProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\vParticipate\x12\x1e.quorate.v1.ParticipateRequest\x1a\x1f.quorate.v1.ParticipateResponse\"\x04\xe8\xe0\x18\x04(\x010\x01B\x80\x01\n" +
+	"\rio.quorate.v1B\rRecoveryProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_recovery_proto_rawDescOnce sync.Once

@@ -137,10 +137,10 @@ const file_quorate_v1_rights_proto_rawDesc = "" +
 	"\fRIGHT_DEFINE\x10\a\x12\x0e\n" +
 	"\n" +
 	"RIGHT_ROOT\x10\b:Z\n" +
-	"\x0erequired_right\x12\x1e.google.protobuf.MethodOptions\x18\x8d\x8c\x03 \x01(\x0e2\x11.quorate.v1.RightR\rrequiredRightB\x97\x01\n" +
-	"\rio.quorate.v1B\vRightsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"\x0erequired_right\x12\x1e.google.protobuf.MethodOptions\x18\x8d\x8c\x03 \x01(\x0e2\x11.quorate.v1.RightR\rrequiredRightB~\n" +
+	"\rio.quorate.v1B\vRightsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_rights_proto_rawDescOnce sync.Once

@@ -433,7 +433,9 @@ func (x *KeepAliveResponse) GetSessionId() string {
 type GetSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Public id of the session, such as "7-42".
-	SessionId     string `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	SessionId string `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -473,6 +475,13 @@ func (x *GetSessionRequest) GetSessionId() string {
 		return x.SessionId
 	}
 	return ""
+}
+
+func (x *GetSessionRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for GetSession.
@@ -536,7 +545,9 @@ type ListSessionsRequest struct {
 	// Maximum number of sessions in a page: 1 to 1,000. 0 means 100.
 	PageSize uint32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
-	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -583,6 +594,13 @@ func (x *ListSessionsRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListSessionsRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for ListSessions.
@@ -884,17 +902,19 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x03 \x01(\tR\tsessionId\"2\n" +
+	"session_id\x18\x03 \x01(\tR\tsessionId\"Y\n" +
 	"\x11GetSessionRequest\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x01 \x01(\tR\tsessionId\"w\n" +
+	"session_id\x18\x01 \x01(\tR\tsessionId\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"w\n" +
 	"\x12GetSessionResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n" +
-	"\asession\x18\x02 \x01(\v2\x13.quorate.v1.SessionR\asession\"Q\n" +
+	"\asession\x18\x02 \x01(\v2\x13.quorate.v1.SessionR\asession\"x\n" +
 	"\x13ListSessionsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x02 \x01(\tR\tpageToken\"\xa3\x01\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xa3\x01\n" +
 	"\x14ListSessionsResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n" +
 	"\bsessions\x18\x02 \x03(\v2\x13.quorate.v1.SessionR\bsessions\x12&\n" +
@@ -918,10 +938,10 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\fListSessions\x12\x1f.quorate.v1.ListSessionsRequest\x1a .quorate.v1.ListSessionsResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fCloseSession\x12\x1f.quorate.v1.CloseSessionRequest\x1a .quorate.v1.CloseSessionResponse\"\x04\xe8\xe0\x18\x02\x12Q\n" +
 	"\n" +
-	"EndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponse\"\x04\xe8\xe0\x18\x05B\x98\x01\n" +
-	"\rio.quorate.v1B\fSessionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"EndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponse\"\x04\xe8\xe0\x18\x05B\x7f\n" +
+	"\rio.quorate.v1B\fSessionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_session_proto_rawDescOnce sync.Once

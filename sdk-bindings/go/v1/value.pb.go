@@ -323,7 +323,9 @@ type GetValueRequest struct {
 	// Path of the value.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// How current the response must be.
-	Consistency   Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -370,6 +372,13 @@ func (x *GetValueRequest) GetConsistency() Consistency {
 		return x.Consistency
 	}
 	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *GetValueRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for GetValue.
@@ -814,7 +823,9 @@ type ListValuesRequest struct {
 	// Maximum number of values in a page: 1 to 1,000. 0 means 100. A page has at most 2 MiB.
 	PageSize uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
-	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -882,6 +893,13 @@ func (x *ListValuesRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListValuesRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // Response message for ListValues.
@@ -955,7 +973,10 @@ type WatchValuesRequest struct {
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
 	// values.
-	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+	// `header.stale` says so in each message.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1002,6 +1023,13 @@ func (x *WatchValuesRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *WatchValuesRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
 }
 
 // One message of the WatchValues stream.
@@ -1287,10 +1315,11 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x03put\x18\x02 \x01(\fH\x00R\x03put\x12\x18\n" +
 	"\x06delete\x18\x03 \x01(\bH\x00R\x06deleteB\x06\n" +
-	"\x04edit\"`\n" +
+	"\x04edit\"\x87\x01\n" +
 	"\x0fGetValueRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
-	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\"o\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"o\n" +
 	"\x10GetValueResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
 	"\x05value\x18\x02 \x01(\v2\x11.quorate.v1.ValueR\x05value\"\x96\x01\n" +
@@ -1325,7 +1354,7 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"\x14ChangeValuesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
-	"\achanged\x18\x03 \x01(\rR\achanged\"\xc1\x01\n" +
+	"\achanged\x18\x03 \x01(\rR\achanged\"\xe8\x01\n" +
 	"\x11ListValuesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x129\n" +
 	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12\x1d\n" +
@@ -1333,14 +1362,16 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"paths_only\x18\x03 \x01(\bR\tpathsOnly\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\"\x9b\x01\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\x9b\x01\n" +
 	"\x12ListValuesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n" +
 	"\x06values\x18\x02 \x03(\v2\x11.quorate.v1.ValueR\x06values\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"D\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"k\n" +
 	"\x12WatchValuesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xb6\x02\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xb6\x02\n" +
 	"\x13WatchValuesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x127\n" +
@@ -1363,11 +1394,11 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"\fChangeValues\x12\x1f.quorate.v1.ChangeValuesRequest\x1a .quorate.v1.ChangeValuesResponse\"\x04\xe8\xe0\x18\x04\x12Q\n" +
 	"\n" +
 	"ListValues\x12\x1d.quorate.v1.ListValuesRequest\x1a\x1e.quorate.v1.ListValuesResponse\"\x04\xe8\xe0\x18\x03\x12V\n" +
-	"\vWatchValues\x12\x1e.quorate.v1.WatchValuesRequest\x1a\x1f.quorate.v1.WatchValuesResponse\"\x04\xe8\xe0\x18\x030\x01B\x96\x01\n" +
+	"\vWatchValues\x12\x1e.quorate.v1.WatchValuesRequest\x1a\x1f.quorate.v1.WatchValuesResponse\"\x04\xe8\xe0\x18\x030\x01B}\n" +
 	"\rio.quorate.v1B\n" +
-	"ValueProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\n" +
+	"ValueProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"
 
 var (
 	file_quorate_v1_value_proto_rawDescOnce sync.Once
