@@ -43,7 +43,8 @@ class Driver:
         return await step(args)
 
     async def do_connect(self, args: Args) -> Result:
-        options = {key: args[key] for key in ("call_timeout", "attempt_timeout", "rounds", "at", "key") if key in args}
+        names = ("call_timeout", "attempt_timeout", "rounds", "at", "key", "require_quorum")
+        options = {name: args[name] for name in names if name in args}
         self.clients[args["client"]] = Client(ClientOptions(args["endpoints"], **options))
         return {}
 
@@ -231,6 +232,9 @@ class Driver:
             kind = message.WhichOneof("message")
             if kind != "bookmark":
                 return {"cursor": watch.cursor, **message_shown(kind, getattr(message, kind) if kind else None)}
+
+    async def do_stale(self, args: Args) -> Result:
+        return {"stale": self.watches[args["watch"]].stale}
 
     async def do_close_watch(self, args: Args) -> Result:
         await self.watches.pop(args["watch"]).close()

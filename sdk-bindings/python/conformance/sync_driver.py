@@ -55,7 +55,8 @@ class Driver:
         return step(args)
 
     def do_connect(self, args: Args) -> Result:
-        options = {key: args[key] for key in ("call_timeout", "attempt_timeout", "rounds", "at", "key") if key in args}
+        names = ("call_timeout", "attempt_timeout", "rounds", "at", "key", "require_quorum")
+        options = {name: args[name] for name in names if name in args}
         self.clients[args["client"]] = Client(ClientOptions(args["endpoints"], **options))
         return {}
 
@@ -243,6 +244,9 @@ class Driver:
             kind = message.WhichOneof("message")
             if kind != "bookmark":
                 return {"cursor": watch.cursor, **message_shown(kind, getattr(message, kind) if kind else None)}
+
+    def do_stale(self, args: Args) -> Result:
+        return {"stale": self.watches[args["watch"]].stale}
 
     def do_close_watch(self, args: Args) -> Result:
         self.watches.pop(args["watch"]).close()

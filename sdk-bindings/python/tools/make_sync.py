@@ -57,6 +57,7 @@ def made() -> dict[Path, str]:
     targets[units / "test_participation_aio.py"] = units / "test_participation_sync.py"
     targets[units / "test_access_aio.py"] = units / "test_access_sync.py"
     targets[units / "test_silence_aio.py"] = units / "test_silence_sync.py"
+    targets[units / "test_stale_aio.py"] = units / "test_stale_sync.py"
     targets[units / "test_local_queue_aio.py"] = units / "test_local_queue_sync.py"
     targets[drivers / "aio_driver.py"] = drivers / "sync_driver.py"
     ways = ROOT / "benchmark"

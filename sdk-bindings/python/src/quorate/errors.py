@@ -310,6 +310,13 @@ class BadKey(Refused):
     """The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry."""
 
 
+class Stale(Refused):
+    """The agent is cut off or has not joined, and the call requires quorum. Ask another agent.
+
+    The client does that itself. With ``require_quorum``, it then raises :class:`Unavailable` with this reason.
+    """
+
+
 REASONS: Mapping[str, type[Refused]] = {
     "BAD_REQUEST": BadRequest,
     "NODE_NOT_FOUND": NodeNotFound,
@@ -348,5 +355,6 @@ REASONS: Mapping[str, type[Refused]] = {
     "VALUE_CHANGED": ValueChanged,
     "ACCESS_DENIED": AccessDenied,
     "BAD_KEY": BadKey,
+    "STALE": Stale,
 }
 """The class for each documented reason."""

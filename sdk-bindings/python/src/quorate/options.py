@@ -81,6 +81,12 @@ class ClientOptions:
 
     Default without ``key``: the file in the variable ``QUORATE_KEY_FILE``, unless it is missing or may not be read.
     """
+    require_quorum: bool = False
+    """Whether to refuse the data of agents that are cut off or have not joined, even if there is no other agent.
+
+    Calls then raise :class:`~quorate.errors.Unavailable` with the reason ``STALE``, and watches reconnect until they give
+    up. Default: the client accepts stale data when it finds no current agent.
+    """
 
     def __post_init__(self) -> None:
         endpoints = some_texts("endpoints", self.endpoints)
@@ -93,6 +99,8 @@ class ClientOptions:
             raise TypeError(f"tls is {self.tls!r}, of type {type(self.tls).__name__}: expected TlsOptions")
         if self.key is not None and not isinstance(self.key, str):
             raise TypeError(f"key is of type {type(self.key).__name__}: expected str")
+        if not isinstance(self.require_quorum, bool):
+            raise TypeError(f"require_quorum is of type {type(self.require_quorum).__name__}: expected bool")
         if self.key is not None and self.key_file is not None:
             raise OptionsError("set key or key_file, not both")
         _seconds(self, "connect_timeout", 0.01, 60)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any, NoReturn, Self, TypeAlias
 from urllib.parse import quote
 
@@ -89,7 +91,7 @@ class Mute(grpc.GenericRpcHandler):
 
     def __init__(self, **answers: Answer) -> None:
         self._answers = answers
-        self._server = grpc.server(ThreadPoolExecutor(), handlers=[self])
+        self._server = grpc.server(ThreadPoolExecutor(16), handlers=[self])
         self.endpoint = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[Any, Any]:
@@ -122,6 +124,60 @@ class Refusing(Mute):
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[Any, Any]:
         self.shown.append(dict(handler_call_details.invocation_metadata).get("authorization"))
         return grpc.stream_stream_rpc_method_handler(lambda _, context: refuse(context, *self._refusal))
+
+
+class Voter(Mute):
+    """An agent that can be cut off, with a lock that is held until it is freed. Its watches send many bookmarks."""
+
+    def __init__(self, *, stale: bool = False) -> None:
+        super().__init__()
+        self.stale = stale
+        self.is_free = False
+        """Whether the lock can be granted."""
+        self.cuts: list[grpc.StatusCode] = []
+        """The errors with which a proxy ends the next calls, except for GetQuorum."""
+        self.calls: list[tuple[str, bool, bytes]] = []
+        """The method of each call, whether it required quorum, and its request."""
+
+    def required(self, method: str) -> list[bool]:
+        """Returns for each call of a method whether it required quorum."""
+        return [required for name, required, _ in self.calls if name == method]
+
+    def requests(self, method: str) -> list[bytes]:
+        """Returns the requests of a method."""
+        return [request for name, _, request in self.calls if name == method]
+
+    def service(self, handler_call_details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[Any, Any]:
+        method = str(handler_call_details.method).rpartition("/")[2]
+        required = dict(handler_call_details.invocation_metadata).get("quorate-require-quorum") == "true"
+        return grpc.stream_stream_rpc_method_handler(
+            partial(self._serve, method, required), response_serializer=lambda message: message.SerializeToString()
+        )
+
+    def _serve(self, method: str, required: bool, requests: Iterator[bytes], context: Any) -> Iterator[Message]:
+        self.calls.append((method, required, next(requests)))
+        if method != "GetQuorum" and self.cuts:
+            context.abort(self.cuts.pop(0), "cut by a proxy")
+        while context.is_active():
+            header = v1.ResponseHeader(stale=self.stale)
+            if header.stale and required and method not in ("GetQuorum", "WatchQuorum", "KeepAlive"):
+                refuse(context, grpc.StatusCode.UNAVAILABLE, "STALE")
+            match method:
+                case "WatchValues" | "WatchQuorum":
+                    yield v1.WatchValuesResponse(header=header, cursor="c1" if method == "WatchValues" else "")
+                case "GetQuorum":
+                    # An agent that lacks a current copy may still have quorum.
+                    yield v1.GetQuorumResponse(header=header, quorum=v1.Quorum(granted=True))
+                    return
+                case "PutValue" if header.stale:
+                    refuse(context, grpc.StatusCode.UNAVAILABLE, "QUORUM_LOST")
+                case "AcquireLock" if not self.is_free:
+                    pass
+                case _:
+                    # The header has the same field number in all responses.
+                    yield v1.GetValueResponse(header=header)
+                    return
+            time.sleep(0.02)
 
 
 def hang(context: grpc.ServicerContext) -> Iterator[bytes]:

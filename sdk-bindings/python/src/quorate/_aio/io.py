@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
-from contextlib import nullcontext
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
+from contextlib import nullcontext, suppress
 from typing import Any, Generic, TypeVar
 
 import grpc
@@ -270,6 +270,37 @@ class PhaseRun:
         return not self.changed.is_set()
 
 
+class Race(Generic[S, A]):
+    """Concurrent calls with the same request, which start at once. The first accepted answer wins."""
+
+    def __init__(
+        self, methods: Mapping[int, Method[S, A]], request: S, timeout: float, accept: Callable[[A], bool]
+    ) -> None:
+        self._accept = accept
+        self._winner: int | None = None
+        self._tasks = [
+            asyncio.create_task(self._call(key, method, request, timeout), name="quorate search")
+            for key, method in methods.items()
+        ]
+
+    async def _call(self, key: int, method: Method[S, A], request: S, timeout: float) -> None:
+        with suppress(grpc.RpcError, grpc.aio.UsageError):
+            if self._accept(await method(request, timeout=timeout)) and self._winner is None:
+                self._winner = key
+
+    async def winner(self) -> int | None:
+        """Returns the key of the winner; ``None`` if there is none. Cancelling the caller does not end the calls."""
+        while self._winner is None and (running := [task for task in self._tasks if not task.done()]):
+            await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
+        return self._winner
+
+    async def close(self) -> None:
+        """Ends the calls."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+
 async def long_call(
     method: Method[S, A], request: S, timeout: float | None, probe: Callable[[], Coroutine[Any, Any, object]]
 ) -> A:
@@ -332,7 +363,11 @@ async def keep_alive(
     try:
         while True:
             sent = now()
-            await call.write(KeepAliveRequest(session=token))
+            try:
+                await call.write(KeepAliveRequest(session=token))
+            except asyncio.InvalidStateError:
+                # The stream has just ended.
+                await _fail(call)
             reading = reading or asyncio.ensure_future(call.read())
             await _answered(reading, pace, probe)
             if reading.result() is grpc.aio.EOF:

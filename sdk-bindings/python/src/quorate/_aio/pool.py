@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 import grpc
 
@@ -12,7 +12,7 @@ from quorate._aio import io
 from quorate._core.failure import Failure
 from quorate._core.log import LOG
 from quorate._core.plan import Plan
-from quorate._core.transport import call_metadata
+from quorate._core.transport import Fallback, call_metadata
 from quorate.errors import ClientClosed, DeadlineExceeded
 from quorate.options import ClientOptions
 from quorate.v1 import access_pb2_grpc as access
@@ -47,6 +47,17 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Q = TypeVar("Q")
 A = TypeVar("A")
+Search: TypeAlias = io.Race[v1.GetQuorumRequest, v1.GetQuorumResponse]
+"""A search for a current agent. Its winner is the index of the endpoint."""
+_ABOUT_AGENT = (v1.GetQuorumResponse, v1.GetAgentResponse)
+"""Responses that describe the agent itself, and so are never out of date."""
+
+
+class _Move(io.Silence):
+    """Ends an attempt that waits at a stale agent, because another agent is current."""
+
+    def __init__(self, index: int) -> None:
+        self.index = index
 
 
 class Stubs:
@@ -79,6 +90,9 @@ class Pool:
         """The endpoint that answered last."""
         self.closed = False
         """Whether the client is closed."""
+        self._stale: set[int] = set()
+        """The endpoints whose last data was stale."""
+        self._guard = io.Guard()
         metadata = call_metadata(options)
         self.stubs = [Stubs(endpoint, io.open_channel(endpoint, options, metadata)) for endpoint in options.endpoints]
 
@@ -87,11 +101,12 @@ class Pool:
         invoke: Callable[[Stubs, float | None], Awaitable[T]],
         *,
         limit: float | None,
-        share: bool = True,
         repeat: bool = True,
     ) -> T:
         """Makes a call at one endpoint after the other, until one answers or the time is over."""
-        plan = Plan(self.options, self.preferred, limit=limit, share=share, repeat=repeat)
+        return await self._run(Plan(self.options, self.preferred, limit=limit, repeat=repeat), invoke)
+
+    async def _run(self, plan: Plan, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
         while True:
             attempt = plan.step()
             if attempt.pause:
@@ -100,19 +115,51 @@ class Pool:
                 raise ClientClosed
             stubs = self.stubs[attempt.index]
             try:
-                answer = await invoke(stubs, attempt.timeout)
+                with Fallback(plan.route.has_fallen_back):
+                    answer = await invoke(stubs, attempt.timeout)
             except grpc.RpcError as error:
                 failure = Failure(stubs.endpoint, error)
-                plan.failed(failure)
+                must_search = plan.failed(failure)
                 LOG.debug("trying the next agent: %s", failure.tried())
+                if must_search:
+                    plan.route.searched(await self._find_current(attempt.index, plan.search_time))
+            except _Move as move:
+                plan.route.searched(move.index)
             except io.Silence:
                 plan.silent(stubs.endpoint)
                 LOG.info("%s does not respond while a call waits there, trying the next agent", stubs.endpoint)
             else:
-                self._answered(attempt.index)
+                self.prefer(attempt.index)
+                header = getattr(answer, "header", None)
+                if isinstance(header, v1.ResponseHeader) and not isinstance(answer, _ABOUT_AGENT):
+                    self.note_staleness(attempt.index, header.stale)
                 return answer
 
-    def _answered(self, index: int) -> None:
+    def search(self, stale: int, timeout: float) -> Search:
+        """Starts to search for a current agent, at all endpoints but the ``stale`` one."""
+        methods = {index: stubs.quorum.GetQuorum for index, stubs in enumerate(self.stubs) if index != stale}
+        return io.Race({} if self.closed else methods, v1.GetQuorumRequest(), timeout, _is_current)
+
+    async def _find_current(self, stale: int, timeout: float) -> int | None:
+        search = self.search(stale, timeout)
+        try:
+            found = await search.winner()
+        finally:
+            await search.close()
+        if found is not None:
+            self.prefer(found)
+        return found
+
+    def note_staleness(self, index: int, stale: bool) -> None:
+        """Records whether the data of an endpoint was stale. Warns when that begins."""
+        with self._guard:
+            begins = stale and index not in self._stale
+            (self._stale.add if stale else self._stale.discard)(index)
+        if begins:
+            LOG.warning("%s is cut off or has not joined: its data may be stale", self.stubs[index].endpoint)
+
+    def prefer(self, index: int) -> None:
+        """Lets later calls start at this endpoint."""
         if self.preferred != index:
             LOG.info("using agent %s", self.stubs[index].endpoint)
             self.preferred = index
@@ -123,11 +170,16 @@ class Pool:
 
     async def wait(self, method: Callable[[Stubs], io.Method[Q, A]], request: Q, timeout: float | None) -> A:
         """Makes a call that is safe to repeat and waits for other sessions. It moves on when its agent stops responding."""
-        return await self.call(
-            lambda stubs, left: io.long_call(method(stubs), request, left, lambda: self.probe(stubs)),
-            limit=timeout,
-            share=False,
-        )
+        plan = Plan(self.options, self.preferred, limit=timeout, share=False)
+
+        async def probe(stubs: Stubs) -> None:
+            answer = await self._probe(stubs)
+            if answer.header.stale and plan.route.has_fallen_back:
+                found = await self._find_current(self.stubs.index(stubs), plan.search_time)
+                if found is not None:
+                    raise _Move(found)
+
+        return await self._run(plan, lambda stubs, left: io.long_call(method(stubs), request, left, lambda: probe(stubs)))
 
     async def probe(self, stubs: Stubs) -> bool:
         """Checks that an agent responds. Returns whether it has quorum.
@@ -135,14 +187,19 @@ class Pool:
         Raises:
             Silence: The agent does not respond.
         """
+        answer = await self._probe(stubs)
+        return answer.quorum.granted
+
+    async def _probe(self, stubs: Stubs) -> v1.GetQuorumResponse:
         try:
             answer = await stubs.quorum.GetQuorum(v1.GetQuorumRequest(), timeout=io.PROBE_INTERVAL)
         except grpc.RpcError as error:
             if Failure(stubs.endpoint, error).is_silence:
                 raise io.Silence from None
-            return False
-        self._answered(self.stubs.index(stubs))
-        return answer.quorum.granted
+            return v1.GetQuorumResponse()
+        if not answer.header.stale:
+            self.prefer(self.stubs.index(stubs))
+        return answer
 
     async def answers(self, error: DeadlineExceeded) -> bool:
         """Returns whether the agent where a call timed out has quorum. If so, the call waited for other sessions."""
@@ -157,3 +214,7 @@ class Pool:
         self.closed = True
         for stubs in self.stubs:
             await stubs.channel.close()
+
+
+def _is_current(answer: v1.GetQuorumResponse) -> bool:
+    return answer.quorum.granted and not answer.header.stale

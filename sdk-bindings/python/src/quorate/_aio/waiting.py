@@ -15,6 +15,7 @@ from quorate._aio.pool import Stubs
 from quorate._core.failure import Failure, is_answer
 from quorate._core.log import LOG
 from quorate._core.rotation import Rotation
+from quorate._core.transport import Fallback
 from quorate.errors import DeadlineExceeded, NameNotHeld, NotGranted, Refused
 
 Q = TypeVar("Q")
@@ -73,8 +74,10 @@ class Withdrawal:
             step = rotation.step()
             await self._session._pause(step.pause)
             limit = min(_FIRST_ATTEMPT * (1 + step.rounds_done), _LAST_ATTEMPT)
-            if await self._attempt(step.index, limit) or self._session._closed:
-                return
+            # The first round is the search for a current agent.
+            with Fallback(step.rounds_done > 0 and not pool.options.require_quorum):
+                if await self._attempt(step.index, limit) or self._session._closed:
+                    return
 
     async def _attempt(self, index: int, limit: float) -> bool:
         stubs = self._session._pool.stubs[index]

@@ -29,6 +29,9 @@ _FINAL = frozenset(
 )
 
 _SILENCE = frozenset({grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED})
+_CUT = _SILENCE | {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.INTERNAL, grpc.StatusCode.UNKNOWN}
+_CODEC = ("Exception serializing request", "Exception deserializing response")
+"""The starts of the messages of errors that gRPC makes in this process. Another attempt would fail in the same way."""
 
 
 class Failure:
@@ -48,6 +51,16 @@ class Failure:
         If the agent notices the deadline first, its error is ``CANCELLED``.
         """
         return self.answer.code in _SILENCE and self.answer.reason is None
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether the agent refused the call because it is cut off or has not joined."""
+        return self.answer.reason == "STALE"
+
+    @property
+    def is_cut(self) -> bool:
+        """Whether the error may be that of a lost connection. Proxies end idle calls with any of these codes."""
+        return self.answer.code in _CUT and self.answer.reason is None and not self.answer.message.startswith(_CODEC)
 
     @property
     def may_pass(self) -> bool:

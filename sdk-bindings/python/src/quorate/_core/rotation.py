@@ -47,6 +47,11 @@ class Rotation:
         self._attempts += 1
         return Step(index, pause, rounds)
 
+    def jump(self, index: int) -> Step:
+        """Returns an extra attempt, which has no pause and belongs to no round. The rotation continues after it."""
+        self._next = (index + 1) % self._endpoints
+        return Step(index, 0.0, 0)
+
     def reset(self) -> None:
         """Starts again without a pause, at the endpoint after the last one."""
         self._attempts = 0

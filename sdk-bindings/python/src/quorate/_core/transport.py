@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -17,6 +18,23 @@ VERSION = "0.4.0"
 
 
 Metadata = tuple[tuple[str, str], ...]
+
+_REQUIRE_QUORUM = ("quorate-require-quorum", "true")
+_FALLBACK = ContextVar("quorate fallback", default=False)
+
+
+class Fallback:
+    """A block whose calls do not require quorum, if ``active``. This also reaches the calls of ``Client.call``."""
+
+    def __init__(self, active: bool) -> None:
+        self._active = active
+
+    def __enter__(self) -> None:
+        self._before = _FALLBACK.get()
+        _FALLBACK.set(self._active)
+
+    def __exit__(self, *_: object) -> None:
+        _FALLBACK.set(self._before)
 
 
 def is_socket(endpoint: str) -> bool:
@@ -60,14 +78,15 @@ def _ms(seconds: float) -> int:
 
 
 def call_metadata(options: ClientOptions) -> Metadata:
-    """The metadata of all calls of a client: its level and its key.
+    """The metadata of all calls of a client: its level, its key, and whether it requires quorum.
 
     Raises:
         OptionsError: The key file cannot be read, or the key is malformed.
     """
     key = load_key(options.key, options.key_file)
     pairs = (("quorate-at", options.at), ("authorization", key and f"Bearer {key}"))
-    return tuple((name, value) for name, value in pairs if value)
+    metadata = tuple((name, value) for name, value in pairs if value)
+    return (*metadata, _REQUIRE_QUORUM) if options.require_quorum or len(options.endpoints) > 1 else metadata
 
 
 def add_metadata(channel: Any, metadata: Metadata) -> None:
@@ -87,14 +106,18 @@ class _Method:
         self._call = call
         self._metadata = metadata
 
+    def _added(self, given: Iterable[Any] | None) -> tuple[Any, ...]:
+        own = [pair for pair in self._metadata if pair != _REQUIRE_QUORUM] if _FALLBACK.get() else self._metadata
+        return (*(given or ()), *own)
+
     def __call__(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call(*request, metadata=(*(metadata or ()), *self._metadata), **options)
+        return self._call(*request, metadata=self._added(metadata), **options)
 
     def future(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call.future(*request, metadata=(*(metadata or ()), *self._metadata), **options)
+        return self._call.future(*request, metadata=self._added(metadata), **options)
 
     def with_call(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call.with_call(*request, metadata=(*(metadata or ()), *self._metadata), **options)
+        return self._call.with_call(*request, metadata=self._added(metadata), **options)
 
 
 def credentials(tls: TlsOptions) -> grpc.ChannelCredentials:

@@ -6,7 +6,8 @@ import math
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, Generic, TypeVar
 
 import grpc
@@ -292,6 +293,41 @@ class PhaseRun:
         """Runs the phase. Returns whether it was completed, and not cancelled."""
         run()
         return not self.changed.is_set()
+
+
+class Race(Generic[S, A]):
+    """Concurrent calls with the same request, which start at once. The first accepted answer wins."""
+
+    def __init__(
+        self, methods: Mapping[int, Method[S, A]], request: S, timeout: float, accept: Callable[[A], bool]
+    ) -> None:
+        self._accept = accept
+        self._winner: int | None = None
+        self._running = len(methods)
+        self._changed = threading.Condition()
+        self._calls = {key: method.future(request, timeout=timeout) for key, method in methods.items()}
+        for key, call in self._calls.items():
+            call.add_done_callback(partial(self._ended, key))
+        self._end = time.monotonic() + timeout
+
+    def _ended(self, key: int, call: Any) -> None:
+        wins = not call.cancelled() and call.exception() is None and self._accept(call.result())
+        with self._changed:
+            self._running -= 1
+            if wins and self._winner is None:
+                self._winner = key
+            self._changed.notify_all()
+
+    def winner(self) -> int | None:
+        """Returns the key of the winner; ``None`` if there is none."""
+        with self._changed:
+            self._changed.wait_for(lambda: self._winner is not None or not self._running, self._end - time.monotonic())
+            return self._winner
+
+    def close(self) -> None:
+        """Ends the calls."""
+        for call in self._calls.values():
+            call.cancel()
 
 
 def long_call(method: Method[S, A], request: S, timeout: float | None, probe: Callable[[], object]) -> A:

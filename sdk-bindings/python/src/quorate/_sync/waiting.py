@@ -12,6 +12,7 @@ import grpc
 from quorate._core.failure import Failure, is_answer
 from quorate._core.log import LOG
 from quorate._core.rotation import Rotation
+from quorate._core.transport import Fallback
 from quorate._sync import io
 from quorate._sync.local_queue import Hold
 from quorate._sync.owner import Owner
@@ -74,8 +75,10 @@ class Withdrawal:
             step = rotation.step()
             self._session._pause(step.pause)
             limit = min(_FIRST_ATTEMPT * (1 + step.rounds_done), _LAST_ATTEMPT)
-            if self._attempt(step.index, limit) or self._session._closed:
-                return
+            # The first round is the search for a current agent.
+            with Fallback(step.rounds_done > 0 and not pool.options.require_quorum):
+                if self._attempt(step.index, limit) or self._session._closed:
+                    return
 
     def _attempt(self, index: int, limit: float) -> bool:
         stubs = self._session._pool.stubs[index]

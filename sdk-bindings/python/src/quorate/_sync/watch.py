@@ -11,9 +11,11 @@ import grpc
 from quorate._core.checks import a_text
 from quorate._core.failure import Failure
 from quorate._core.plan import Resume
+from quorate._core.route import SEARCH_TIME
 from quorate._core.span import Span, timeout_of
+from quorate._core.transport import Fallback
 from quorate._sync import io
-from quorate._sync.pool import Pool, Stubs
+from quorate._sync.pool import Pool, Search, Stubs
 from quorate.errors import Tried
 
 
@@ -35,6 +37,8 @@ class Watch(Iterator[M], Generic[M]):
     that changes are missing, and that the snapshot replaces them. ``ACCESS_CHANGED`` replaces the state, too: the client
     may now see other paths. The watch returns all of these messages.
 
+    When its agent is cut off, the watch moves to a current one. If there is none, it stays, and :attr:`stale` is true.
+
     The watch raises an error only if every agent would answer the same, such as :class:`~quorate.errors.BadCursor`, or
     :class:`~quorate.errors.Unavailable` if ``give_up_after`` is set. A slow reader is held back by flow control, and gets a
     ``LAGGED`` snapshot if it falls too far behind. Close the watch, or use it as a context manager.
@@ -53,7 +57,9 @@ class Watch(Iterator[M], Generic[M]):
         self._open_stream = open_stream
         self._idle = idle_timeout
         limit = timeout_of("give_up_after", give_up_after)
-        self._resume = Resume(pool.options.endpoints, pool.preferred, a_text("cursor", cursor), limit)
+        strict = pool.options.require_quorum
+        self._resume = Resume(pool.options.endpoints, pool.preferred, a_text("cursor", cursor), limit, strict=strict)
+        self._search: Search | None = None
         self._reader: io.Reader[M] | None = None
         self._index = 0
         self._closed = False
@@ -68,37 +74,63 @@ class Watch(Iterator[M], Generic[M]):
         """The endpoint that sends the messages; ``None`` while the watch connects."""
         return self._pool.options.endpoints[self._index] if self._reader else None
 
+    @property
+    def stale(self) -> bool:
+        """Whether the last message, which may be a bookmark, came from an agent that is cut off or has not joined."""
+        return self._resume.stale
+
     def __iter__(self) -> Watch[M]:
         return self
 
     def __next__(self) -> M:
         while not self._closed:
+            if search := self._search:
+                self._finish(search)
+                continue
             reader = self._reader or self._open()
             endpoint = self._pool.options.endpoints[self._index]
             try:
                 message = reader.read()
             except grpc.RpcError as error:
                 self._drop()
-                if not self._closed:
-                    self._resume.failed(Failure(endpoint, error))
+                if not self._closed and self._resume.failed(Failure(endpoint, error)):
+                    self._search = self._pool.search(self._index, SEARCH_TIME)
             except io.Silence:
                 self._drop()
                 self._resume.ended(Tried(endpoint, "silent", silent=True))
             else:
                 if message is not None:
-                    self._pool.preferred = self._index
-                    self._resume.received(getattr(message, "cursor", ""))
+                    self._received(message)
                     return message
                 self._drop()
                 self._resume.ended(Tried(endpoint, "the stream was ended"))
         raise StopIteration
+
+    def _received(self, message: Any) -> None:
+        stale = message.header.stale
+        if not stale:
+            self._pool.preferred = self._index
+        self._pool.note_staleness(self._index, stale)
+        if self._resume.received(getattr(message, "cursor", ""), stale):
+            self._search = self._pool.search(self._index, SEARCH_TIME)
+
+    def _finish(self, search: Search) -> None:
+        """Waits for the result of a search. The search outlives a cancelled read, so that short reads make progress."""
+        found = search.winner()
+        search.close()
+        if found is not None:
+            self._pool.prefer(found)
+            self._drop()
+        self._search = None
+        self._resume.searched(found)
 
     def _open(self) -> io.Reader[M]:
         attempt = self._resume.step()
         if attempt.pause:
             io.sleep(attempt.pause)
         self._index = attempt.index
-        call = self._open_stream(self._pool.stubs[attempt.index], self._resume.cursor)
+        with Fallback(self._resume.route.has_fallen_back):
+            call = self._open_stream(self._pool.stubs[attempt.index], self._resume.cursor)
         self._resume.opened()
         self._reader = io.Reader(call, self._idle)
         return self._reader
@@ -111,6 +143,8 @@ class Watch(Iterator[M], Generic[M]):
     def close(self) -> None:
         """Ends the watch."""
         self._closed = True
+        if search := self._search:
+            search.close()
         self._drop()
 
     def __enter__(self) -> Watch[M]:

@@ -28,14 +28,14 @@ from quorate.v1 import common_pb2 as quorate_dot_v1_dot_common__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16quorate/v1/admin.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"0\n\x11GetUpgradeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"\xb5\x01\n\x12GetUpgradeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x33\n\x08programs\x18\x02 \x03(\x0b\x32\x17.quorate.v1.NodeProgramR\x08programs\x12\x36\n\x08\x66\x65\x61tures\x18\x03 \x03(\x0b\x32\x1a.quorate.v1.ClusterFeatureR\x08\x66\x65\x61tures\"\xd4\x01\n\x0bNodeProgram\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07\x62oot_id\x18\x02 \x01(\tR\x06\x62ootId\x12\x18\n\x07version\x18\x03 \x01(\tR\x07version\x12\x12\n\x04path\x18\x04 \x01(\tR\x04path\x12+\n\x11installed_version\x18\x05 \x01(\tR\x10installedVersion\x12\x1a\n\x08replaced\x18\x06 \x01(\x08R\x08replaced\x12\x18\n\x07problem\x18\x07 \x01(\tR\x07problem\"`\n\x0e\x43lusterFeature\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n\x06in_use\x18\x02 \x01(\x08R\x05inUse\x12#\n\rlacking_nodes\x18\x03 \x03(\tR\x0clackingNodes\"K\n\x13RestartAgentRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07\x62oot_id\x18\x02 \x01(\tR\x06\x62ootId\"J\n\x14RestartAgentResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x11\n\x0fGetAgentRequest\"o\n\x10GetAgentResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05\x61gent\x18\x02 \x01(\x0b\x32\x11.quorate.v1.AgentR\x05\x61gent\"\xd9\x05\n\x05\x41gent\x12\x18\n\x07version\x18\x01 \x01(\tR\x07version\x12\x1b\n\tnode_name\x18\x02 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x03 \x01(\tR\x06nodeId\x12\x17\n\x07\x62oot_id\x18\x04 \x01(\tR\x06\x62ootId\x12\x1d\n\nboot_count\x18\x05 \x01(\x04R\tbootCount\x12\x10\n\x03pid\x18\x06 \x01(\rR\x03pid\x12\x1f\n\x0b\x61pi_address\x18\x07 \x01(\tR\napiAddress\x12!\n\x0chttp_address\x18\x08 \x01(\tR\x0bhttpAddress\x12N\n\x15peer_listen_addresses\x18\t \x03(\x0b\x32\x1a.quorate.v1.NetworkAddressR\x13peerListenAddresses\x12T\n\x18peer_advertise_addresses\x18\n \x03(\x0b\x32\x1a.quorate.v1.NetworkAddressR\x16peerAdvertiseAddresses\x12\x39\n\nstart_time\x18\x0b \x01(\x0b\x32\x1a.google.protobuf.TimestampR\tstartTime\x12\x31\n\x06uptime\x18\x0c \x01(\x0b\x32\x19.google.protobuf.DurationR\x06uptime\x12\x1f\n\x0b\x63onfig_toml\x18\r \x01(\tR\nconfigToml\x12\x30\n\x14min_protocol_version\x18\x0e \x01(\rR\x12minProtocolVersion\x12\x30\n\x14max_protocol_version\x18\x0f \x01(\rR\x12maxProtocolVersion\x12#\n\rself_distrust\x18\x10 \x01(\rR\x0cselfDistrust\x12\x34\n\x08problems\x18\x11 \x03(\x0b\x32\x18.quorate.v1.AgentProblemR\x08problems\"<\n\x0c\x41gentProblem\x12\x18\n\x07subject\x18\x01 \x01(\tR\x07subject\x12\x12\n\x04text\x18\x02 \x01(\tR\x04text\"o\n\x07Setting\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n\x07\x61llowed\x18\x03 \x01(\tR\x07\x61llowed\x12 \n\x0b\x64\x65scription\x18\x04 \x01(\tR\x0b\x64\x65scription\"\x15\n\x13ListSettingsRequest\"{\n\x14ListSettingsResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08settings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.SettingR\x08settings\"=\n\x11SetSettingRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value\"H\n\x12SetSettingResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x0f\n\rBackupRequest\"{\n\x0e\x42\x61\x63kupResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x14\n\x05\x63hunk\x18\x02 \x01(\x0cR\x05\x63hunk\x12\x1f\n\x0btotal_bytes\x18\x03 \x01(\x04R\ntotalBytes\"i\n\x0eRestoreRequest\x12\x14\n\x05\x63hunk\x18\x01 \x01(\x0cR\x05\x63hunk\x12(\n\x10\x66rom_cluster_uid\x18\x02 \x01(\tR\x0e\x66romClusterUid\x12\x17\n\x07\x64ry_run\x18\x03 \x01(\x08R\x06\x64ryRun\"\xa2\x02\n\x0fRestoreResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x37\n\tmade_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x08madeTime\x12\x1f\n\x0b\x63luster_uid\x18\x03 \x01(\tR\nclusterUid\x12\x14\n\x05\x65poch\x18\x04 \x01(\x04R\x05\x65poch\x12!\n\x0crecord_count\x18\x05 \x01(\rR\x0brecordCount\x12\'\n\x0fprogram_version\x18\x06 \x01(\tR\x0eprogramVersion\x12\x1f\n\x0bvalue_count\x18\x07 \x01(\x04R\nvalueCount2\xc8\x04\n\x0c\x41\x64minService\x12K\n\x08GetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0cListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n\nSetSetting\x12\x1d.quorate.v1.SetSettingRequest\x1a\x1e.quorate.v1.SetSettingResponse\"\x04\xe8\xe0\x18\x05\x12G\n\x06\x42\x61\x63kup\x12\x19.quorate.v1.BackupRequest\x1a\x1a.quorate.v1.BackupResponse\"\x04\xe8\xe0\x18\x08\x30\x01\x12J\n\x07Restore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse\"\x04\xe8\xe0\x18\x08(\x01\x12Q\n\nGetUpgrade\x12\x1d.quorate.v1.GetUpgradeRequest\x1a\x1e.quorate.v1.GetUpgradeResponse\"\x04\xe8\xe0\x18\x05\x12W\n\x0cRestartAgent\x12\x1f.quorate.v1.RestartAgentRequest\x1a .quorate.v1.RestartAgentResponse\"\x04\xe8\xe0\x18\x05\x42\x96\x01\n\rio.quorate.v1B\nAdminProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16quorate/v1/admin.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"0\n\x11GetUpgradeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"\xb5\x01\n\x12GetUpgradeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x33\n\x08programs\x18\x02 \x03(\x0b\x32\x17.quorate.v1.NodeProgramR\x08programs\x12\x36\n\x08\x66\x65\x61tures\x18\x03 \x03(\x0b\x32\x1a.quorate.v1.ClusterFeatureR\x08\x66\x65\x61tures\"\xd4\x01\n\x0bNodeProgram\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07\x62oot_id\x18\x02 \x01(\tR\x06\x62ootId\x12\x18\n\x07version\x18\x03 \x01(\tR\x07version\x12\x12\n\x04path\x18\x04 \x01(\tR\x04path\x12+\n\x11installed_version\x18\x05 \x01(\tR\x10installedVersion\x12\x1a\n\x08replaced\x18\x06 \x01(\x08R\x08replaced\x12\x18\n\x07problem\x18\x07 \x01(\tR\x07problem\"`\n\x0e\x43lusterFeature\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n\x06in_use\x18\x02 \x01(\x08R\x05inUse\x12#\n\rlacking_nodes\x18\x03 \x03(\tR\x0clackingNodes\"j\n\x13RestartAgentRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07\x62oot_id\x18\x02 \x01(\tR\x06\x62ootId\x12\x1d\n\nend_quorum\x18\x03 \x01(\x08R\tendQuorum\"J\n\x14RestartAgentResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x11\n\x0fGetAgentRequest\"o\n\x10GetAgentResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05\x61gent\x18\x02 \x01(\x0b\x32\x11.quorate.v1.AgentR\x05\x61gent\"\xd9\x05\n\x05\x41gent\x12\x18\n\x07version\x18\x01 \x01(\tR\x07version\x12\x1b\n\tnode_name\x18\x02 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x03 \x01(\tR\x06nodeId\x12\x17\n\x07\x62oot_id\x18\x04 \x01(\tR\x06\x62ootId\x12\x1d\n\nboot_count\x18\x05 \x01(\x04R\tbootCount\x12\x10\n\x03pid\x18\x06 \x01(\rR\x03pid\x12\x1f\n\x0b\x61pi_address\x18\x07 \x01(\tR\napiAddress\x12!\n\x0chttp_address\x18\x08 \x01(\tR\x0bhttpAddress\x12N\n\x15peer_listen_addresses\x18\t \x03(\x0b\x32\x1a.quorate.v1.NetworkAddressR\x13peerListenAddresses\x12T\n\x18peer_advertise_addresses\x18\n \x03(\x0b\x32\x1a.quorate.v1.NetworkAddressR\x16peerAdvertiseAddresses\x12\x39\n\nstart_time\x18\x0b \x01(\x0b\x32\x1a.google.protobuf.TimestampR\tstartTime\x12\x31\n\x06uptime\x18\x0c \x01(\x0b\x32\x19.google.protobuf.DurationR\x06uptime\x12\x1f\n\x0b\x63onfig_toml\x18\r \x01(\tR\nconfigToml\x12\x30\n\x14min_protocol_version\x18\x0e \x01(\rR\x12minProtocolVersion\x12\x30\n\x14max_protocol_version\x18\x0f \x01(\rR\x12maxProtocolVersion\x12#\n\rself_distrust\x18\x10 \x01(\rR\x0cselfDistrust\x12\x34\n\x08problems\x18\x11 \x03(\x0b\x32\x18.quorate.v1.AgentProblemR\x08problems\"<\n\x0c\x41gentProblem\x12\x18\n\x07subject\x18\x01 \x01(\tR\x07subject\x12\x12\n\x04text\x18\x02 \x01(\tR\x04text\"o\n\x07Setting\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n\x07\x61llowed\x18\x03 \x01(\tR\x07\x61llowed\x12 \n\x0b\x64\x65scription\x18\x04 \x01(\tR\x0b\x64\x65scription\"\x15\n\x13ListSettingsRequest\"{\n\x14ListSettingsResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08settings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.SettingR\x08settings\"=\n\x11SetSettingRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value\"H\n\x12SetSettingResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"6\n\rBackupRequest\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"{\n\x0e\x42\x61\x63kupResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x14\n\x05\x63hunk\x18\x02 \x01(\x0cR\x05\x63hunk\x12\x1f\n\x0btotal_bytes\x18\x03 \x01(\x04R\ntotalBytes\"i\n\x0eRestoreRequest\x12\x14\n\x05\x63hunk\x18\x01 \x01(\x0cR\x05\x63hunk\x12(\n\x10\x66rom_cluster_uid\x18\x02 \x01(\tR\x0e\x66romClusterUid\x12\x17\n\x07\x64ry_run\x18\x03 \x01(\x08R\x06\x64ryRun\"\xa2\x02\n\x0fRestoreResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x37\n\tmade_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x08madeTime\x12\x1f\n\x0b\x63luster_uid\x18\x03 \x01(\tR\nclusterUid\x12\x14\n\x05\x65poch\x18\x04 \x01(\x04R\x05\x65poch\x12!\n\x0crecord_count\x18\x05 \x01(\rR\x0brecordCount\x12\'\n\x0fprogram_version\x18\x06 \x01(\tR\x0eprogramVersion\x12\x1f\n\x0bvalue_count\x18\x07 \x01(\x04R\nvalueCount2\xc8\x04\n\x0c\x41\x64minService\x12K\n\x08GetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0cListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n\nSetSetting\x12\x1d.quorate.v1.SetSettingRequest\x1a\x1e.quorate.v1.SetSettingResponse\"\x04\xe8\xe0\x18\x05\x12G\n\x06\x42\x61\x63kup\x12\x19.quorate.v1.BackupRequest\x1a\x1a.quorate.v1.BackupResponse\"\x04\xe8\xe0\x18\x08\x30\x01\x12J\n\x07Restore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse\"\x04\xe8\xe0\x18\x08(\x01\x12Q\n\nGetUpgrade\x12\x1d.quorate.v1.GetUpgradeRequest\x1a\x1e.quorate.v1.GetUpgradeResponse\"\x04\xe8\xe0\x18\x05\x12W\n\x0cRestartAgent\x12\x1f.quorate.v1.RestartAgentRequest\x1a .quorate.v1.RestartAgentResponse\"\x04\xe8\xe0\x18\x05\x42}\n\rio.quorate.v1B\nAdminProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'quorate.v1.admin_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
-  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\nAdminProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QXX\252\002\nQuorate.V1\312\002\nQuorate\\V1\342\002\026Quorate\\V1\\GPBMetadata\352\002\013Quorate::V1'
+  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\nAdminProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QRT\252\002\nQuorate.V1\312\002\nQuorate\\V1\352\002\013Quorate::V1'
   _globals['_ADMINSERVICE'].methods_by_name['GetAgent']._loaded_options = None
   _globals['_ADMINSERVICE'].methods_by_name['GetAgent']._serialized_options = b'\350\340\030\003'
   _globals['_ADMINSERVICE'].methods_by_name['ListSettings']._loaded_options = None
@@ -59,35 +59,35 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_CLUSTERFEATURE']._serialized_start=602
   _globals['_CLUSTERFEATURE']._serialized_end=698
   _globals['_RESTARTAGENTREQUEST']._serialized_start=700
-  _globals['_RESTARTAGENTREQUEST']._serialized_end=775
-  _globals['_RESTARTAGENTRESPONSE']._serialized_start=777
-  _globals['_RESTARTAGENTRESPONSE']._serialized_end=851
-  _globals['_GETAGENTREQUEST']._serialized_start=853
-  _globals['_GETAGENTREQUEST']._serialized_end=870
-  _globals['_GETAGENTRESPONSE']._serialized_start=872
-  _globals['_GETAGENTRESPONSE']._serialized_end=983
-  _globals['_AGENT']._serialized_start=986
-  _globals['_AGENT']._serialized_end=1715
-  _globals['_AGENTPROBLEM']._serialized_start=1717
-  _globals['_AGENTPROBLEM']._serialized_end=1777
-  _globals['_SETTING']._serialized_start=1779
-  _globals['_SETTING']._serialized_end=1890
-  _globals['_LISTSETTINGSREQUEST']._serialized_start=1892
-  _globals['_LISTSETTINGSREQUEST']._serialized_end=1913
-  _globals['_LISTSETTINGSRESPONSE']._serialized_start=1915
-  _globals['_LISTSETTINGSRESPONSE']._serialized_end=2038
-  _globals['_SETSETTINGREQUEST']._serialized_start=2040
-  _globals['_SETSETTINGREQUEST']._serialized_end=2101
-  _globals['_SETSETTINGRESPONSE']._serialized_start=2103
-  _globals['_SETSETTINGRESPONSE']._serialized_end=2175
-  _globals['_BACKUPREQUEST']._serialized_start=2177
-  _globals['_BACKUPREQUEST']._serialized_end=2192
-  _globals['_BACKUPRESPONSE']._serialized_start=2194
-  _globals['_BACKUPRESPONSE']._serialized_end=2317
-  _globals['_RESTOREREQUEST']._serialized_start=2319
-  _globals['_RESTOREREQUEST']._serialized_end=2424
-  _globals['_RESTORERESPONSE']._serialized_start=2427
-  _globals['_RESTORERESPONSE']._serialized_end=2717
-  _globals['_ADMINSERVICE']._serialized_start=2720
-  _globals['_ADMINSERVICE']._serialized_end=3304
+  _globals['_RESTARTAGENTREQUEST']._serialized_end=806
+  _globals['_RESTARTAGENTRESPONSE']._serialized_start=808
+  _globals['_RESTARTAGENTRESPONSE']._serialized_end=882
+  _globals['_GETAGENTREQUEST']._serialized_start=884
+  _globals['_GETAGENTREQUEST']._serialized_end=901
+  _globals['_GETAGENTRESPONSE']._serialized_start=903
+  _globals['_GETAGENTRESPONSE']._serialized_end=1014
+  _globals['_AGENT']._serialized_start=1017
+  _globals['_AGENT']._serialized_end=1746
+  _globals['_AGENTPROBLEM']._serialized_start=1748
+  _globals['_AGENTPROBLEM']._serialized_end=1808
+  _globals['_SETTING']._serialized_start=1810
+  _globals['_SETTING']._serialized_end=1921
+  _globals['_LISTSETTINGSREQUEST']._serialized_start=1923
+  _globals['_LISTSETTINGSREQUEST']._serialized_end=1944
+  _globals['_LISTSETTINGSRESPONSE']._serialized_start=1946
+  _globals['_LISTSETTINGSRESPONSE']._serialized_end=2069
+  _globals['_SETSETTINGREQUEST']._serialized_start=2071
+  _globals['_SETSETTINGREQUEST']._serialized_end=2132
+  _globals['_SETSETTINGRESPONSE']._serialized_start=2134
+  _globals['_SETSETTINGRESPONSE']._serialized_end=2206
+  _globals['_BACKUPREQUEST']._serialized_start=2208
+  _globals['_BACKUPREQUEST']._serialized_end=2262
+  _globals['_BACKUPRESPONSE']._serialized_start=2264
+  _globals['_BACKUPRESPONSE']._serialized_end=2387
+  _globals['_RESTOREREQUEST']._serialized_start=2389
+  _globals['_RESTOREREQUEST']._serialized_end=2494
+  _globals['_RESTORERESPONSE']._serialized_start=2497
+  _globals['_RESTORERESPONSE']._serialized_end=2787
+  _globals['_ADMINSERVICE']._serialized_start=2790
+  _globals['_ADMINSERVICE']._serialized_end=3374
 # @@protoc_insertion_point(module_scope)

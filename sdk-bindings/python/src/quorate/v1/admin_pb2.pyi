@@ -165,19 +165,23 @@ class RestartAgentRequest(_message.Message):
 
     NODE_NAME_FIELD_NUMBER: _builtins.int
     BOOT_ID_FIELD_NUMBER: _builtins.int
+    END_QUORUM_FIELD_NUMBER: _builtins.int
     node_name: _builtins.str
     """Name of the member. Required."""
     boot_id: _builtins.str
     """Identity of the run that is to end, as returned by GetUpgrade. Required."""
+    end_quorum: _builtins.bool
+    """True to go ahead even if the remaining nodes lose quorum."""
     def __init__(
         self,
         *,
         node_name: _builtins.str = ...,
         boot_id: _builtins.str = ...,
+        end_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["boot_id", b"boot_id", "node_name", b"node_name"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["boot_id", b"boot_id", "end_quorum", b"end_quorum", "node_name", b"node_name"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -520,12 +524,17 @@ class BackupRequest(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
+        *,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -154,8 +154,11 @@ class AdminServiceServicer(object):
         to other nodes unless the node is in maintenance.
 
         Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
-        Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
-        the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+        Quorum is guarded as for MembershipService.Leave.
+
+        Errors: BAD_REQUEST; NO_VIEW; NOT_SERVED; NODE_NOT_FOUND if the node is not a member, also while it restarts;
+        CLUSTER_STATE if the installed program cannot start or quorum would end, and nothing was changed; OUTCOME_UNKNOWN if
+        the member does not answer.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -87,8 +87,11 @@ class AdminServiceStub:
     to other nodes unless the node is in maintenance.
 
     Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
-    Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
-    the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+    Quorum is guarded as for MembershipService.Leave.
+
+    Errors: BAD_REQUEST; NO_VIEW; NOT_SERVED; NODE_NOT_FOUND if the node is not a member, also while it restarts;
+    CLUSTER_STATE if the installed program cannot start or quorum would end, and nothing was changed; OUTCOME_UNKNOWN if
+    the member does not answer.
     """
 
 @_typing.type_check_only
@@ -150,8 +153,11 @@ class AdminServiceAsyncStub(AdminServiceStub):
     to other nodes unless the node is in maintenance.
 
     Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
-    Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
-    the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+    Quorum is guarded as for MembershipService.Leave.
+
+    Errors: BAD_REQUEST; NO_VIEW; NOT_SERVED; NODE_NOT_FOUND if the node is not a member, also while it restarts;
+    CLUSTER_STATE if the installed program cannot start or quorum would end, and nothing was changed; OUTCOME_UNKNOWN if
+    the member does not answer.
     """
 
 class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -252,8 +258,11 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         to other nodes unless the node is in maintenance.
 
         Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
-        Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
-        the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+        Quorum is guarded as for MembershipService.Leave.
+
+        Errors: BAD_REQUEST; NO_VIEW; NOT_SERVED; NODE_NOT_FOUND if the node is not a member, also while it restarts;
+        CLUSTER_STATE if the installed program cannot start or quorum would end, and nothing was changed; OUTCOME_UNKNOWN if
+        the member does not answer.
         """
 
 def add_AdminServiceServicer_to_server(servicer: AdminServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

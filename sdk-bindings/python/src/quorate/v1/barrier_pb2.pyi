@@ -370,6 +370,94 @@ class EnterBarrierResponse(_message.Message):
 Global___EnterBarrierResponse: _TypeAlias = EnterBarrierResponse  # noqa: Y015
 
 @_typing.final
+class AwaitBarrierRequest(_message.Message):
+    """Request message for AwaitBarrier."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENTER_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined, now or while the call waits."""
+    @_builtins.property
+    def enter(self) -> Global___EnterBarrierRequest:
+        """The barrier to enter; required."""
+
+    def __init__(
+        self,
+        *,
+        enter: Global___EnterBarrierRequest | None = ...,
+        require_quorum: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["enter", b"enter"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["enter", b"enter", "require_quorum", b"require_quorum"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AwaitBarrierRequest: _TypeAlias = AwaitBarrierRequest  # noqa: Y015
+
+@_typing.final
+class AwaitBarrierResponse(_message.Message):
+    """One message of the AwaitBarrier stream."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    BOOKMARK_FIELD_NUMBER: _builtins.int
+    PASSED_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this message reflects."""
+
+    @_builtins.property
+    def bookmark(self) -> _membership_pb2.Bookmark:
+        """The call still waits for other participants."""
+
+    @_builtins.property
+    def passed(self) -> Global___BarrierPassed:
+        """All participants have arrived. This is the last message."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        bookmark: _membership_pb2.Bookmark | None = ...,
+        passed: Global___BarrierPassed | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "header", b"header", "message", b"message", "passed", b"passed"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "header", b"header", "message", b"message", "passed", b"passed"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType_message: _TypeAlias = _typing.Literal["bookmark", "passed"]  # noqa: Y015
+    _WhichOneofArgType_message: _TypeAlias = _typing.Literal["message", b"message"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType_message) -> _WhichOneofReturnType_message | None: ...
+
+Global___AwaitBarrierResponse: _TypeAlias = AwaitBarrierResponse  # noqa: Y015
+
+@_typing.final
+class BarrierPassed(_message.Message):
+    """All participants have arrived at a barrier."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    GENERATION_FIELD_NUMBER: _builtins.int
+    generation: _builtins.int
+    """Number of the generation that the caller passed."""
+    def __init__(
+        self,
+        *,
+        generation: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___BarrierPassed: _TypeAlias = BarrierPassed  # noqa: Y015
+
+@_typing.final
 class LeaveBarrierRequest(_message.Message):
     """Request message for LeaveBarrier."""
 
@@ -434,16 +522,20 @@ class GetBarrierRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     PATH_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the barrier."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -488,22 +580,26 @@ class ListBarriersRequest(_message.Message):
     PREFIX_FIELD_NUMBER: _builtins.int
     PAGE_SIZE_FIELD_NUMBER: _builtins.int
     PAGE_TOKEN_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
     page_size: _builtins.int
     """Maximum number of barriers in a page: 1 to 1,000. 0 means 100."""
     page_token: _builtins.str
     """`next_page_token` of the previous page; empty for the first page."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
         prefix: _builtins.str = ...,
         page_size: _builtins.int = ...,
         page_token: _builtins.str = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["page_size", b"page_size", "page_token", b"page_token", "prefix", b"prefix"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["page_size", b"page_size", "page_token", b"page_token", "prefix", b"prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -550,16 +646,22 @@ class WatchBarrierRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     PATH_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the barrier."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    `header.stale` says so in each message.
+    """
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

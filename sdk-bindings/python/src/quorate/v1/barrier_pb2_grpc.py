@@ -42,6 +42,11 @@ class BarrierServiceStub(object):
                 request_serializer=quorate_dot_v1_dot_barrier__pb2.EnterBarrierRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_barrier__pb2.EnterBarrierResponse.FromString,
                 _registered_method=True)
+        self.AwaitBarrier = channel.unary_stream(
+                '/quorate.v1.BarrierService/AwaitBarrier',
+                request_serializer=quorate_dot_v1_dot_barrier__pb2.AwaitBarrierRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_barrier__pb2.AwaitBarrierResponse.FromString,
+                _registered_method=True)
         self.LeaveBarrier = channel.unary_unary(
                 '/quorate.v1.BarrierService/LeaveBarrier',
                 request_serializer=quorate_dot_v1_dot_barrier__pb2.LeaveBarrierRequest.SerializeToString,
@@ -85,6 +90,16 @@ class BarrierServiceServicer(object):
 
         Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
         BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def AwaitBarrier(self, request, context):
+        """Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+        proxies keep it open. Its last message is `passed`.
+
+        Errors: those of EnterBarrier.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -153,6 +168,11 @@ def add_BarrierServiceServicer_to_server(servicer, server):
                     request_deserializer=quorate_dot_v1_dot_barrier__pb2.EnterBarrierRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_barrier__pb2.EnterBarrierResponse.SerializeToString,
             ),
+            'AwaitBarrier': grpc.unary_stream_rpc_method_handler(
+                    servicer.AwaitBarrier,
+                    request_deserializer=quorate_dot_v1_dot_barrier__pb2.AwaitBarrierRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_barrier__pb2.AwaitBarrierResponse.SerializeToString,
+            ),
             'LeaveBarrier': grpc.unary_unary_rpc_method_handler(
                     servicer.LeaveBarrier,
                     request_deserializer=quorate_dot_v1_dot_barrier__pb2.LeaveBarrierRequest.FromString,
@@ -209,6 +229,33 @@ class BarrierService(object):
             '/quorate.v1.BarrierService/EnterBarrier',
             quorate_dot_v1_dot_barrier__pb2.EnterBarrierRequest.SerializeToString,
             quorate_dot_v1_dot_barrier__pb2.EnterBarrierResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def AwaitBarrier(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(
+            request,
+            target,
+            '/quorate.v1.BarrierService/AwaitBarrier',
+            quorate_dot_v1_dot_barrier__pb2.AwaitBarrierRequest.SerializeToString,
+            quorate_dot_v1_dot_barrier__pb2.AwaitBarrierResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -47,6 +47,12 @@ class BarrierServiceStub:
     Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
     BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
     """
+    AwaitBarrier: _grpc.UnaryStreamMultiCallable[_barrier_pb2.AwaitBarrierRequest, _barrier_pb2.AwaitBarrierResponse]
+    """Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+    proxies keep it open. Its last message is `passed`.
+
+    Errors: those of EnterBarrier.
+    """
     LeaveBarrier: _grpc.UnaryUnaryMultiCallable[_barrier_pb2.LeaveBarrierRequest, _barrier_pb2.LeaveBarrierResponse]
     """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
     ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
@@ -101,6 +107,12 @@ class BarrierServiceAsyncStub(BarrierServiceStub):
 
     Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
     BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+    """
+    AwaitBarrier: _aio.UnaryStreamMultiCallable[_barrier_pb2.AwaitBarrierRequest, _barrier_pb2.AwaitBarrierResponse]  # type: ignore[assignment]
+    """Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+    proxies keep it open. Its last message is `passed`.
+
+    Errors: those of EnterBarrier.
     """
     LeaveBarrier: _aio.UnaryUnaryMultiCallable[_barrier_pb2.LeaveBarrierRequest, _barrier_pb2.LeaveBarrierResponse]  # type: ignore[assignment]
     """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
@@ -159,6 +171,18 @@ class BarrierServiceServicer(metaclass=_abc_1.ABCMeta):
 
         Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
         BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+        """
+
+    @_abc_1.abstractmethod
+    def AwaitBarrier(
+        self,
+        request: _barrier_pb2.AwaitBarrierRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_abc.Iterator[_barrier_pb2.AwaitBarrierResponse], _abc.AsyncIterator[_barrier_pb2.AwaitBarrierResponse]]:
+        """Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+        proxies keep it open. Its last message is `passed`.
+
+        Errors: those of EnterBarrier.
         """
 
     @_abc_1.abstractmethod

@@ -37,6 +37,9 @@ class StreamCallsRequest(_message.Message):
     PUT_VALUE_FIELD_NUMBER: _builtins.int
     DELETE_VALUE_FIELD_NUMBER: _builtins.int
     CHANGE_VALUES_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
+    require_quorum: _builtins.bool
+    """True to execute this call as with the metadata `quorate-require-quorum: true`."""
     @_builtins.property
     def timeout(self) -> _duration_pb2.Duration:
         """How long the client waits for the response, from when the agent reads this request. As with the deadline of a call, the
@@ -92,10 +95,11 @@ class StreamCallsRequest(_message.Message):
         put_value: _value_pb2.PutValueRequest | None = ...,
         delete_value: _value_pb2.DeleteValueRequest | None = ...,
         change_values: _value_pb2.ChangeValuesRequest | None = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "timeout", b"timeout", "unbind_name", b"unbind_name"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "timeout", b"timeout", "unbind_name", b"unbind_name"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "require_quorum", b"require_quorum", "timeout", b"timeout", "unbind_name", b"unbind_name"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_call: _TypeAlias = _typing.Literal["acquire_lock", "release_lock", "bind_name", "unbind_name", "enter_barrier", "leave_barrier", "put_value", "delete_value", "change_values"]  # noqa: Y015
     _WhichOneofArgType_call: _TypeAlias = _typing.Literal["call", b"call"]  # noqa: Y015

@@ -38,7 +38,8 @@ class CallServiceStub:
     StreamCalls: _grpc.StreamStreamMultiCallable[_call_pb2.StreamCallsRequest, _call_pb2.StreamCallsResponse]
     """Executes calls one after the other, and sends one response for each. For calls at the same time, open one stream for
     each. Each call is the same as a call of its method: it needs the same right, counts for the same limits, and is as
-    safe to retry. The stream itself needs no right. Its metadata applies to all its calls.
+    safe to retry. The stream itself needs no right. Its metadata applies to all its calls, except for
+    `quorate-require-quorum`: each request has a field for that.
 
     A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
     Cancel the stream to cancel the present call. A request has at most 1 MiB.
@@ -58,7 +59,8 @@ class CallServiceAsyncStub(CallServiceStub):
     StreamCalls: _aio.StreamStreamMultiCallable[_call_pb2.StreamCallsRequest, _call_pb2.StreamCallsResponse]  # type: ignore[assignment]
     """Executes calls one after the other, and sends one response for each. For calls at the same time, open one stream for
     each. Each call is the same as a call of its method: it needs the same right, counts for the same limits, and is as
-    safe to retry. The stream itself needs no right. Its metadata applies to all its calls.
+    safe to retry. The stream itself needs no right. Its metadata applies to all its calls, except for
+    `quorate-require-quorum`: each request has a field for that.
 
     A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
     Cancel the stream to cancel the present call. A request has at most 1 MiB.
@@ -81,7 +83,8 @@ class CallServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_abc.Iterator[_call_pb2.StreamCallsResponse], _abc.AsyncIterator[_call_pb2.StreamCallsResponse]]:
         """Executes calls one after the other, and sends one response for each. For calls at the same time, open one stream for
         each. Each call is the same as a call of its method: it needs the same right, counts for the same limits, and is as
-        safe to retry. The stream itself needs no right. Its metadata applies to all its calls.
+        safe to retry. The stream itself needs no right. Its metadata applies to all its calls, except for
+        `quorate-require-quorum`: each request has a field for that.
 
         A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
         Cancel the stream to cancel the present call. A request has at most 1 MiB.

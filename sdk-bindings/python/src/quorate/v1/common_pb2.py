@@ -26,46 +26,46 @@ from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17quorate/v1/common.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc7\x01\n\x0eResponseHeader\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n\tnode_name\x18\x02 \x01(\tR\x08nodeName\x12+\n\x07view_id\x18\x03 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12\x14\n\x05\x65poch\x18\x04 \x01(\x04R\x05\x65poch\x12\x1a\n\x08revision\x18\x05 \x01(\x04R\x08revision\x12\x1a\n\x08\x66iltered\x18\x06 \x01(\x08R\x08\x66iltered\"J\n\x06ViewId\x12 \n\x0bincarnation\x18\x01 \x01(\x04R\x0bincarnation\x12\x1e\n\ncontroller\x18\x02 \x01(\tR\ncontroller\"\x93\x02\n\x04View\x12\"\n\x02id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x02id\x12,\n\x07members\x18\x02 \x03(\x0b\x32\x12.quorate.v1.MemberR\x07members\x12,\n\x07parents\x18\x03 \x03(\x0b\x32\x12.quorate.v1.ViewIdR\x07parents\x12\x36\n\ntransition\x18\x04 \x01(\x0b\x32\x16.quorate.v1.TransitionR\ntransition\x12;\n\x0b\x63ommit_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\ncommitTime\x12\x16\n\x06missed\x18\x06 \x01(\x08R\x06missed\"\x84\x01\n\x06Member\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x17\n\x07\x62oot_id\x18\x03 \x01(\tR\x06\x62ootId\x12+\n\x11since_incarnation\x18\x04 \x01(\x04R\x10sinceIncarnation\"\xf7\x01\n\nTransition\x12\x18\n\x07summary\x18\x01 \x01(\tR\x07summary\x12)\n\x06\x63\x61uses\x18\x02 \x03(\x0b\x32\x11.quorate.v1.CauseR\x06\x63\x61uses\x12\x42\n\x0fsettle_duration\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0esettleDuration\x12\x44\n\x10prepare_duration\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0fprepareDuration\x12\x1a\n\x08\x61ttempts\x18\x05 \x01(\rR\x08\x61ttempts\"\xa0\x01\n\x05\x43\x61use\x12)\n\x04kind\x18\x01 \x01(\x0e\x32\x15.quorate.v1.CauseKindR\x04kind\x12\x1b\n\tnode_name\x18\x02 \x01(\tR\x08nodeName\x12;\n\x0cobservations\x18\x03 \x03(\x0b\x32\x17.quorate.v1.ObservationR\x0cobservations\x12\x12\n\x04text\x18\x04 \x01(\tR\x04text\"W\n\x0bObservation\x12\x1a\n\x08observer\x18\x01 \x01(\tR\x08observer\x12\x18\n\x07network\x18\x02 \x01(\tR\x07network\x12\x12\n\x04text\x18\x03 \x01(\tR\x04text\"\xfa\x02\n\x04Node\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x17\n\x07\x62oot_id\x18\x03 \x01(\tR\x06\x62ootId\x12+\n\x05state\x18\x04 \x01(\x0e\x32\x15.quorate.v1.NodeStateR\x05state\x12\x38\n\taddresses\x18\x05 \x03(\x0b\x32\x1a.quorate.v1.NetworkAddressR\taddresses\x12$\n\x04link\x18\x06 \x01(\x0b\x32\x10.quorate.v1.LinkR\x04link\x12\x17\n\x07is_self\x18\x07 \x01(\x08R\x06isSelf\x12+\n\x11since_incarnation\x18\x08 \x01(\x04R\x10sinceIncarnation\x12+\n\x07view_id\x18\t \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12#\n\rself_distrust\x18\n \x01(\x08R\x0cselfDistrust\"D\n\x0eNetworkAddress\x12\x18\n\x07network\x18\x01 \x01(\tR\x07network\x12\x18\n\x07\x61\x64\x64ress\x18\x02 \x01(\tR\x07\x61\x64\x64ress\"\xd0\x02\n\x04Link\x12+\n\x05state\x18\x01 \x01(\x0e\x32\x15.quorate.v1.LinkStateR\x05state\x12/\n\x08\x63hannels\x18\x02 \x03(\x0b\x32\x13.quorate.v1.ChannelR\x08\x63hannels\x12&\n\x0eunacknowledged\x18\x03 \x01(\rR\x0eunacknowledged\x12\x12\n\x04sent\x18\x04 \x01(\x04R\x04sent\x12\x1a\n\x08received\x18\x05 \x01(\x04R\x08received\x12$\n\rretransmitted\x18\x06 \x01(\x04R\rretransmitted\x12\x1a\n\x08\x66\x61ilures\x18\x07 \x01(\x04R\x08\x66\x61ilures\x12\x18\n\x07trusted\x18\x08 \x01(\x08R\x07trusted\x12\x36\n\tstate_age\x18\t \x01(\x0b\x32\x19.google.protobuf.DurationR\x08stateAge\"\x90\x03\n\x07\x43hannel\x12\x18\n\x07network\x18\x01 \x01(\tR\x07network\x12%\n\x0eremote_address\x18\x02 \x01(\tR\rremoteAddress\x12\x1d\n\nrelayed_by\x18\x03 \x01(\tR\trelayedBy\x12.\n\x05state\x18\x04 \x01(\x0e\x32\x18.quorate.v1.ChannelStateR\x05state\x12\x41\n\x0fround_trip_time\x18\x05 \x01(\x0b\x32\x19.google.protobuf.DurationR\rroundTripTime\x12\x12\n\x04loss\x18\x06 \x01(\x01R\x04loss\x12\x16\n\x06\x61\x63tive\x18\x07 \x01(\x08R\x06\x61\x63tive\x12\x18\n\x07trusted\x18\x08 \x01(\x08R\x07trusted\x12-\n\x04hold\x18\t \x01(\x0b\x32\x19.google.protobuf.DurationR\x04hold\x12\x1a\n\x08\x66\x61ilures\x18\n \x01(\rR\x08\x66\x61ilures\x12!\n\x0clast_failure\x18\x0b \x01(\tR\x0blastFailure\"y\n\x06\x43\x61ller\x12\x18\n\x07\x61\x63\x63ount\x18\x01 \x01(\tR\x07\x61\x63\x63ount\x12\x1e\n\ncredential\x18\x02 \x01(\tR\ncredential\x12\x18\n\x07\x61\x64\x64ress\x18\x03 \x01(\tR\x07\x61\x64\x64ress\x12\x1b\n\tnode_name\x18\x04 \x01(\tR\x08nodeName*\x8b\x01\n\tViewState\x12\x1a\n\x16VIEW_STATE_UNSPECIFIED\x10\x00\x12\x16\n\x12VIEW_STATE_FORMING\x10\x01\x12\x19\n\x15VIEW_STATE_TRANSITION\x10\x02\x12\x18\n\x14VIEW_STATE_INSTALLED\x10\x03\x12\x15\n\x11VIEW_STATE_STABLE\x10\x04*\xec\x01\n\tCauseKind\x12\x1a\n\x16\x43\x41USE_KIND_UNSPECIFIED\x10\x00\x12\x15\n\x11\x43\x41USE_KIND_JOINED\x10\x01\x12\x18\n\x14\x43\x41USE_KIND_RESTARTED\x10\x02\x12\x17\n\x13\x43\x41USE_KIND_RETURNED\x10\x03\x12\x13\n\x0f\x43\x41USE_KIND_LOST\x10\x04\x12\x13\n\x0f\x43\x41USE_KIND_LEFT\x10\x05\x12\x16\n\x12\x43\x41USE_KIND_EVICTED\x10\x06\x12\x1b\n\x17\x43\x41USE_KIND_UNRESPONSIVE\x10\x07\x12\x1a\n\x16\x43\x41USE_KIND_INTERRUPTED\x10\x08*\x87\x01\n\tNodeState\x12\x1a\n\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x15\n\x11NODE_STATE_MEMBER\x10\x01\x12\x17\n\x13NODE_STATE_OUTSIDER\x10\x02\x12\x16\n\x12NODE_STATE_LEAVING\x10\x03\x12\x16\n\x12NODE_STATE_EVICTED\x10\x04*e\n\tLinkState\x12\x1a\n\x16LINK_STATE_UNSPECIFIED\x10\x00\x12\x13\n\x0fLINK_STATE_DOWN\x10\x01\x12\x14\n\x10LINK_STATE_RESET\x10\x02\x12\x11\n\rLINK_STATE_UP\x10\x03*v\n\x0c\x43hannelState\x12\x1d\n\x19\x43HANNEL_STATE_UNSPECIFIED\x10\x00\x12\x16\n\x12\x43HANNEL_STATE_DOWN\x10\x01\x12\x19\n\x15\x43HANNEL_STATE_GREETED\x10\x02\x12\x14\n\x10\x43HANNEL_STATE_UP\x10\x03\x42\x97\x01\n\rio.quorate.v1B\x0b\x43ommonProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17quorate/v1/common.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xdd\x01\n\x0eResponseHeader\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n\tnode_name\x18\x02 \x01(\tR\x08nodeName\x12+\n\x07view_id\x18\x03 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12\x14\n\x05\x65poch\x18\x04 \x01(\x04R\x05\x65poch\x12\x1a\n\x08revision\x18\x05 \x01(\x04R\x08revision\x12\x1a\n\x08\x66iltered\x18\x06 \x01(\x08R\x08\x66iltered\x12\x14\n\x05stale\x18\x07 \x01(\x08R\x05stale\"J\n\x06ViewId\x12 \n\x0bincarnation\x18\x01 \x01(\x04R\x0bincarnation\x12\x1e\n\ncontroller\x18\x02 \x01(\tR\ncontroller\"\x93\x02\n\x04View\x12\"\n\x02id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x02id\x12,\n\x07members\x18\x02 \x03(\x0b\x32\x12.quorate.v1.MemberR\x07members\x12,\n\x07parents\x18\x03 \x03(\x0b\x32\x12.quorate.v1.ViewIdR\x07parents\x12\x36\n\ntransition\x18\x04 \x01(\x0b\x32\x16.quorate.v1.TransitionR\ntransition\x12;\n\x0b\x63ommit_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\ncommitTime\x12\x16\n\x06missed\x18\x06 \x01(\x08R\x06missed\"\x84\x01\n\x06Member\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x17\n\x07\x62oot_id\x18\x03 \x01(\tR\x06\x62ootId\x12+\n\x11since_incarnation\x18\x04 \x01(\x04R\x10sinceIncarnation\"\xf7\x01\n\nTransition\x12\x18\n\x07summary\x18\x01 \x01(\tR\x07summary\x12)\n\x06\x63\x61uses\x18\x02 \x03(\x0b\x32\x11.quorate.v1.CauseR\x06\x63\x61uses\x12\x42\n\x0fsettle_duration\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0esettleDuration\x12\x44\n\x10prepare_duration\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0fprepareDuration\x12\x1a\n\x08\x61ttempts\x18\x05 \x01(\rR\x08\x61ttempts\"\xa0\x01\n\x05\x43\x61use\x12)\n\x04kind\x18\x01 \x01(\x0e\x32\x15.quorate.v1.CauseKindR\x04kind\x12\x1b\n\tnode_name\x18\x02 \x01(\tR\x08nodeName\x12;\n\x0cobservations\x18\x03 \x03(\x0b\x32\x17.quorate.v1.ObservationR\x0cobservations\x12\x12\n\x04text\x18\x04 \x01(\tR\x04text\"W\n\x0bObservation\x12\x1a\n\x08observer\x18\x01 \x01(\tR\x08observer\x12\x18\n\x07network\x18\x02 \x01(\tR\x07network\x12\x12\n\x04text\x18\x03 \x01(\tR\x04text\"\xfa\x02\n\x04Node\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x17\n\x07\x62oot_id\x18\x03 \x01(\tR\x06\x62ootId\x12+\n\x05state\x18\x04 \x01(\x0e\x32\x15.quorate.v1.NodeStateR\x05state\x12\x38\n\taddresses\x18\x05 \x03(\x0b\x32\x1a.quorate.v1.NetworkAddressR\taddresses\x12$\n\x04link\x18\x06 \x01(\x0b\x32\x10.quorate.v1.LinkR\x04link\x12\x17\n\x07is_self\x18\x07 \x01(\x08R\x06isSelf\x12+\n\x11since_incarnation\x18\x08 \x01(\x04R\x10sinceIncarnation\x12+\n\x07view_id\x18\t \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12#\n\rself_distrust\x18\n \x01(\x08R\x0cselfDistrust\"D\n\x0eNetworkAddress\x12\x18\n\x07network\x18\x01 \x01(\tR\x07network\x12\x18\n\x07\x61\x64\x64ress\x18\x02 \x01(\tR\x07\x61\x64\x64ress\"\xd0\x02\n\x04Link\x12+\n\x05state\x18\x01 \x01(\x0e\x32\x15.quorate.v1.LinkStateR\x05state\x12/\n\x08\x63hannels\x18\x02 \x03(\x0b\x32\x13.quorate.v1.ChannelR\x08\x63hannels\x12&\n\x0eunacknowledged\x18\x03 \x01(\rR\x0eunacknowledged\x12\x12\n\x04sent\x18\x04 \x01(\x04R\x04sent\x12\x1a\n\x08received\x18\x05 \x01(\x04R\x08received\x12$\n\rretransmitted\x18\x06 \x01(\x04R\rretransmitted\x12\x1a\n\x08\x66\x61ilures\x18\x07 \x01(\x04R\x08\x66\x61ilures\x12\x18\n\x07trusted\x18\x08 \x01(\x08R\x07trusted\x12\x36\n\tstate_age\x18\t \x01(\x0b\x32\x19.google.protobuf.DurationR\x08stateAge\"\x90\x03\n\x07\x43hannel\x12\x18\n\x07network\x18\x01 \x01(\tR\x07network\x12%\n\x0eremote_address\x18\x02 \x01(\tR\rremoteAddress\x12\x1d\n\nrelayed_by\x18\x03 \x01(\tR\trelayedBy\x12.\n\x05state\x18\x04 \x01(\x0e\x32\x18.quorate.v1.ChannelStateR\x05state\x12\x41\n\x0fround_trip_time\x18\x05 \x01(\x0b\x32\x19.google.protobuf.DurationR\rroundTripTime\x12\x12\n\x04loss\x18\x06 \x01(\x01R\x04loss\x12\x16\n\x06\x61\x63tive\x18\x07 \x01(\x08R\x06\x61\x63tive\x12\x18\n\x07trusted\x18\x08 \x01(\x08R\x07trusted\x12-\n\x04hold\x18\t \x01(\x0b\x32\x19.google.protobuf.DurationR\x04hold\x12\x1a\n\x08\x66\x61ilures\x18\n \x01(\rR\x08\x66\x61ilures\x12!\n\x0clast_failure\x18\x0b \x01(\tR\x0blastFailure\"y\n\x06\x43\x61ller\x12\x18\n\x07\x61\x63\x63ount\x18\x01 \x01(\tR\x07\x61\x63\x63ount\x12\x1e\n\ncredential\x18\x02 \x01(\tR\ncredential\x12\x18\n\x07\x61\x64\x64ress\x18\x03 \x01(\tR\x07\x61\x64\x64ress\x12\x1b\n\tnode_name\x18\x04 \x01(\tR\x08nodeName*\x8b\x01\n\tViewState\x12\x1a\n\x16VIEW_STATE_UNSPECIFIED\x10\x00\x12\x16\n\x12VIEW_STATE_FORMING\x10\x01\x12\x19\n\x15VIEW_STATE_TRANSITION\x10\x02\x12\x18\n\x14VIEW_STATE_INSTALLED\x10\x03\x12\x15\n\x11VIEW_STATE_STABLE\x10\x04*\xec\x01\n\tCauseKind\x12\x1a\n\x16\x43\x41USE_KIND_UNSPECIFIED\x10\x00\x12\x15\n\x11\x43\x41USE_KIND_JOINED\x10\x01\x12\x18\n\x14\x43\x41USE_KIND_RESTARTED\x10\x02\x12\x17\n\x13\x43\x41USE_KIND_RETURNED\x10\x03\x12\x13\n\x0f\x43\x41USE_KIND_LOST\x10\x04\x12\x13\n\x0f\x43\x41USE_KIND_LEFT\x10\x05\x12\x16\n\x12\x43\x41USE_KIND_EVICTED\x10\x06\x12\x1b\n\x17\x43\x41USE_KIND_UNRESPONSIVE\x10\x07\x12\x1a\n\x16\x43\x41USE_KIND_INTERRUPTED\x10\x08*\x87\x01\n\tNodeState\x12\x1a\n\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x15\n\x11NODE_STATE_MEMBER\x10\x01\x12\x17\n\x13NODE_STATE_OUTSIDER\x10\x02\x12\x16\n\x12NODE_STATE_LEAVING\x10\x03\x12\x16\n\x12NODE_STATE_EVICTED\x10\x04*e\n\tLinkState\x12\x1a\n\x16LINK_STATE_UNSPECIFIED\x10\x00\x12\x13\n\x0fLINK_STATE_DOWN\x10\x01\x12\x14\n\x10LINK_STATE_RESET\x10\x02\x12\x11\n\rLINK_STATE_UP\x10\x03*v\n\x0c\x43hannelState\x12\x1d\n\x19\x43HANNEL_STATE_UNSPECIFIED\x10\x00\x12\x16\n\x12\x43HANNEL_STATE_DOWN\x10\x01\x12\x19\n\x15\x43HANNEL_STATE_GREETED\x10\x02\x12\x14\n\x10\x43HANNEL_STATE_UP\x10\x03\x42~\n\rio.quorate.v1B\x0b\x43ommonProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'quorate.v1.common_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
-  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\013CommonProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QXX\252\002\nQuorate.V1\312\002\nQuorate\\V1\342\002\026Quorate\\V1\\GPBMetadata\352\002\013Quorate::V1'
-  _globals['_VIEWSTATE']._serialized_start=2614
-  _globals['_VIEWSTATE']._serialized_end=2753
-  _globals['_CAUSEKIND']._serialized_start=2756
-  _globals['_CAUSEKIND']._serialized_end=2992
-  _globals['_NODESTATE']._serialized_start=2995
-  _globals['_NODESTATE']._serialized_end=3130
-  _globals['_LINKSTATE']._serialized_start=3132
-  _globals['_LINKSTATE']._serialized_end=3233
-  _globals['_CHANNELSTATE']._serialized_start=3235
-  _globals['_CHANNELSTATE']._serialized_end=3353
+  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\013CommonProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QRT\252\002\nQuorate.V1\312\002\nQuorate\\V1\352\002\013Quorate::V1'
+  _globals['_VIEWSTATE']._serialized_start=2636
+  _globals['_VIEWSTATE']._serialized_end=2775
+  _globals['_CAUSEKIND']._serialized_start=2778
+  _globals['_CAUSEKIND']._serialized_end=3014
+  _globals['_NODESTATE']._serialized_start=3017
+  _globals['_NODESTATE']._serialized_end=3152
+  _globals['_LINKSTATE']._serialized_start=3154
+  _globals['_LINKSTATE']._serialized_end=3255
+  _globals['_CHANNELSTATE']._serialized_start=3257
+  _globals['_CHANNELSTATE']._serialized_end=3375
   _globals['_RESPONSEHEADER']._serialized_start=105
-  _globals['_RESPONSEHEADER']._serialized_end=304
-  _globals['_VIEWID']._serialized_start=306
-  _globals['_VIEWID']._serialized_end=380
-  _globals['_VIEW']._serialized_start=383
-  _globals['_VIEW']._serialized_end=658
-  _globals['_MEMBER']._serialized_start=661
-  _globals['_MEMBER']._serialized_end=793
-  _globals['_TRANSITION']._serialized_start=796
-  _globals['_TRANSITION']._serialized_end=1043
-  _globals['_CAUSE']._serialized_start=1046
-  _globals['_CAUSE']._serialized_end=1206
-  _globals['_OBSERVATION']._serialized_start=1208
-  _globals['_OBSERVATION']._serialized_end=1295
-  _globals['_NODE']._serialized_start=1298
-  _globals['_NODE']._serialized_end=1676
-  _globals['_NETWORKADDRESS']._serialized_start=1678
-  _globals['_NETWORKADDRESS']._serialized_end=1746
-  _globals['_LINK']._serialized_start=1749
-  _globals['_LINK']._serialized_end=2085
-  _globals['_CHANNEL']._serialized_start=2088
-  _globals['_CHANNEL']._serialized_end=2488
-  _globals['_CALLER']._serialized_start=2490
-  _globals['_CALLER']._serialized_end=2611
+  _globals['_RESPONSEHEADER']._serialized_end=326
+  _globals['_VIEWID']._serialized_start=328
+  _globals['_VIEWID']._serialized_end=402
+  _globals['_VIEW']._serialized_start=405
+  _globals['_VIEW']._serialized_end=680
+  _globals['_MEMBER']._serialized_start=683
+  _globals['_MEMBER']._serialized_end=815
+  _globals['_TRANSITION']._serialized_start=818
+  _globals['_TRANSITION']._serialized_end=1065
+  _globals['_CAUSE']._serialized_start=1068
+  _globals['_CAUSE']._serialized_end=1228
+  _globals['_OBSERVATION']._serialized_start=1230
+  _globals['_OBSERVATION']._serialized_end=1317
+  _globals['_NODE']._serialized_start=1320
+  _globals['_NODE']._serialized_end=1698
+  _globals['_NETWORKADDRESS']._serialized_start=1700
+  _globals['_NETWORKADDRESS']._serialized_end=1768
+  _globals['_LINK']._serialized_start=1771
+  _globals['_LINK']._serialized_end=2107
+  _globals['_CHANNEL']._serialized_start=2110
+  _globals['_CHANNEL']._serialized_end=2510
+  _globals['_CALLER']._serialized_start=2512
+  _globals['_CALLER']._serialized_end=2633
 # @@protoc_insertion_point(module_scope)

@@ -201,6 +201,7 @@ class ResponseHeader(_message.Message):
     EPOCH_FIELD_NUMBER: _builtins.int
     REVISION_FIELD_NUMBER: _builtins.int
     FILTERED_FIELD_NUMBER: _builtins.int
+    STALE_FIELD_NUMBER: _builtins.int
     cluster_id: _builtins.str
     """Name of the cluster to which the answering node belongs."""
     node_name: _builtins.str
@@ -216,6 +217,10 @@ class ResponseHeader(_message.Message):
     """Set in lists and watches when access rules hide some of the requested paths from the caller. It does not say
     whether anything exists at these paths.
     """
+    stale: _builtins.bool
+    """True if the answering agent is cut off or has not joined: it has been without quorum or without a current copy of the
+    cluster's data for 0.5 s, or since it started. The response may then be out of date by any time: ask another agent.
+    """
     @_builtins.property
     def view_id(self) -> Global___ViewId:
         """Last view that the answering node installed; unset if it has installed none since it started."""
@@ -229,10 +234,11 @@ class ResponseHeader(_message.Message):
         epoch: _builtins.int = ...,
         revision: _builtins.int = ...,
         filtered: _builtins.bool = ...,
+        stale: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["view_id", b"view_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_id", b"cluster_id", "epoch", b"epoch", "filtered", b"filtered", "node_name", b"node_name", "revision", b"revision", "view_id", b"view_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_id", b"cluster_id", "epoch", b"epoch", "filtered", b"filtered", "node_name", b"node_name", "revision", b"revision", "stale", b"stale", "view_id", b"view_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

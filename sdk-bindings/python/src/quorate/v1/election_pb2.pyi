@@ -210,19 +210,23 @@ class GetLeaderRequest(_message.Message):
 
     PATH_FIELD_NUMBER: _builtins.int
     CONSISTENCY_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the election."""
     consistency: _name_pb2.Consistency.ValueType
     """How current the response must be."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
         consistency: _name_pb2.Consistency.ValueType = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -265,16 +269,22 @@ class ObserveLeaderRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     PATH_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the election."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    `header.stale` says so in each message.
+    """
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

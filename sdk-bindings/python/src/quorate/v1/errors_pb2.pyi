@@ -68,7 +68,7 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
     agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
     does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-    disabled) or "agent" (the session belongs to an agent).
+    disabled), "agent" (the session belongs to an agent) or "ends_quorum" (the remaining nodes would lose quorum).
     """
     ERROR_REASON_BAD_BACKUP: _ErrorReason.ValueType  # 14
     """INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
@@ -160,6 +160,11 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     """UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
     retry: use another key.
     """
+    ERROR_REASON_STALE: _ErrorReason.ValueType  # 38
+    """UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
+    the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+    session whose call was waiting for a lock, an election or a barrier keeps its place.
+    """
 
 class ErrorReason(_ErrorReason, metaclass=_ErrorReasonEnumTypeWrapper):
     """Reason why a call failed. Every error has a canonical gRPC status code and one google.rpc.ErrorInfo in its details.
@@ -214,7 +219,7 @@ ERROR_REASON_CLUSTER_STATE: ErrorReason.ValueType  # 13
 why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
 agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
 does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-disabled) or "agent" (the session belongs to an agent).
+disabled), "agent" (the session belongs to an agent) or "ends_quorum" (the remaining nodes would lose quorum).
 """
 ERROR_REASON_BAD_BACKUP: ErrorReason.ValueType  # 14
 """INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
@@ -305,5 +310,10 @@ what it needs. Do not retry: show another credential, or change the rules.
 ERROR_REASON_BAD_KEY: ErrorReason.ValueType  # 37
 """UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
 retry: use another key.
+"""
+ERROR_REASON_STALE: ErrorReason.ValueType  # 38
+"""UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
+the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+session whose call was waiting for a lock, an election or a barrier keeps its place.
 """
 Global___ErrorReason: _TypeAlias = ErrorReason  # noqa: Y015

@@ -28,14 +28,14 @@ from quorate.v1 import membership_pb2 as quorate_dot_v1_dot_membership__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1aquorate/v1/hierarchy.proto\x12\nquorate.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\x13\n\x11ListLevelsRequest\"`\n\x12ListLevelsResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06levels\x18\x02 \x03(\tR\x06levels\"\x12\n\x10ListSitesRequest\"o\n\x11ListSitesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12&\n\x05sites\x18\x02 \x03(\x0b\x32\x10.quorate.v1.SiteR\x05sites\"\x13\n\x11WatchSitesRequest\"\xb5\x01\n\x12WatchSitesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n\x05sites\x18\x02 \x01(\x0b\x32\x14.quorate.v1.SiteListH\x00R\x05sites\x12\x32\n\x08\x62ookmark\x18\x03 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"2\n\x08SiteList\x12&\n\x05sites\x18\x01 \x03(\x0b\x32\x10.quorate.v1.SiteR\x05sites\"\x99\x01\n\x04Site\x12\x1b\n\tsite_name\x18\x01 \x01(\tR\x08siteName\x12+\n\x05state\x18\x02 \x01(\x0e\x32\x15.quorate.v1.NodeStateR\x05state\x12\x17\n\x07is_self\x18\x03 \x01(\x08R\x06isSelf\x12.\n\x06report\x18\x04 \x01(\x0b\x32\x16.quorate.v1.SiteReportR\x06report\"\xaa\x02\n\nSiteReport\x12;\n\x0breport_time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\nreportTime\x12\x1d\n\nagent_name\x18\x02 \x01(\tR\tagentName\x12\x1f\n\x0b\x61pi_address\x18\x03 \x01(\tR\napiAddress\x12!\n\x0chttp_address\x18\x04 \x01(\tR\x0bhttpAddress\x12!\n\x0cmember_count\x18\x05 \x01(\rR\x0bmemberCount\x12#\n\rservice_count\x18\x06 \x01(\rR\x0cserviceCount\x12\x18\n\x07tickets\x18\x07 \x03(\tR\x07tickets\x12\x1a\n\x08problems\x18\x08 \x03(\tR\x08problems2\x8a\x02\n\x10HierarchyService\x12Q\n\nListLevels\x12\x1d.quorate.v1.ListLevelsRequest\x1a\x1e.quorate.v1.ListLevelsResponse\"\x04\xe8\xe0\x18\x03\x12N\n\tListSites\x12\x1c.quorate.v1.ListSitesRequest\x1a\x1d.quorate.v1.ListSitesResponse\"\x04\xe8\xe0\x18\x03\x12S\n\nWatchSites\x12\x1d.quorate.v1.WatchSitesRequest\x1a\x1e.quorate.v1.WatchSitesResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x42\x9a\x01\n\rio.quorate.v1B\x0eHierarchyProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1aquorate/v1/hierarchy.proto\x12\nquorate.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\x13\n\x11ListLevelsRequest\"`\n\x12ListLevelsResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06levels\x18\x02 \x03(\tR\x06levels\"\x12\n\x10ListSitesRequest\"o\n\x11ListSitesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12&\n\x05sites\x18\x02 \x03(\x0b\x32\x10.quorate.v1.SiteR\x05sites\":\n\x11WatchSitesRequest\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xb5\x01\n\x12WatchSitesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n\x05sites\x18\x02 \x01(\x0b\x32\x14.quorate.v1.SiteListH\x00R\x05sites\x12\x32\n\x08\x62ookmark\x18\x03 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"2\n\x08SiteList\x12&\n\x05sites\x18\x01 \x03(\x0b\x32\x10.quorate.v1.SiteR\x05sites\"\x99\x01\n\x04Site\x12\x1b\n\tsite_name\x18\x01 \x01(\tR\x08siteName\x12+\n\x05state\x18\x02 \x01(\x0e\x32\x15.quorate.v1.NodeStateR\x05state\x12\x17\n\x07is_self\x18\x03 \x01(\x08R\x06isSelf\x12.\n\x06report\x18\x04 \x01(\x0b\x32\x16.quorate.v1.SiteReportR\x06report\"\xaa\x02\n\nSiteReport\x12;\n\x0breport_time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\nreportTime\x12\x1d\n\nagent_name\x18\x02 \x01(\tR\tagentName\x12\x1f\n\x0b\x61pi_address\x18\x03 \x01(\tR\napiAddress\x12!\n\x0chttp_address\x18\x04 \x01(\tR\x0bhttpAddress\x12!\n\x0cmember_count\x18\x05 \x01(\rR\x0bmemberCount\x12#\n\rservice_count\x18\x06 \x01(\rR\x0cserviceCount\x12\x18\n\x07tickets\x18\x07 \x03(\tR\x07tickets\x12\x1a\n\x08problems\x18\x08 \x03(\tR\x08problems2\x8a\x02\n\x10HierarchyService\x12Q\n\nListLevels\x12\x1d.quorate.v1.ListLevelsRequest\x1a\x1e.quorate.v1.ListLevelsResponse\"\x04\xe8\xe0\x18\x03\x12N\n\tListSites\x12\x1c.quorate.v1.ListSitesRequest\x1a\x1d.quorate.v1.ListSitesResponse\"\x04\xe8\xe0\x18\x03\x12S\n\nWatchSites\x12\x1d.quorate.v1.WatchSitesRequest\x1a\x1e.quorate.v1.WatchSitesResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x42\x81\x01\n\rio.quorate.v1B\x0eHierarchyProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'quorate.v1.hierarchy_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
-  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\016HierarchyProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QXX\252\002\nQuorate.V1\312\002\nQuorate\\V1\342\002\026Quorate\\V1\\GPBMetadata\352\002\013Quorate::V1'
+  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\016HierarchyProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QRT\252\002\nQuorate.V1\312\002\nQuorate\\V1\352\002\013Quorate::V1'
   _globals['_HIERARCHYSERVICE'].methods_by_name['ListLevels']._loaded_options = None
   _globals['_HIERARCHYSERVICE'].methods_by_name['ListLevels']._serialized_options = b'\350\340\030\003'
   _globals['_HIERARCHYSERVICE'].methods_by_name['ListSites']._loaded_options = None
@@ -51,15 +51,15 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LISTSITESRESPONSE']._serialized_start=293
   _globals['_LISTSITESRESPONSE']._serialized_end=404
   _globals['_WATCHSITESREQUEST']._serialized_start=406
-  _globals['_WATCHSITESREQUEST']._serialized_end=425
-  _globals['_WATCHSITESRESPONSE']._serialized_start=428
-  _globals['_WATCHSITESRESPONSE']._serialized_end=609
-  _globals['_SITELIST']._serialized_start=611
-  _globals['_SITELIST']._serialized_end=661
-  _globals['_SITE']._serialized_start=664
-  _globals['_SITE']._serialized_end=817
-  _globals['_SITEREPORT']._serialized_start=820
-  _globals['_SITEREPORT']._serialized_end=1118
-  _globals['_HIERARCHYSERVICE']._serialized_start=1121
-  _globals['_HIERARCHYSERVICE']._serialized_end=1387
+  _globals['_WATCHSITESREQUEST']._serialized_end=464
+  _globals['_WATCHSITESRESPONSE']._serialized_start=467
+  _globals['_WATCHSITESRESPONSE']._serialized_end=648
+  _globals['_SITELIST']._serialized_start=650
+  _globals['_SITELIST']._serialized_end=700
+  _globals['_SITE']._serialized_start=703
+  _globals['_SITE']._serialized_end=856
+  _globals['_SITEREPORT']._serialized_start=859
+  _globals['_SITEREPORT']._serialized_end=1157
+  _globals['_HIERARCHYSERVICE']._serialized_start=1160
+  _globals['_HIERARCHYSERVICE']._serialized_end=1426
 # @@protoc_insertion_point(module_scope)

@@ -199,18 +199,21 @@ class HoldLockRequest(_message.Message):
     CLAIM_FIELD_NUMBER: _builtins.int
     TTL_FIELD_NUMBER: _builtins.int
     LABEL_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession. Empty: the agent opens a session for this call."""
     label: _builtins.str
     """Without a session: human-readable label of the holder, at most 128 bytes."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined, now or while the call waits for the lock."""
     @_builtins.property
     def claim(self) -> Global___LockClaim:
         """The lock to acquire."""
 
     @_builtins.property
     def ttl(self) -> _duration_pb2.Duration:
-        """Without a session: time for which the lock stays reserved if the agent dies during the call, 1 s to 1 h; 5 s if
-        unset.
+        """Without a session: time for which the lock stays reserved if the agent dies or the client falls silent, 1 s to 1 h; 5
+        s if unset.
         """
 
     def __init__(
@@ -220,10 +223,11 @@ class HoldLockRequest(_message.Message):
         claim: Global___LockClaim | None = ...,
         ttl: _duration_pb2.Duration | None = ...,
         label: _builtins.str = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "ttl", b"ttl"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "label", b"label", "session", b"session", "ttl", b"ttl"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "label", b"label", "require_quorum", b"require_quorum", "session", b"session", "ttl", b"ttl"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -246,11 +250,11 @@ class HoldLockResponse(_message.Message):
 
     @_builtins.property
     def held(self) -> Global___LockHeld:
-        """The lock is granted. This is the first message, or the one after `queued`."""
+        """The lock is granted. This is the first message, or the one after the last `queued`."""
 
     @_builtins.property
     def extended(self) -> Global___LockExtended:
-        """The time of the lock was extended. Sent only if the request had no session."""
+        """The lock is still held."""
 
     @_builtins.property
     def lost(self) -> Global___LockLost:
@@ -258,7 +262,7 @@ class HoldLockResponse(_message.Message):
 
     @_builtins.property
     def queued(self) -> Global___LockQueued:
-        """The lock is not free, and the call is waiting. Sent at most once, as the first message."""
+        """The lock is not free, and the call is waiting. Sent first, and again every 5 s."""
 
     def __init__(
         self,
@@ -351,14 +355,14 @@ Global___LockHeld: _TypeAlias = LockHeld  # noqa: Y015
 
 @_typing.final
 class LockExtended(_message.Message):
-    """The time of the lock was extended."""
+    """The lock is still held."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
     VALID_FOR_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def valid_for(self) -> _duration_pb2.Duration:
-        """The client may use the lock for this long after the message was sent."""
+        """The client may use the lock for this long after the message was sent. Unset if the request had a session."""
 
     def __init__(
         self,
@@ -407,19 +411,23 @@ class GetLockRequest(_message.Message):
 
     PATH_FIELD_NUMBER: _builtins.int
     CONSISTENCY_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the lock."""
     consistency: _name_pb2.Consistency.ValueType
     """How current the response must be."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
         consistency: _name_pb2.Consistency.ValueType = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -96,12 +96,14 @@ class LockServiceServicer(object):
         """Acquires a lock and holds it while the stream is open.
 
         If the request has a session, the lock belongs to that session. The client keeps the session alive, and the lock
-        stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive, and closes
-        it when the call ends.
+        stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive while the client
+        answers HTTP/2 pings, and closes it when the call ends. So a client that is frozen or cut off loses the lock after
+        `ttl`. Behind a proxy, it is the proxy that answers: use a session there.
 
         The stream sends `queued` if the lock is not free, then `held` with the fencing token when the lock is granted.
         Without a session it sends `extended` whenever the lock's time is extended. The last message is `lost`, with a
-        reason: it is sent before another client can get the lock.
+        reason: it is sent before another client can get the lock. The stream is never silent for more than 5 s, so that
+        proxies keep it open: it repeats `queued` while it waits, and `extended` while it holds the lock.
 
         The client may use the lock until `valid_for` after a message was sent. Subtract the time that the message may have
         taken to arrive, or use KeepAlive and measure the time with a clock of the client. Protect data with the fencing

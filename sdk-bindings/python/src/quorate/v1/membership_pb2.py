@@ -27,14 +27,14 @@ from quorate.v1 import common_pb2 as quorate_dot_v1_dot_common__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bquorate/v1/membership.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x10\n\x0eGetViewRequest\"\x98\x01\n\x0fGetViewResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\"N\n\x10ListNodesRequest\x12\x1b\n\tpage_size\x18\x01 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x02 \x01(\tR\tpageToken\"\x97\x01\n\x11ListNodesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12&\n\x05nodes\x18\x02 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"-\n\x0eGetNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"k\n\x0fGetNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04node\x18\x02 \x01(\x0b\x32\x10.quorate.v1.NodeR\x04node\"v\n\x16WatchMembershipRequest\x12\x16\n\x06\x63ursor\x18\x01 \x01(\tR\x06\x63ursor\x12\x44\n\x10\x66igures_interval\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0f\x66iguresInterval\"\x81\x04\n\x17WatchMembershipResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12<\n\x08snapshot\x18\x03 \x01(\x0b\x32\x1e.quorate.v1.MembershipSnapshotH\x00R\x08snapshot\x12&\n\x04view\x18\x04 \x01(\x0b\x32\x10.quorate.v1.ViewH\x00R\x04view\x12N\n\x12transition_started\x18\x05 \x01(\x0b\x32\x1d.quorate.v1.TransitionStartedH\x00R\x11transitionStarted\x12\x39\n\x0bview_stable\x18\x06 \x01(\x0b\x32\x16.quorate.v1.ViewStableH\x00R\nviewStable\x12&\n\x04node\x18\x07 \x01(\x0b\x32\x10.quorate.v1.NodeH\x00R\x04node\x12\x42\n\x0enode_forgotten\x18\x08 \x01(\x0b\x32\x19.quorate.v1.NodeForgottenH\x00R\rnodeForgotten\x12\x32\n\x08\x62ookmark\x18\t \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\xc3\x01\n\x12MembershipSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\x12&\n\x05nodes\x18\x04 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\"\x83\x01\n\x11TransitionStarted\x12\x34\n\x0cleft_view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\nleftViewId\x12\x1e\n\ncontroller\x18\x02 \x01(\tR\ncontroller\x12\x18\n\x07summary\x18\x03 \x01(\tR\x07summary\"\x7f\n\nViewStable\x12+\n\x07view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12\x44\n\x10install_duration\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0finstallDuration\",\n\rNodeForgotten\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"\n\n\x08\x42ookmark\"\x0e\n\x0cLeaveRequest\"a\n\rLeaveResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n\tconfirmed\x18\x02 \x01(\x08R\tconfirmed\"G\n\x10\x45victNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\"G\n\x11\x45victNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"1\n\x12ReadmitNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"I\n\x13ReadmitNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header*\xce\x01\n\x0eSnapshotReason\x12\x1f\n\x1bSNAPSHOT_REASON_UNSPECIFIED\x10\x00\x12\x19\n\x15SNAPSHOT_REASON_START\x10\x01\x12\x1b\n\x17SNAPSHOT_REASON_RESUMED\x10\x02\x12\x1a\n\x16SNAPSHOT_REASON_LAGGED\x10\x03\x12#\n\x1fSNAPSHOT_REASON_HISTORY_DROPPED\x10\x04\x12\"\n\x1eSNAPSHOT_REASON_ACCESS_CHANGED\x10\x05\x32\xc5\x04\n\x11MembershipService\x12H\n\x07GetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\"\x04\xe8\xe0\x18\x03\x12N\n\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\"\x04\xe8\xe0\x18\x03\x12H\n\x07GetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\"\x04\xe8\xe0\x18\x03\x12\x62\n\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x12\x42\n\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\"\x04\xe8\xe0\x18\x05\x12N\n\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\"\x04\xe8\xe0\x18\x05\x12T\n\x0bReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05\x42\x9b\x01\n\rio.quorate.v1B\x0fMembershipProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bquorate/v1/membership.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"7\n\x0eGetViewRequest\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\x98\x01\n\x0fGetViewResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\"N\n\x10ListNodesRequest\x12\x1b\n\tpage_size\x18\x01 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x02 \x01(\tR\tpageToken\"\x97\x01\n\x11ListNodesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12&\n\x05nodes\x18\x02 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"-\n\x0eGetNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"k\n\x0fGetNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04node\x18\x02 \x01(\x0b\x32\x10.quorate.v1.NodeR\x04node\"v\n\x16WatchMembershipRequest\x12\x16\n\x06\x63ursor\x18\x01 \x01(\tR\x06\x63ursor\x12\x44\n\x10\x66igures_interval\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0f\x66iguresInterval\"\x81\x04\n\x17WatchMembershipResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12<\n\x08snapshot\x18\x03 \x01(\x0b\x32\x1e.quorate.v1.MembershipSnapshotH\x00R\x08snapshot\x12&\n\x04view\x18\x04 \x01(\x0b\x32\x10.quorate.v1.ViewH\x00R\x04view\x12N\n\x12transition_started\x18\x05 \x01(\x0b\x32\x1d.quorate.v1.TransitionStartedH\x00R\x11transitionStarted\x12\x39\n\x0bview_stable\x18\x06 \x01(\x0b\x32\x16.quorate.v1.ViewStableH\x00R\nviewStable\x12&\n\x04node\x18\x07 \x01(\x0b\x32\x10.quorate.v1.NodeH\x00R\x04node\x12\x42\n\x0enode_forgotten\x18\x08 \x01(\x0b\x32\x19.quorate.v1.NodeForgottenH\x00R\rnodeForgotten\x12\x32\n\x08\x62ookmark\x18\t \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\xc3\x01\n\x12MembershipSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\x12&\n\x05nodes\x18\x04 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\"\x83\x01\n\x11TransitionStarted\x12\x34\n\x0cleft_view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\nleftViewId\x12\x1e\n\ncontroller\x18\x02 \x01(\tR\ncontroller\x12\x18\n\x07summary\x18\x03 \x01(\tR\x07summary\"\x7f\n\nViewStable\x12+\n\x07view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12\x44\n\x10install_duration\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0finstallDuration\",\n\rNodeForgotten\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"\n\n\x08\x42ookmark\"-\n\x0cLeaveRequest\x12\x1d\n\nend_quorum\x18\x01 \x01(\x08R\tendQuorum\"a\n\rLeaveResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n\tconfirmed\x18\x02 \x01(\x08R\tconfirmed\"f\n\x10\x45victNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n\nend_quorum\x18\x03 \x01(\x08R\tendQuorum\"G\n\x11\x45victNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"1\n\x12ReadmitNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"I\n\x13ReadmitNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header*\xce\x01\n\x0eSnapshotReason\x12\x1f\n\x1bSNAPSHOT_REASON_UNSPECIFIED\x10\x00\x12\x19\n\x15SNAPSHOT_REASON_START\x10\x01\x12\x1b\n\x17SNAPSHOT_REASON_RESUMED\x10\x02\x12\x1a\n\x16SNAPSHOT_REASON_LAGGED\x10\x03\x12#\n\x1fSNAPSHOT_REASON_HISTORY_DROPPED\x10\x04\x12\"\n\x1eSNAPSHOT_REASON_ACCESS_CHANGED\x10\x05\x32\xc5\x04\n\x11MembershipService\x12H\n\x07GetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\"\x04\xe8\xe0\x18\x03\x12N\n\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\"\x04\xe8\xe0\x18\x03\x12H\n\x07GetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\"\x04\xe8\xe0\x18\x03\x12\x62\n\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x12\x42\n\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\"\x04\xe8\xe0\x18\x05\x12N\n\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\"\x04\xe8\xe0\x18\x05\x12T\n\x0bReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05\x42\x82\x01\n\rio.quorate.v1B\x0fMembershipProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'quorate.v1.membership_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
-  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\017MembershipProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QXX\252\002\nQuorate.V1\312\002\nQuorate\\V1\342\002\026Quorate\\V1\\GPBMetadata\352\002\013Quorate::V1'
+  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\017MembershipProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QRT\252\002\nQuorate.V1\312\002\nQuorate\\V1\352\002\013Quorate::V1'
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['GetView']._loaded_options = None
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['GetView']._serialized_options = b'\350\340\030\003'
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['ListNodes']._loaded_options = None
@@ -49,46 +49,46 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['EvictNode']._serialized_options = b'\350\340\030\005'
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['ReadmitNode']._loaded_options = None
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['ReadmitNode']._serialized_options = b'\350\340\030\005'
-  _globals['_SNAPSHOTREASON']._serialized_start=2231
-  _globals['_SNAPSHOTREASON']._serialized_end=2437
+  _globals['_SNAPSHOTREASON']._serialized_start=2332
+  _globals['_SNAPSHOTREASON']._serialized_end=2538
   _globals['_GETVIEWREQUEST']._serialized_start=125
-  _globals['_GETVIEWREQUEST']._serialized_end=141
-  _globals['_GETVIEWRESPONSE']._serialized_start=144
-  _globals['_GETVIEWRESPONSE']._serialized_end=296
-  _globals['_LISTNODESREQUEST']._serialized_start=298
-  _globals['_LISTNODESREQUEST']._serialized_end=376
-  _globals['_LISTNODESRESPONSE']._serialized_start=379
-  _globals['_LISTNODESRESPONSE']._serialized_end=530
-  _globals['_GETNODEREQUEST']._serialized_start=532
-  _globals['_GETNODEREQUEST']._serialized_end=577
-  _globals['_GETNODERESPONSE']._serialized_start=579
-  _globals['_GETNODERESPONSE']._serialized_end=686
-  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_start=688
-  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_end=806
-  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_start=809
-  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_end=1322
-  _globals['_MEMBERSHIPSNAPSHOT']._serialized_start=1325
-  _globals['_MEMBERSHIPSNAPSHOT']._serialized_end=1520
-  _globals['_TRANSITIONSTARTED']._serialized_start=1523
-  _globals['_TRANSITIONSTARTED']._serialized_end=1654
-  _globals['_VIEWSTABLE']._serialized_start=1656
-  _globals['_VIEWSTABLE']._serialized_end=1783
-  _globals['_NODEFORGOTTEN']._serialized_start=1785
-  _globals['_NODEFORGOTTEN']._serialized_end=1829
-  _globals['_BOOKMARK']._serialized_start=1831
-  _globals['_BOOKMARK']._serialized_end=1841
-  _globals['_LEAVEREQUEST']._serialized_start=1843
-  _globals['_LEAVEREQUEST']._serialized_end=1857
-  _globals['_LEAVERESPONSE']._serialized_start=1859
-  _globals['_LEAVERESPONSE']._serialized_end=1956
-  _globals['_EVICTNODEREQUEST']._serialized_start=1958
-  _globals['_EVICTNODEREQUEST']._serialized_end=2029
-  _globals['_EVICTNODERESPONSE']._serialized_start=2031
-  _globals['_EVICTNODERESPONSE']._serialized_end=2102
-  _globals['_READMITNODEREQUEST']._serialized_start=2104
-  _globals['_READMITNODEREQUEST']._serialized_end=2153
-  _globals['_READMITNODERESPONSE']._serialized_start=2155
-  _globals['_READMITNODERESPONSE']._serialized_end=2228
-  _globals['_MEMBERSHIPSERVICE']._serialized_start=2440
-  _globals['_MEMBERSHIPSERVICE']._serialized_end=3021
+  _globals['_GETVIEWREQUEST']._serialized_end=180
+  _globals['_GETVIEWRESPONSE']._serialized_start=183
+  _globals['_GETVIEWRESPONSE']._serialized_end=335
+  _globals['_LISTNODESREQUEST']._serialized_start=337
+  _globals['_LISTNODESREQUEST']._serialized_end=415
+  _globals['_LISTNODESRESPONSE']._serialized_start=418
+  _globals['_LISTNODESRESPONSE']._serialized_end=569
+  _globals['_GETNODEREQUEST']._serialized_start=571
+  _globals['_GETNODEREQUEST']._serialized_end=616
+  _globals['_GETNODERESPONSE']._serialized_start=618
+  _globals['_GETNODERESPONSE']._serialized_end=725
+  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_start=727
+  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_end=845
+  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_start=848
+  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_end=1361
+  _globals['_MEMBERSHIPSNAPSHOT']._serialized_start=1364
+  _globals['_MEMBERSHIPSNAPSHOT']._serialized_end=1559
+  _globals['_TRANSITIONSTARTED']._serialized_start=1562
+  _globals['_TRANSITIONSTARTED']._serialized_end=1693
+  _globals['_VIEWSTABLE']._serialized_start=1695
+  _globals['_VIEWSTABLE']._serialized_end=1822
+  _globals['_NODEFORGOTTEN']._serialized_start=1824
+  _globals['_NODEFORGOTTEN']._serialized_end=1868
+  _globals['_BOOKMARK']._serialized_start=1870
+  _globals['_BOOKMARK']._serialized_end=1880
+  _globals['_LEAVEREQUEST']._serialized_start=1882
+  _globals['_LEAVEREQUEST']._serialized_end=1927
+  _globals['_LEAVERESPONSE']._serialized_start=1929
+  _globals['_LEAVERESPONSE']._serialized_end=2026
+  _globals['_EVICTNODEREQUEST']._serialized_start=2028
+  _globals['_EVICTNODEREQUEST']._serialized_end=2130
+  _globals['_EVICTNODERESPONSE']._serialized_start=2132
+  _globals['_EVICTNODERESPONSE']._serialized_end=2203
+  _globals['_READMITNODEREQUEST']._serialized_start=2205
+  _globals['_READMITNODEREQUEST']._serialized_end=2254
+  _globals['_READMITNODERESPONSE']._serialized_start=2256
+  _globals['_READMITNODERESPONSE']._serialized_end=2329
+  _globals['_MEMBERSHIPSERVICE']._serialized_start=2541
+  _globals['_MEMBERSHIPSERVICE']._serialized_end=3122
 # @@protoc_insertion_point(module_scope)

@@ -71,12 +71,17 @@ class GetViewRequest(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
+        *,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -456,7 +461,7 @@ Global___NodeForgotten: _TypeAlias = NodeForgotten  # noqa: Y015
 
 @_typing.final
 class Bookmark(_message.Message):
-    """Sent from time to time while nothing changes."""
+    """Sent every 2 s while nothing changes. `header.stale` of its message says whether the agent would know of a change."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -477,12 +482,17 @@ class LeaveRequest(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    END_QUORUM_FIELD_NUMBER: _builtins.int
+    end_quorum: _builtins.bool
+    """True to go ahead even if the remaining nodes lose quorum."""
     def __init__(
         self,
+        *,
+        end_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["end_quorum", b"end_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -524,19 +534,23 @@ class EvictNodeRequest(_message.Message):
 
     NODE_NAME_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
+    END_QUORUM_FIELD_NUMBER: _builtins.int
     node_name: _builtins.str
     """Name of the node. The node does not have to be running."""
     reason: _builtins.str
     """Human-readable reason: at most 256 bytes. It is shown in the causes of the next view and to the evicted node."""
+    end_quorum: _builtins.bool
+    """True to go ahead even if the remaining nodes lose quorum."""
     def __init__(
         self,
         *,
         node_name: _builtins.str = ...,
         reason: _builtins.str = ...,
+        end_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["node_name", b"node_name", "reason", b"reason"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["end_quorum", b"end_quorum", "node_name", b"node_name", "reason", b"reason"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

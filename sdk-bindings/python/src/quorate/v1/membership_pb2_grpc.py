@@ -126,7 +126,11 @@ class MembershipServiceServicer(object):
         """Makes the answering node leave the cluster cleanly, and then stops its agent.
 
         Blocks until the other members have agreed on a view without the node, or until the agent's `leave_timeout` has
-        passed. Safe to retry at the same agent: a second call waits for the same departure. Errors: STOPPING.
+        passed. The cluster executes Leave, EvictNode and RestartAgent one after the other, and refuses one that would end
+        the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
+
+        Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
+        "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -135,9 +139,9 @@ class MembershipServiceServicer(object):
     def EvictNode(self, request, context):
         """Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
 
-        Returns when the answering node has stored the eviction on disk. The view without the node follows later. Safe to
-        retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors: BAD_REQUEST, EVICTION_STATE,
-        LIMIT_REACHED.
+        Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
+        guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
+        BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -67,14 +67,18 @@ class MembershipServiceStub:
     """Makes the answering node leave the cluster cleanly, and then stops its agent.
 
     Blocks until the other members have agreed on a view without the node, or until the agent's `leave_timeout` has
-    passed. Safe to retry at the same agent: a second call waits for the same departure. Errors: STOPPING.
+    passed. The cluster executes Leave, EvictNode and RestartAgent one after the other, and refuses one that would end
+    the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
+
+    Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
+    "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
     """
     EvictNode: _grpc.UnaryUnaryMultiCallable[_membership_pb2.EvictNodeRequest, _membership_pb2.EvictNodeResponse]
     """Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
 
-    Returns when the answering node has stored the eviction on disk. The view without the node follows later. Safe to
-    retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors: BAD_REQUEST, EVICTION_STATE,
-    LIMIT_REACHED.
+    Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
+    guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
+    BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
     """
     ReadmitNode: _grpc.UnaryUnaryMultiCallable[_membership_pb2.ReadmitNodeRequest, _membership_pb2.ReadmitNodeResponse]
     """Cancels an eviction. The node rejoins by itself while its agent is running.
@@ -122,14 +126,18 @@ class MembershipServiceAsyncStub(MembershipServiceStub):
     """Makes the answering node leave the cluster cleanly, and then stops its agent.
 
     Blocks until the other members have agreed on a view without the node, or until the agent's `leave_timeout` has
-    passed. Safe to retry at the same agent: a second call waits for the same departure. Errors: STOPPING.
+    passed. The cluster executes Leave, EvictNode and RestartAgent one after the other, and refuses one that would end
+    the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
+
+    Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
+    "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
     """
     EvictNode: _aio.UnaryUnaryMultiCallable[_membership_pb2.EvictNodeRequest, _membership_pb2.EvictNodeResponse]  # type: ignore[assignment]
     """Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
 
-    Returns when the answering node has stored the eviction on disk. The view without the node follows later. Safe to
-    retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors: BAD_REQUEST, EVICTION_STATE,
-    LIMIT_REACHED.
+    Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
+    guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
+    BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
     """
     ReadmitNode: _aio.UnaryUnaryMultiCallable[_membership_pb2.ReadmitNodeRequest, _membership_pb2.ReadmitNodeResponse]  # type: ignore[assignment]
     """Cancels an eviction. The node rejoins by itself while its agent is running.
@@ -204,7 +212,11 @@ class MembershipServiceServicer(metaclass=_abc_1.ABCMeta):
         """Makes the answering node leave the cluster cleanly, and then stops its agent.
 
         Blocks until the other members have agreed on a view without the node, or until the agent's `leave_timeout` has
-        passed. Safe to retry at the same agent: a second call waits for the same departure. Errors: STOPPING.
+        passed. The cluster executes Leave, EvictNode and RestartAgent one after the other, and refuses one that would end
+        the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
+
+        Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
+        "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
         """
 
     @_abc_1.abstractmethod
@@ -215,9 +227,9 @@ class MembershipServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_membership_pb2.EvictNodeResponse, _abc.Awaitable[_membership_pb2.EvictNodeResponse]]:
         """Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
 
-        Returns when the answering node has stored the eviction on disk. The view without the node follows later. Safe to
-        retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors: BAD_REQUEST, EVICTION_STATE,
-        LIMIT_REACHED.
+        Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
+        guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
+        BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
         """
 
     @_abc_1.abstractmethod

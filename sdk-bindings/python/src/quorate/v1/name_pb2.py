@@ -28,14 +28,14 @@ from quorate.v1 import membership_pb2 as quorate_dot_v1_dot_membership__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15quorate/v1/name.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"7\n\x05Token\x12\x14\n\x05\x65poch\x18\x01 \x01(\x04R\x05\x65poch\x12\x18\n\x07\x63ounter\x18\x02 \x01(\x04R\x07\x63ounter\"\xa1\x02\n\x07\x42inding\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12(\n\x04kind\x18\x02 \x01(\x0e\x32\x14.quorate.v1.NameKindR\x04kind\x12(\n\x04mode\x18\x03 \x01(\x0e\x32\x14.quorate.v1.NameModeR\x04mode\x12\x1d\n\nsession_id\x18\x04 \x01(\tR\tsessionId\x12\x14\n\x05value\x18\x05 \x01(\x0cR\x05value\x12\'\n\x05token\x18\x06 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12+\n\x11modified_revision\x18\x07 \x01(\x04R\x10modifiedRevision\x12#\n\rsession_label\x18\x08 \x01(\tR\x0csessionLabel\"\xd4\x01\n\x0f\x42indNameRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n\x05value\x18\x03 \x01(\x0cR\x05value\x12\x16\n\x06shared\x18\x04 \x01(\x08R\x06shared\x12\x30\n\x11\x65xpected_revision\x18\x05 \x01(\x04H\x00R\x10\x65xpectedRevision\x88\x01\x01\x12\x1d\n\nrequest_id\x18\x06 \x01(\tR\trequestIdB\x14\n\x12_expected_revision\"\x9c\x01\n\x10\x42indNameResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05token\x18\x02 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12+\n\x11modified_revision\x18\x03 \x01(\x04R\x10modifiedRevision\"\xa8\x01\n\x11UnbindNameRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x30\n\x11\x65xpected_revision\x18\x03 \x01(\x04H\x00R\x10\x65xpectedRevision\x88\x01\x01\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestIdB\x14\n\x12_expected_revision\"H\n\x12UnbindNameResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"_\n\x0eGetNameRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\"\xd9\x01\n\x0fGetNameResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08\x62indings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x08\x62indings\x12#\n\rbinding_count\x18\x03 \x01(\rR\x0c\x62indingCount\x12<\n\x0creserved_for\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0breservedFor\"\xa1\x01\n\x10ListNamesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\"\xe5\x01\n\x11ListNamesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08\x62indings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x08\x62indings\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12\x43\n\x10\x61ll_reserved_for\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0e\x61llReservedFor\"C\n\x11WatchNamesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\"\xb9\x02\n\x12WatchNamesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12\x36\n\x08snapshot\x18\x03 \x01(\x0b\x32\x18.quorate.v1.NameSnapshotH\x00R\x08snapshot\x12+\n\x05\x62ound\x18\x04 \x01(\x0b\x32\x13.quorate.v1.BindingH\x00R\x05\x62ound\x12\x33\n\x07unbound\x18\x05 \x01(\x0b\x32\x17.quorate.v1.NameUnboundH\x00R\x07unbound\x12\x32\n\x08\x62ookmark\x18\x06 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\x87\x01\n\x0cNameSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12/\n\x08\x62indings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x08\x62indings\x12\x12\n\x04more\x18\x03 \x01(\x08R\x04more\"k\n\x0bNameUnbound\x12-\n\x07\x62inding\x18\x01 \x01(\x0b\x32\x13.quorate.v1.BindingR\x07\x62inding\x12-\n\x06reason\x18\x02 \x01(\x0e\x32\x15.quorate.v1.EndReasonR\x06reason\"+\n\x15\x45ndReservationRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\"L\n\x16\x45ndReservationResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header*h\n\x08NameKind\x12\x19\n\x15NAME_KIND_UNSPECIFIED\x10\x00\x12\x15\n\x11NAME_KIND_BINDING\x10\x01\x12\x12\n\x0eNAME_KIND_LOCK\x10\x02\x12\x16\n\x12NAME_KIND_ELECTION\x10\x03*k\n\x08NameMode\x12\x19\n\x15NAME_MODE_UNSPECIFIED\x10\x00\x12\x17\n\x13NAME_MODE_EXCLUSIVE\x10\x01\x12\x14\n\x10NAME_MODE_SHARED\x10\x02\x12\x15\n\x11NAME_MODE_COUNTED\x10\x03*Y\n\x0b\x43onsistency\x12\x1b\n\x17\x43ONSISTENCY_UNSPECIFIED\x10\x00\x12\x15\n\x11\x43ONSISTENCY_LOCAL\x10\x01\x12\x16\n\x12\x43ONSISTENCY_LATEST\x10\x02*\x81\x01\n\tEndReason\x12\x1a\n\x16\x45ND_REASON_UNSPECIFIED\x10\x00\x12\x15\n\x11\x45ND_REASON_CLOSED\x10\x01\x12\x16\n\x12\x45ND_REASON_EXPIRED\x10\x02\x12\x13\n\x0f\x45ND_REASON_LOST\x10\x03\x12\x14\n\x10\x45ND_REASON_ENDED\x10\x04\x32\xfb\x03\n\x0bNameService\x12K\n\x08\x42indName\x12\x1b.quorate.v1.BindNameRequest\x1a\x1c.quorate.v1.BindNameResponse\"\x04\xe8\xe0\x18\x04\x12Q\n\nUnbindName\x12\x1d.quorate.v1.UnbindNameRequest\x1a\x1e.quorate.v1.UnbindNameResponse\"\x04\xe8\xe0\x18\x02\x12H\n\x07GetName\x12\x1a.quorate.v1.GetNameRequest\x1a\x1b.quorate.v1.GetNameResponse\"\x04\xe8\xe0\x18\x03\x12N\n\tListNames\x12\x1c.quorate.v1.ListNamesRequest\x1a\x1d.quorate.v1.ListNamesResponse\"\x04\xe8\xe0\x18\x03\x12S\n\nWatchNames\x12\x1d.quorate.v1.WatchNamesRequest\x1a\x1e.quorate.v1.WatchNamesResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x12]\n\x0e\x45ndReservation\x12!.quorate.v1.EndReservationRequest\x1a\".quorate.v1.EndReservationResponse\"\x04\xe8\xe0\x18\x05\x42\x95\x01\n\rio.quorate.v1B\tNameProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15quorate/v1/name.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"7\n\x05Token\x12\x14\n\x05\x65poch\x18\x01 \x01(\x04R\x05\x65poch\x12\x18\n\x07\x63ounter\x18\x02 \x01(\x04R\x07\x63ounter\"\xa1\x02\n\x07\x42inding\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12(\n\x04kind\x18\x02 \x01(\x0e\x32\x14.quorate.v1.NameKindR\x04kind\x12(\n\x04mode\x18\x03 \x01(\x0e\x32\x14.quorate.v1.NameModeR\x04mode\x12\x1d\n\nsession_id\x18\x04 \x01(\tR\tsessionId\x12\x14\n\x05value\x18\x05 \x01(\x0cR\x05value\x12\'\n\x05token\x18\x06 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12+\n\x11modified_revision\x18\x07 \x01(\x04R\x10modifiedRevision\x12#\n\rsession_label\x18\x08 \x01(\tR\x0csessionLabel\"\xd4\x01\n\x0f\x42indNameRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n\x05value\x18\x03 \x01(\x0cR\x05value\x12\x16\n\x06shared\x18\x04 \x01(\x08R\x06shared\x12\x30\n\x11\x65xpected_revision\x18\x05 \x01(\x04H\x00R\x10\x65xpectedRevision\x88\x01\x01\x12\x1d\n\nrequest_id\x18\x06 \x01(\tR\trequestIdB\x14\n\x12_expected_revision\"\x9c\x01\n\x10\x42indNameResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05token\x18\x02 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\x12+\n\x11modified_revision\x18\x03 \x01(\x04R\x10modifiedRevision\"\xa8\x01\n\x11UnbindNameRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x30\n\x11\x65xpected_revision\x18\x03 \x01(\x04H\x00R\x10\x65xpectedRevision\x88\x01\x01\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestIdB\x14\n\x12_expected_revision\"H\n\x12UnbindNameResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x86\x01\n\x0eGetNameRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xd9\x01\n\x0fGetNameResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08\x62indings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x08\x62indings\x12#\n\rbinding_count\x18\x03 \x01(\rR\x0c\x62indingCount\x12<\n\x0creserved_for\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0breservedFor\"\xc8\x01\n\x10ListNamesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xe5\x01\n\x11ListNamesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08\x62indings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x08\x62indings\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12\x43\n\x10\x61ll_reserved_for\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0e\x61llReservedFor\"j\n\x11WatchNamesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xb9\x02\n\x12WatchNamesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12\x36\n\x08snapshot\x18\x03 \x01(\x0b\x32\x18.quorate.v1.NameSnapshotH\x00R\x08snapshot\x12+\n\x05\x62ound\x18\x04 \x01(\x0b\x32\x13.quorate.v1.BindingH\x00R\x05\x62ound\x12\x33\n\x07unbound\x18\x05 \x01(\x0b\x32\x17.quorate.v1.NameUnboundH\x00R\x07unbound\x12\x32\n\x08\x62ookmark\x18\x06 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\x87\x01\n\x0cNameSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12/\n\x08\x62indings\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BindingR\x08\x62indings\x12\x12\n\x04more\x18\x03 \x01(\x08R\x04more\"k\n\x0bNameUnbound\x12-\n\x07\x62inding\x18\x01 \x01(\x0b\x32\x13.quorate.v1.BindingR\x07\x62inding\x12-\n\x06reason\x18\x02 \x01(\x0e\x32\x15.quorate.v1.EndReasonR\x06reason\"+\n\x15\x45ndReservationRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\"L\n\x16\x45ndReservationResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header*h\n\x08NameKind\x12\x19\n\x15NAME_KIND_UNSPECIFIED\x10\x00\x12\x15\n\x11NAME_KIND_BINDING\x10\x01\x12\x12\n\x0eNAME_KIND_LOCK\x10\x02\x12\x16\n\x12NAME_KIND_ELECTION\x10\x03*k\n\x08NameMode\x12\x19\n\x15NAME_MODE_UNSPECIFIED\x10\x00\x12\x17\n\x13NAME_MODE_EXCLUSIVE\x10\x01\x12\x14\n\x10NAME_MODE_SHARED\x10\x02\x12\x15\n\x11NAME_MODE_COUNTED\x10\x03*Y\n\x0b\x43onsistency\x12\x1b\n\x17\x43ONSISTENCY_UNSPECIFIED\x10\x00\x12\x15\n\x11\x43ONSISTENCY_LOCAL\x10\x01\x12\x16\n\x12\x43ONSISTENCY_LATEST\x10\x02*\x81\x01\n\tEndReason\x12\x1a\n\x16\x45ND_REASON_UNSPECIFIED\x10\x00\x12\x15\n\x11\x45ND_REASON_CLOSED\x10\x01\x12\x16\n\x12\x45ND_REASON_EXPIRED\x10\x02\x12\x13\n\x0f\x45ND_REASON_LOST\x10\x03\x12\x14\n\x10\x45ND_REASON_ENDED\x10\x04\x32\xfb\x03\n\x0bNameService\x12K\n\x08\x42indName\x12\x1b.quorate.v1.BindNameRequest\x1a\x1c.quorate.v1.BindNameResponse\"\x04\xe8\xe0\x18\x04\x12Q\n\nUnbindName\x12\x1d.quorate.v1.UnbindNameRequest\x1a\x1e.quorate.v1.UnbindNameResponse\"\x04\xe8\xe0\x18\x02\x12H\n\x07GetName\x12\x1a.quorate.v1.GetNameRequest\x1a\x1b.quorate.v1.GetNameResponse\"\x04\xe8\xe0\x18\x03\x12N\n\tListNames\x12\x1c.quorate.v1.ListNamesRequest\x1a\x1d.quorate.v1.ListNamesResponse\"\x04\xe8\xe0\x18\x03\x12S\n\nWatchNames\x12\x1d.quorate.v1.WatchNamesRequest\x1a\x1e.quorate.v1.WatchNamesResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x12]\n\x0e\x45ndReservation\x12!.quorate.v1.EndReservationRequest\x1a\".quorate.v1.EndReservationResponse\"\x04\xe8\xe0\x18\x05\x42|\n\rio.quorate.v1B\tNameProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'quorate.v1.name_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
-  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\tNameProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QXX\252\002\nQuorate.V1\312\002\nQuorate\\V1\342\002\026Quorate\\V1\\GPBMetadata\352\002\013Quorate::V1'
+  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\tNameProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QRT\252\002\nQuorate.V1\312\002\nQuorate\\V1\352\002\013Quorate::V1'
   _globals['_NAMESERVICE'].methods_by_name['BindName']._loaded_options = None
   _globals['_NAMESERVICE'].methods_by_name['BindName']._serialized_options = b'\350\340\030\004'
   _globals['_NAMESERVICE'].methods_by_name['UnbindName']._loaded_options = None
@@ -48,14 +48,14 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_NAMESERVICE'].methods_by_name['WatchNames']._serialized_options = b'\350\340\030\003'
   _globals['_NAMESERVICE'].methods_by_name['EndReservation']._loaded_options = None
   _globals['_NAMESERVICE'].methods_by_name['EndReservation']._serialized_options = b'\350\340\030\005'
-  _globals['_NAMEKIND']._serialized_start=2584
-  _globals['_NAMEKIND']._serialized_end=2688
-  _globals['_NAMEMODE']._serialized_start=2690
-  _globals['_NAMEMODE']._serialized_end=2797
-  _globals['_CONSISTENCY']._serialized_start=2799
-  _globals['_CONSISTENCY']._serialized_end=2888
-  _globals['_ENDREASON']._serialized_start=2891
-  _globals['_ENDREASON']._serialized_end=3020
+  _globals['_NAMEKIND']._serialized_start=2702
+  _globals['_NAMEKIND']._serialized_end=2806
+  _globals['_NAMEMODE']._serialized_start=2808
+  _globals['_NAMEMODE']._serialized_end=2915
+  _globals['_CONSISTENCY']._serialized_start=2917
+  _globals['_CONSISTENCY']._serialized_end=3006
+  _globals['_ENDREASON']._serialized_start=3009
+  _globals['_ENDREASON']._serialized_end=3138
   _globals['_TOKEN']._serialized_start=148
   _globals['_TOKEN']._serialized_end=203
   _globals['_BINDING']._serialized_start=206
@@ -68,26 +68,26 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_UNBINDNAMEREQUEST']._serialized_end=1040
   _globals['_UNBINDNAMERESPONSE']._serialized_start=1042
   _globals['_UNBINDNAMERESPONSE']._serialized_end=1114
-  _globals['_GETNAMEREQUEST']._serialized_start=1116
-  _globals['_GETNAMEREQUEST']._serialized_end=1211
-  _globals['_GETNAMERESPONSE']._serialized_start=1214
-  _globals['_GETNAMERESPONSE']._serialized_end=1431
-  _globals['_LISTNAMESREQUEST']._serialized_start=1434
-  _globals['_LISTNAMESREQUEST']._serialized_end=1595
-  _globals['_LISTNAMESRESPONSE']._serialized_start=1598
-  _globals['_LISTNAMESRESPONSE']._serialized_end=1827
-  _globals['_WATCHNAMESREQUEST']._serialized_start=1829
-  _globals['_WATCHNAMESREQUEST']._serialized_end=1896
-  _globals['_WATCHNAMESRESPONSE']._serialized_start=1899
-  _globals['_WATCHNAMESRESPONSE']._serialized_end=2212
-  _globals['_NAMESNAPSHOT']._serialized_start=2215
-  _globals['_NAMESNAPSHOT']._serialized_end=2350
-  _globals['_NAMEUNBOUND']._serialized_start=2352
-  _globals['_NAMEUNBOUND']._serialized_end=2459
-  _globals['_ENDRESERVATIONREQUEST']._serialized_start=2461
-  _globals['_ENDRESERVATIONREQUEST']._serialized_end=2504
-  _globals['_ENDRESERVATIONRESPONSE']._serialized_start=2506
-  _globals['_ENDRESERVATIONRESPONSE']._serialized_end=2582
-  _globals['_NAMESERVICE']._serialized_start=3023
-  _globals['_NAMESERVICE']._serialized_end=3530
+  _globals['_GETNAMEREQUEST']._serialized_start=1117
+  _globals['_GETNAMEREQUEST']._serialized_end=1251
+  _globals['_GETNAMERESPONSE']._serialized_start=1254
+  _globals['_GETNAMERESPONSE']._serialized_end=1471
+  _globals['_LISTNAMESREQUEST']._serialized_start=1474
+  _globals['_LISTNAMESREQUEST']._serialized_end=1674
+  _globals['_LISTNAMESRESPONSE']._serialized_start=1677
+  _globals['_LISTNAMESRESPONSE']._serialized_end=1906
+  _globals['_WATCHNAMESREQUEST']._serialized_start=1908
+  _globals['_WATCHNAMESREQUEST']._serialized_end=2014
+  _globals['_WATCHNAMESRESPONSE']._serialized_start=2017
+  _globals['_WATCHNAMESRESPONSE']._serialized_end=2330
+  _globals['_NAMESNAPSHOT']._serialized_start=2333
+  _globals['_NAMESNAPSHOT']._serialized_end=2468
+  _globals['_NAMEUNBOUND']._serialized_start=2470
+  _globals['_NAMEUNBOUND']._serialized_end=2577
+  _globals['_ENDRESERVATIONREQUEST']._serialized_start=2579
+  _globals['_ENDRESERVATIONREQUEST']._serialized_end=2622
+  _globals['_ENDRESERVATIONRESPONSE']._serialized_start=2624
+  _globals['_ENDRESERVATIONRESPONSE']._serialized_end=2700
+  _globals['_NAMESERVICE']._serialized_start=3141
+  _globals['_NAMESERVICE']._serialized_end=3648
 # @@protoc_insertion_point(module_scope)

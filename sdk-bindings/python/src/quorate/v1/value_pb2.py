@@ -30,14 +30,14 @@ from quorate.v1 import name_pb2 as quorate_dot_v1_dot_name__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16quorate/v1/value.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xca\x01\n\x05Value\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n\x05value\x18\x02 \x01(\x0cR\x05value\x12)\n\x10\x63reated_revision\x18\x03 \x01(\x04R\x0f\x63reatedRevision\x12+\n\x11modified_revision\x18\x04 \x01(\x04R\x10modifiedRevision\x12?\n\rmodified_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0cmodifiedTime\"\xd0\x01\n\x0eValueCondition\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12-\n\x11modified_revision\x18\x02 \x01(\x04H\x00R\x10modifiedRevision\x12:\n\nolder_than\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationH\x00R\tolderThan\x12\x32\n\nheld_under\x18\x04 \x01(\x0b\x32\x11.quorate.v1.TokenH\x00R\theldUnderB\x0b\n\tcondition\"U\n\tValueEdit\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n\x03put\x18\x02 \x01(\x0cH\x00R\x03put\x12\x18\n\x06\x64\x65lete\x18\x03 \x01(\x08H\x00R\x06\x64\x65leteB\x06\n\x04\x65\x64it\"`\n\x0fGetValueRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\"o\n\x10GetValueResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05value\x18\x02 \x01(\x0b\x32\x11.quorate.v1.ValueR\x05value\"\x96\x01\n\x0fPutValueRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n\x05value\x18\x02 \x01(\x0cR\x05value\x12:\n\nconditions\x18\x03 \x03(\x0b\x32\x1a.quorate.v1.ValueConditionR\nconditions\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\"s\n\x10PutValueResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n\x11modified_revision\x18\x02 \x01(\x04R\x10modifiedRevision\"\x83\x01\n\x12\x44\x65leteValueRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12:\n\nconditions\x18\x02 \x03(\x0b\x32\x1a.quorate.v1.ValueConditionR\nconditions\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"c\n\x13\x44\x65leteValueResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x18\n\x07\x64\x65leted\x18\x02 \x01(\x08R\x07\x64\x65leted\"\x9d\x01\n\x13\x43hangeValuesRequest\x12:\n\nconditions\x18\x01 \x03(\x0b\x32\x1a.quorate.v1.ValueConditionR\nconditions\x12+\n\x05\x65\x64its\x18\x02 \x03(\x0b\x32\x15.quorate.v1.ValueEditR\x05\x65\x64its\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"\x80\x01\n\x14\x43hangeValuesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n\x08revision\x18\x02 \x01(\x04R\x08revision\x12\x18\n\x07\x63hanged\x18\x03 \x01(\rR\x07\x63hanged\"\xc1\x01\n\x11ListValuesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12\x1d\n\npaths_only\x18\x03 \x01(\x08R\tpathsOnly\x12\x1b\n\tpage_size\x18\x04 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x05 \x01(\tR\tpageToken\"\x9b\x01\n\x12ListValuesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n\x06values\x18\x02 \x03(\x0b\x32\x11.quorate.v1.ValueR\x06values\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"D\n\x12WatchValuesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\"\xb6\x02\n\x13WatchValuesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12\x37\n\x08snapshot\x18\x03 \x01(\x0b\x32\x19.quorate.v1.ValueSnapshotH\x00R\x08snapshot\x12%\n\x03put\x18\x04 \x01(\x0b\x32\x11.quorate.v1.ValueH\x00R\x03put\x12\x34\n\x07\x64\x65leted\x18\x05 \x01(\x0b\x32\x18.quorate.v1.ValueDeletedH\x00R\x07\x64\x65leted\x12\x32\n\x08\x62ookmark\x18\x06 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\x82\x01\n\rValueSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12)\n\x06values\x18\x02 \x03(\x0b\x32\x11.quorate.v1.ValueR\x06values\x12\x12\n\x04more\x18\x03 \x01(\x08R\x04more\">\n\x0cValueDeleted\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n\x08revision\x18\x02 \x01(\x04R\x08revision2\x82\x04\n\x0cValueService\x12K\n\x08GetValue\x12\x1b.quorate.v1.GetValueRequest\x1a\x1c.quorate.v1.GetValueResponse\"\x04\xe8\xe0\x18\x03\x12K\n\x08PutValue\x12\x1b.quorate.v1.PutValueRequest\x1a\x1c.quorate.v1.PutValueResponse\"\x04\xe8\xe0\x18\x04\x12T\n\x0b\x44\x65leteValue\x12\x1e.quorate.v1.DeleteValueRequest\x1a\x1f.quorate.v1.DeleteValueResponse\"\x04\xe8\xe0\x18\x04\x12W\n\x0c\x43hangeValues\x12\x1f.quorate.v1.ChangeValuesRequest\x1a .quorate.v1.ChangeValuesResponse\"\x04\xe8\xe0\x18\x04\x12Q\n\nListValues\x12\x1d.quorate.v1.ListValuesRequest\x1a\x1e.quorate.v1.ListValuesResponse\"\x04\xe8\xe0\x18\x03\x12V\n\x0bWatchValues\x12\x1e.quorate.v1.WatchValuesRequest\x1a\x1f.quorate.v1.WatchValuesResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x42\x96\x01\n\rio.quorate.v1B\nValueProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QXX\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16quorate/v1/value.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xca\x01\n\x05Value\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n\x05value\x18\x02 \x01(\x0cR\x05value\x12)\n\x10\x63reated_revision\x18\x03 \x01(\x04R\x0f\x63reatedRevision\x12+\n\x11modified_revision\x18\x04 \x01(\x04R\x10modifiedRevision\x12?\n\rmodified_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0cmodifiedTime\"\xd0\x01\n\x0eValueCondition\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12-\n\x11modified_revision\x18\x02 \x01(\x04H\x00R\x10modifiedRevision\x12:\n\nolder_than\x18\x03 \x01(\x0b\x32\x19.google.protobuf.DurationH\x00R\tolderThan\x12\x32\n\nheld_under\x18\x04 \x01(\x0b\x32\x11.quorate.v1.TokenH\x00R\theldUnderB\x0b\n\tcondition\"U\n\tValueEdit\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n\x03put\x18\x02 \x01(\x0cH\x00R\x03put\x12\x18\n\x06\x64\x65lete\x18\x03 \x01(\x08H\x00R\x06\x64\x65leteB\x06\n\x04\x65\x64it\"\x87\x01\n\x0fGetValueRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"o\n\x10GetValueResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05value\x18\x02 \x01(\x0b\x32\x11.quorate.v1.ValueR\x05value\"\x96\x01\n\x0fPutValueRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n\x05value\x18\x02 \x01(\x0cR\x05value\x12:\n\nconditions\x18\x03 \x03(\x0b\x32\x1a.quorate.v1.ValueConditionR\nconditions\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\"s\n\x10PutValueResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n\x11modified_revision\x18\x02 \x01(\x04R\x10modifiedRevision\"\x83\x01\n\x12\x44\x65leteValueRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12:\n\nconditions\x18\x02 \x03(\x0b\x32\x1a.quorate.v1.ValueConditionR\nconditions\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"c\n\x13\x44\x65leteValueResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x18\n\x07\x64\x65leted\x18\x02 \x01(\x08R\x07\x64\x65leted\"\x9d\x01\n\x13\x43hangeValuesRequest\x12:\n\nconditions\x18\x01 \x03(\x0b\x32\x1a.quorate.v1.ValueConditionR\nconditions\x12+\n\x05\x65\x64its\x18\x02 \x03(\x0b\x32\x15.quorate.v1.ValueEditR\x05\x65\x64its\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"\x80\x01\n\x14\x43hangeValuesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n\x08revision\x18\x02 \x01(\x04R\x08revision\x12\x18\n\x07\x63hanged\x18\x03 \x01(\rR\x07\x63hanged\"\xe8\x01\n\x11ListValuesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12\x1d\n\npaths_only\x18\x03 \x01(\x08R\tpathsOnly\x12\x1b\n\tpage_size\x18\x04 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x05 \x01(\tR\tpageToken\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\x9b\x01\n\x12ListValuesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n\x06values\x18\x02 \x03(\x0b\x32\x11.quorate.v1.ValueR\x06values\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"k\n\x12WatchValuesRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xb6\x02\n\x13WatchValuesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12\x37\n\x08snapshot\x18\x03 \x01(\x0b\x32\x19.quorate.v1.ValueSnapshotH\x00R\x08snapshot\x12%\n\x03put\x18\x04 \x01(\x0b\x32\x11.quorate.v1.ValueH\x00R\x03put\x12\x34\n\x07\x64\x65leted\x18\x05 \x01(\x0b\x32\x18.quorate.v1.ValueDeletedH\x00R\x07\x64\x65leted\x12\x32\n\x08\x62ookmark\x18\x06 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\x82\x01\n\rValueSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12)\n\x06values\x18\x02 \x03(\x0b\x32\x11.quorate.v1.ValueR\x06values\x12\x12\n\x04more\x18\x03 \x01(\x08R\x04more\">\n\x0cValueDeleted\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n\x08revision\x18\x02 \x01(\x04R\x08revision2\x82\x04\n\x0cValueService\x12K\n\x08GetValue\x12\x1b.quorate.v1.GetValueRequest\x1a\x1c.quorate.v1.GetValueResponse\"\x04\xe8\xe0\x18\x03\x12K\n\x08PutValue\x12\x1b.quorate.v1.PutValueRequest\x1a\x1c.quorate.v1.PutValueResponse\"\x04\xe8\xe0\x18\x04\x12T\n\x0b\x44\x65leteValue\x12\x1e.quorate.v1.DeleteValueRequest\x1a\x1f.quorate.v1.DeleteValueResponse\"\x04\xe8\xe0\x18\x04\x12W\n\x0c\x43hangeValues\x12\x1f.quorate.v1.ChangeValuesRequest\x1a .quorate.v1.ChangeValuesResponse\"\x04\xe8\xe0\x18\x04\x12Q\n\nListValues\x12\x1d.quorate.v1.ListValuesRequest\x1a\x1e.quorate.v1.ListValuesResponse\"\x04\xe8\xe0\x18\x03\x12V\n\x0bWatchValues\x12\x1e.quorate.v1.WatchValuesRequest\x1a\x1f.quorate.v1.WatchValuesResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x42}\n\rio.quorate.v1B\nValueProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'quorate.v1.value_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
-  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\nValueProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QXX\252\002\nQuorate.V1\312\002\nQuorate\\V1\342\002\026Quorate\\V1\\GPBMetadata\352\002\013Quorate::V1'
+  _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\nValueProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QRT\252\002\nQuorate.V1\312\002\nQuorate\\V1\352\002\013Quorate::V1'
   _globals['_VALUESERVICE'].methods_by_name['GetValue']._loaded_options = None
   _globals['_VALUESERVICE'].methods_by_name['GetValue']._serialized_options = b'\350\340\030\003'
   _globals['_VALUESERVICE'].methods_by_name['PutValue']._loaded_options = None
@@ -56,34 +56,34 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_VALUECONDITION']._serialized_end=619
   _globals['_VALUEEDIT']._serialized_start=621
   _globals['_VALUEEDIT']._serialized_end=706
-  _globals['_GETVALUEREQUEST']._serialized_start=708
-  _globals['_GETVALUEREQUEST']._serialized_end=804
-  _globals['_GETVALUERESPONSE']._serialized_start=806
-  _globals['_GETVALUERESPONSE']._serialized_end=917
-  _globals['_PUTVALUEREQUEST']._serialized_start=920
-  _globals['_PUTVALUEREQUEST']._serialized_end=1070
-  _globals['_PUTVALUERESPONSE']._serialized_start=1072
-  _globals['_PUTVALUERESPONSE']._serialized_end=1187
-  _globals['_DELETEVALUEREQUEST']._serialized_start=1190
-  _globals['_DELETEVALUEREQUEST']._serialized_end=1321
-  _globals['_DELETEVALUERESPONSE']._serialized_start=1323
-  _globals['_DELETEVALUERESPONSE']._serialized_end=1422
-  _globals['_CHANGEVALUESREQUEST']._serialized_start=1425
-  _globals['_CHANGEVALUESREQUEST']._serialized_end=1582
-  _globals['_CHANGEVALUESRESPONSE']._serialized_start=1585
-  _globals['_CHANGEVALUESRESPONSE']._serialized_end=1713
-  _globals['_LISTVALUESREQUEST']._serialized_start=1716
-  _globals['_LISTVALUESREQUEST']._serialized_end=1909
-  _globals['_LISTVALUESRESPONSE']._serialized_start=1912
-  _globals['_LISTVALUESRESPONSE']._serialized_end=2067
-  _globals['_WATCHVALUESREQUEST']._serialized_start=2069
-  _globals['_WATCHVALUESREQUEST']._serialized_end=2137
-  _globals['_WATCHVALUESRESPONSE']._serialized_start=2140
-  _globals['_WATCHVALUESRESPONSE']._serialized_end=2450
-  _globals['_VALUESNAPSHOT']._serialized_start=2453
-  _globals['_VALUESNAPSHOT']._serialized_end=2583
-  _globals['_VALUEDELETED']._serialized_start=2585
-  _globals['_VALUEDELETED']._serialized_end=2647
-  _globals['_VALUESERVICE']._serialized_start=2650
-  _globals['_VALUESERVICE']._serialized_end=3164
+  _globals['_GETVALUEREQUEST']._serialized_start=709
+  _globals['_GETVALUEREQUEST']._serialized_end=844
+  _globals['_GETVALUERESPONSE']._serialized_start=846
+  _globals['_GETVALUERESPONSE']._serialized_end=957
+  _globals['_PUTVALUEREQUEST']._serialized_start=960
+  _globals['_PUTVALUEREQUEST']._serialized_end=1110
+  _globals['_PUTVALUERESPONSE']._serialized_start=1112
+  _globals['_PUTVALUERESPONSE']._serialized_end=1227
+  _globals['_DELETEVALUEREQUEST']._serialized_start=1230
+  _globals['_DELETEVALUEREQUEST']._serialized_end=1361
+  _globals['_DELETEVALUERESPONSE']._serialized_start=1363
+  _globals['_DELETEVALUERESPONSE']._serialized_end=1462
+  _globals['_CHANGEVALUESREQUEST']._serialized_start=1465
+  _globals['_CHANGEVALUESREQUEST']._serialized_end=1622
+  _globals['_CHANGEVALUESRESPONSE']._serialized_start=1625
+  _globals['_CHANGEVALUESRESPONSE']._serialized_end=1753
+  _globals['_LISTVALUESREQUEST']._serialized_start=1756
+  _globals['_LISTVALUESREQUEST']._serialized_end=1988
+  _globals['_LISTVALUESRESPONSE']._serialized_start=1991
+  _globals['_LISTVALUESRESPONSE']._serialized_end=2146
+  _globals['_WATCHVALUESREQUEST']._serialized_start=2148
+  _globals['_WATCHVALUESREQUEST']._serialized_end=2255
+  _globals['_WATCHVALUESRESPONSE']._serialized_start=2258
+  _globals['_WATCHVALUESRESPONSE']._serialized_end=2568
+  _globals['_VALUESNAPSHOT']._serialized_start=2571
+  _globals['_VALUESNAPSHOT']._serialized_end=2701
+  _globals['_VALUEDELETED']._serialized_start=2703
+  _globals['_VALUEDELETED']._serialized_end=2765
+  _globals['_VALUESERVICE']._serialized_start=2768
+  _globals['_VALUESERVICE']._serialized_end=3282
 # @@protoc_insertion_point(module_scope)

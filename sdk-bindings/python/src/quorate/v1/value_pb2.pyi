@@ -145,19 +145,23 @@ class GetValueRequest(_message.Message):
 
     PATH_FIELD_NUMBER: _builtins.int
     CONSISTENCY_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
     consistency: _name_pb2.Consistency.ValueType
     """How current the response must be."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
         consistency: _name_pb2.Consistency.ValueType = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -394,6 +398,7 @@ class ListValuesRequest(_message.Message):
     PATHS_ONLY_FIELD_NUMBER: _builtins.int
     PAGE_SIZE_FIELD_NUMBER: _builtins.int
     PAGE_TOKEN_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
     consistency: _name_pb2.Consistency.ValueType
@@ -404,6 +409,8 @@ class ListValuesRequest(_message.Message):
     """Maximum number of values in a page: 1 to 1,000. 0 means 100. A page has at most 2 MiB."""
     page_token: _builtins.str
     """`next_page_token` of the previous page; empty for the first page."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
@@ -412,10 +419,11 @@ class ListValuesRequest(_message.Message):
         paths_only: _builtins.bool = ...,
         page_size: _builtins.int = ...,
         page_token: _builtins.str = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "page_size", b"page_size", "page_token", b"page_token", "paths_only", b"paths_only", "prefix", b"prefix"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "page_size", b"page_size", "page_token", b"page_token", "paths_only", b"paths_only", "prefix", b"prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -463,21 +471,27 @@ class WatchValuesRequest(_message.Message):
 
     PREFIX_FIELD_NUMBER: _builtins.int
     CURSOR_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
     cursor: _builtins.str
     """Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
     values.
     """
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    `header.stale` says so in each message.
+    """
     def __init__(
         self,
         *,
         prefix: _builtins.str = ...,
         cursor: _builtins.str = ...,
+        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cursor", b"cursor", "prefix", b"prefix"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cursor", b"cursor", "prefix", b"prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
