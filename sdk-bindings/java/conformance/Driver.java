@@ -153,6 +153,7 @@ final class Driver {
             case "barrier" -> barrierShown(args);
             case "watch" -> watch(args);
             case "next" -> next(args);
+            case "stale" -> Map.of("stale", watches.get(text(args, "watch")).isStale());
             case "close_watch" -> done(() -> watches.remove(text(args, "watch")).close());
             case "recovery" -> recovery(args);
             case "participate" -> done(() -> programs.put(text(args, "participant"), new Program(client(args), args)));
@@ -172,6 +173,7 @@ final class Driver {
         given(args, "rounds").map(JsonElement::getAsInt).ifPresent(options::rounds);
         given(args, "at").map(JsonElement::getAsString).ifPresent(options::at);
         given(args, "key").map(JsonElement::getAsString).ifPresent(options::key);
+        options.requireQuorum(is(args, "require_quorum"));
         clients.put(text(args, "client"), new Client(options.build()));
         return NOTHING;
     }

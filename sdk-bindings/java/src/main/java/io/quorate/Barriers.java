@@ -83,7 +83,11 @@ public final class Barriers {
                 WatchBarrierRequest.newBuilder().setPath(path).build();
         return new Watch<>(
                 pool,
-                new Watch.Source<>(BarrierServiceGrpc.getWatchBarrierMethod(), cursor -> request, message -> ""),
+                new Watch.Source<>(
+                        BarrierServiceGrpc.getWatchBarrierMethod(),
+                        cursor -> request,
+                        message -> "",
+                        message -> message.getHeader()),
                 options);
     }
 }

@@ -37,6 +37,8 @@ import java.util.regex.Pattern;
  * @param context returns an executor that runs a task in the context of the calling thread; default: calls are made in
  *     the client's thread, without the context of the caller
  * @param key source of the access key, which is sent with every call; default: {@link KeySource#environment}
+ * @param requireQuorum whether to refuse stale data also when no agent is current; default: no, the client prefers a
+ *     current agent, and otherwise uses a stale one
  */
 public record ClientOptions(
         List<String> endpoints,
@@ -50,7 +52,8 @@ public record ClientOptions(
         Duration keepAliveTimeout,
         List<ClientInterceptor> interceptors,
         Supplier<Executor> context,
-        KeySource key) {
+        KeySource key,
+        boolean requireQuorum) {
     private static final Pattern HOST = Pattern.compile("[A-Za-z0-9._-]+");
     private static final Pattern CLUSTER = Pattern.compile("[a-z0-9.-]{1,63}");
     private static final Metadata.Key<String> AT = Metadata.Key.of("quorate-at", Metadata.ASCII_STRING_MARSHALLER);
@@ -142,6 +145,52 @@ public record ClientOptions(
     }
 
     /**
+     * Options that do not require quorum.
+     *
+     * @param endpoints see the component
+     * @param tls see the component
+     * @param connectTimeout see the component
+     * @param callTimeout see the component
+     * @param attemptTimeout see the component
+     * @param rounds see the component
+     * @param maxMessageSize see the component
+     * @param keepAliveInterval see the component
+     * @param keepAliveTimeout see the component
+     * @param interceptors see the component
+     * @param context see the component
+     * @param key see the component
+     * @throws QuorateException.BadOptions a value is not allowed
+     */
+    public ClientOptions(
+            List<String> endpoints,
+            Optional<TlsOptions> tls,
+            Duration connectTimeout,
+            Duration callTimeout,
+            Optional<Duration> attemptTimeout,
+            int rounds,
+            int maxMessageSize,
+            Duration keepAliveInterval,
+            Duration keepAliveTimeout,
+            List<ClientInterceptor> interceptors,
+            Supplier<Executor> context,
+            KeySource key) {
+        this(
+                endpoints,
+                tls,
+                connectTimeout,
+                callTimeout,
+                attemptTimeout,
+                rounds,
+                maxMessageSize,
+                keepAliveInterval,
+                keepAliveTimeout,
+                interceptors,
+                context,
+                key,
+                false);
+    }
+
+    /**
      * Checks all values.
      *
      * @param endpoints see the component
@@ -156,6 +205,7 @@ public record ClientOptions(
      * @param interceptors see the component
      * @param context see the component
      * @param key see the component
+     * @param requireQuorum see the component
      * @throws QuorateException.BadOptions a value is not allowed
      */
     public ClientOptions {
@@ -266,6 +316,7 @@ public record ClientOptions(
         private Supplier<Executor> context = NO_CONTEXT;
         private Optional<KeySource> key = Optional.empty();
         private Optional<KeySource> keyFile = Optional.empty();
+        private boolean requireQuorum;
 
         private Builder(List<String> endpoints) {
             this.endpoints = endpoints;
@@ -346,6 +397,18 @@ public record ClientOptions(
          */
         public Builder rounds(int number) {
             rounds = number;
+            return this;
+        }
+
+        /**
+         * Refuses stale data also when no agent is current. Calls then throw {@link QuorateException.Unavailable} with
+         * the reason {@code STALE}, and watches reconnect until they give up.
+         *
+         * @param required whether to require quorum; default: no
+         * @return this builder
+         */
+        public Builder requireQuorum(boolean required) {
+            requireQuorum = required;
             return this;
         }
 
@@ -445,7 +508,8 @@ public record ClientOptions(
                     keepAliveTimeout,
                     interceptors,
                     context,
-                    key.or(() -> keyFile).orElseGet(KeySource::environment));
+                    key.or(() -> keyFile).orElseGet(KeySource::environment),
+                    requireQuorum);
         }
     }
 }

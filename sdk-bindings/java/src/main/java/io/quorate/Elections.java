@@ -77,7 +77,11 @@ public final class Elections {
                 ObserveLeaderRequest.newBuilder().setPath(path).build();
         return new Watch<>(
                 pool,
-                new Watch.Source<>(ElectionServiceGrpc.getObserveLeaderMethod(), cursor -> request, message -> ""),
+                new Watch.Source<>(
+                        ElectionServiceGrpc.getObserveLeaderMethod(),
+                        cursor -> request,
+                        message -> "",
+                        message -> message.getHeader()),
                 options);
     }
 }

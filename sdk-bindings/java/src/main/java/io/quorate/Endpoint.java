@@ -1,5 +1,6 @@
 package io.quorate;
 
+import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
 import io.grpc.ClientInterceptor;
 import io.grpc.ConnectivityState;
@@ -22,7 +23,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
 /** An endpoint and its channel, which connects when it is first used. */
-record Endpoint(String name, ManagedChannel channel) {
+record Endpoint(String name, ManagedChannel channel, Staleness staleness) {
     private static final String VERSION = "0.4.0";
 
     static Endpoint open(
@@ -33,12 +34,14 @@ record Endpoint(String name, ManagedChannel channel) {
             EventLoopGroup loop,
             Executor lookups) {
         try {
+            Staleness staleness = new Staleness(name);
             NettyChannelBuilder builder = builder(name, options, credentials)
+                    .intercept(staleness)
                     .intercept(inOrder(options.interceptors(), bearer))
                     .eventLoopGroup(loop)
                     .executor(loop)
                     .offloadExecutor(lookups);
-            return new Endpoint(name, builder.build());
+            return new Endpoint(name, builder.build(), staleness);
         } catch (IllegalArgumentException bad) {
             throw new BadOptions("TLS cannot be set up: " + bad.getMessage(), bad);
         }
@@ -115,5 +118,10 @@ record Endpoint(String name, ManagedChannel channel) {
             channel.enterIdle();
         }
         return channel;
+    }
+
+    /** As {@link #ready()}. With {@code requireQuorum}, a stale agent refuses the calls. */
+    Channel ready(boolean requireQuorum) {
+        return requireQuorum ? Staleness.requiringQuorum(ready()) : ready();
     }
 }

@@ -38,7 +38,8 @@ public final class Events {
                 new Watch.Source<>(
                         EventServiceGrpc.getWatchEventsMethod(),
                         cursor -> request.toBuilder().setCursor(cursor).build(),
-                        WatchEventsResponse::getCursor),
+                        WatchEventsResponse::getCursor,
+                        message -> message.getHeader()),
                 options);
     }
 }

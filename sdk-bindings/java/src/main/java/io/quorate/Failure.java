@@ -33,6 +33,13 @@ final class Failure {
             Status.Code.UNAUTHENTICATED,
             Status.Code.UNIMPLEMENTED);
     private static final Set<Status.Code> SILENCE = EnumSet.of(Status.Code.DEADLINE_EXCEEDED, Status.Code.CANCELLED);
+    /** Codes with which a call ends when a proxy cuts it. */
+    private static final Set<Status.Code> CUT = EnumSet.of(
+            Status.Code.UNAVAILABLE,
+            Status.Code.CANCELLED,
+            Status.Code.INTERNAL,
+            Status.Code.UNKNOWN,
+            Status.Code.DEADLINE_EXCEEDED);
 
     private final Answer answer;
     private final boolean connected;
@@ -66,6 +73,16 @@ final class Failure {
     /** Whether the agent did not answer in time. If the agent notices the deadline first, its error is CANCELLED. */
     boolean isSilence() {
         return SILENCE.contains(answer.code()) && answer.reason().isEmpty();
+    }
+
+    /** Whether the call ended without an answer of an agent, as when a proxy cuts it or the connection is lost. */
+    boolean isCut() {
+        return CUT.contains(answer.code()) && answer.reason().isEmpty();
+    }
+
+    /** Whether the agent refused the call because it is cut off or has not joined. */
+    boolean isStale() {
+        return answer.reason().equals(Optional.of("STALE"));
     }
 
     /** Whether another agent, or the same one a little later, may serve the call. */

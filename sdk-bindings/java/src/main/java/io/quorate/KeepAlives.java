@@ -112,11 +112,11 @@ final class KeepAlives {
          */
         private void doubt() {
             Moment given = sent;
-            pool.probes().of(endpoint).thenAccept(answers -> {
+            pool.probes().of(endpoint).thenAccept(state -> {
                 if (stream != this || !asked || sent != given) {
                     return;
                 }
-                if (answers) {
+                if (state != AgentProbes.State.SILENT) {
                     timer = pool.schedule(this::leave, Math.max(0, pace - given.elapsed()));
                 } else {
                     Log.goesOn("a session", Failure.silence(endpoint.name()).tried());

@@ -5,8 +5,8 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 
 /**
- * The log of the SDK, {@code io.quorate}. Level DEBUG has failover and retries. Level ERROR has exceptions of
- * callbacks.
+ * The log of the SDK, {@code io.quorate}. Level DEBUG has failover and retries. Level WARNING has stale data.
+ * Level ERROR has exceptions of callbacks.
  */
 final class Log {
     private static final Logger LOGGER = System.getLogger("io.quorate");
@@ -19,6 +19,10 @@ final class Log {
 
     static void lost(String session, QuorateException why) {
         LOGGER.log(Level.DEBUG, () -> "session " + session + " is over: " + why.getMessage());
+    }
+
+    static void stale(String endpoint) {
+        LOGGER.log(Level.WARNING, () -> endpoint + " gives stale data: its agent is cut off or has not joined");
     }
 
     static void thrown(String callback, Throwable error) {

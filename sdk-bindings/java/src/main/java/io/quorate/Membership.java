@@ -112,7 +112,8 @@ public final class Membership {
                 new Watch.Source<>(
                         MembershipServiceGrpc.getWatchMembershipMethod(),
                         cursor -> request.setCursor(cursor).build(),
-                        WatchMembershipResponse::getCursor),
+                        WatchMembershipResponse::getCursor,
+                        message -> message.getHeader()),
                 options);
     }
 }

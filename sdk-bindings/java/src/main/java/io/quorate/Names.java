@@ -123,7 +123,8 @@ public final class Names {
                                 .setPrefix(prefix)
                                 .setCursor(cursor)
                                 .build(),
-                        WatchNamesResponse::getCursor),
+                        WatchNamesResponse::getCursor,
+                        message -> message.getHeader()),
                 options);
     }
 }

@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
@@ -27,6 +28,7 @@ import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
@@ -105,6 +107,26 @@ final class Pool {
     /** The probes of agents that calls wait for. */
     AgentProbes probes() {
         return pulse;
+    }
+
+    /**
+     * Searches for a current agent in place of the stale one of a route, for up to {@code timeout} nanoseconds. Moves
+     * the route there, and calls {@code then} with whether there is one. Used only in the client's thread.
+     *
+     * @return the search; after it is cancelled, it changes and calls nothing
+     */
+    Future<?> search(Route route, long timeout, Consumer<Boolean> then) {
+        CompletableFuture<OptionalInt> search = pulse.findCurrent(endpoints, route.index(), timeout);
+        // A task of its own, so that the caller has the future before anything is called.
+        CompletableFuture<Void> pending = new CompletableFuture<>();
+        search.thenAccept(found -> execute(() -> {
+            if (pending.complete(null)) {
+                found.ifPresent(this::prefer);
+                found.ifPresent(route::moveTo);
+                then.accept(found.isPresent());
+            }
+        }));
+        return pending;
     }
 
     /** Runs a task in the client's thread. Returns false if the client is closed. */
@@ -215,6 +237,7 @@ final class Pool {
         private final CompletableFuture<T> result = new CompletableFuture<>();
         private Future<?> pending;
         private Future<?> look = CompletableFuture.completedFuture(null);
+        private Future<?> search = CompletableFuture.completedFuture(null);
 
         /** Starts a call. If it {@code waits} for other sessions, the SDK probes its agent meanwhile. */
         Call(Pool pool, Plan plan, Function<Stubs, ListenableFuture<T>> invoke, boolean waits) {
@@ -238,6 +261,7 @@ final class Pool {
         private void end() {
             pool.remove(this);
             look.cancel(false);
+            search.cancel(false);
             if (pending != null) {
                 pending.cancel(true);
             }
@@ -265,8 +289,8 @@ final class Pool {
             }
             Endpoint endpoint = pool.endpoint(attempt.index());
             try {
-                ListenableFuture<T> asked =
-                        invoke.apply(new Stubs(endpoint.name(), endpoint.ready(), attempt.timeout()));
+                ListenableFuture<T> asked = invoke.apply(
+                        new Stubs(endpoint.name(), endpoint.ready(attempt.requireQuorum()), attempt.timeout()));
                 pending = asked;
                 asked.addListener(() -> answered(attempt.index(), asked), pool.loop);
                 if (waits) {
@@ -279,15 +303,19 @@ final class Pool {
 
         /**
          * Probes the agent repeatedly, starting after a time in nanoseconds. Moves on to the next agent if it does not
-         * respond.
+         * respond, and to a current agent if it is stale.
          */
         private void look(int index, Future<T> asked, long after) {
             look = pool.schedule(
-                    () -> pool.pulse.of(pool.endpoint(index)).thenAccept(answers -> {
+                    () -> pool.pulse.of(pool.endpoint(index)).thenAccept(state -> {
                         if (pending != asked || asked.isDone()) {
                             return;
                         }
+                        boolean answers = state != AgentProbes.State.SILENT;
                         plan.heard(answers);
+                        if (state == AgentProbes.State.STALE) {
+                            leaveStale(asked);
+                        }
                         if (answers) {
                             look(index, asked, AgentProbes.PACE);
                         } else {
@@ -299,11 +327,26 @@ final class Pool {
                     after);
         }
 
+        /** Moves a call that has fallen back, if another agent is current. */
+        private void leaveStale(Future<T> asked) {
+            if (search.isDone() && plan.route().sawStale(System.nanoTime())) {
+                search = pool.search(plan.route(), Route.SEARCH, found -> {
+                    if (found) {
+                        pending = null;
+                        asked.cancel(true);
+                        look.cancel(false);
+                        step();
+                    }
+                });
+            }
+        }
+
         private void answered(int index, ListenableFuture<T> asked) {
             if (pending != asked) {
                 return;
             }
             look.cancel(false);
+            search.cancel(false);
             try {
                 T answer = Futures.now(asked);
                 pool.prefer(index);
@@ -316,13 +359,18 @@ final class Pool {
         }
 
         private void failed(int index, Failure failure) {
+            search.cancel(false);
             if (failure.isSilence() && !plan.isHeard()) {
                 pool.avoid(index);
             }
             try {
-                plan.failed(failure);
+                boolean searches = plan.failed(failure);
                 Log.goesOn("a call", failure.tried());
-                step();
+                if (searches) {
+                    search = pool.search(plan.route(), plan.searchTime(), found -> step());
+                } else {
+                    step();
+                }
             } catch (Refused answer) {
                 pool.prefer(index);
                 result.completeExceptionally(answer);

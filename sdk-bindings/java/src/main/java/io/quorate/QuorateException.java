@@ -231,7 +231,8 @@ public class QuorateException extends RuntimeException {
                 Map.entry("HOST_NOT_ALLOWED", HostNotAllowed::new),
                 Map.entry("VALUE_CHANGED", ValueChanged::new),
                 Map.entry("ACCESS_DENIED", AccessDenied::new),
-                Map.entry("BAD_KEY", BadKey::new));
+                Map.entry("BAD_KEY", BadKey::new),
+                Map.entry("STALE", Stale::new));
 
         /** The response of the agent. */
         private final Answer answer;
@@ -583,6 +584,18 @@ public class QuorateException extends RuntimeException {
     /** The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry. */
     public static final class BadKey extends Refused {
         private BadKey(Answer answer) {
+            super(answer);
+        }
+    }
+
+    /**
+     * The agent is cut off or has not joined, and the call requires quorum. Ask another agent.
+     *
+     * <p>The client does that by itself. If no agent is current, the error is {@link Unavailable} with the reason
+     * {@code STALE}.
+     */
+    public static final class Stale extends Refused {
+        private Stale(Answer answer) {
             super(answer);
         }
     }

@@ -90,7 +90,8 @@ public final class Quorum {
                 new Watch.Source<>(
                         QuorumServiceGrpc.getWatchQuorumMethod(),
                         cursor -> WatchQuorumRequest.getDefaultInstance(),
-                        message -> ""),
+                        message -> "",
+                        message -> message.getHeader()),
                 options);
     }
 }

@@ -57,7 +57,8 @@ public final class Recovery {
                 new Watch.Source<>(
                         RecoveryServiceGrpc.getWatchRecoveryMethod(),
                         cursor -> WatchRecoveryRequest.getDefaultInstance(),
-                        message -> ""),
+                        message -> "",
+                        message -> message.getHeader()),
                 options);
     }
 }

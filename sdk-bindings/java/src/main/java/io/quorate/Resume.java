@@ -9,10 +9,10 @@ import java.util.Map;
 
 /** The state of a watch between its streams: its cursor, the next endpoint, and since when it has had no message. */
 final class Resume {
-    /** How long a stream must last for the next attempt to follow without a pause, in nanoseconds. */
+    /** How long a stream or an attempt must last for the next one to follow without a pause, in nanoseconds. */
     static final long GOOD_AFTER = 2_000_000_000;
 
-    private final Rotation rotation;
+    private final Route route;
     private final long giveUpAfter;
     private final Map<String, Tried> tried = new LinkedHashMap<>();
     private String cursor;
@@ -20,8 +20,8 @@ final class Resume {
     private long opened;
 
     /** Starts after {@code cursor}. Without {@code giveUpAfter}, the watch never gives up. */
-    Resume(int endpoints, int first, String cursor, Duration giveUpAfter) {
-        this.rotation = new Rotation(endpoints, first);
+    Resume(Route route, String cursor, Duration giveUpAfter) {
+        this.route = route;
         this.cursor = cursor;
         this.giveUpAfter = giveUpAfter == null ? Plan.ENDLESS : Spans.nanos(giveUpAfter);
     }
@@ -36,9 +36,9 @@ final class Resume {
      *
      * @throws Unavailable no message has come for the maximum time
      */
-    Rotation.Step step() {
-        Rotation.Step step = rotation.step();
-        if (!tried.isEmpty() && System.nanoTime() - cutOff + step.pause() >= giveUpAfter) {
+    Route.Step step() {
+        Route.Step step = route.step();
+        if (!step.isMove() && !tried.isEmpty() && System.nanoTime() - cutOff + step.pause() >= giveUpAfter) {
             throw new Unavailable(List.copyOf(tried.values()));
         }
         return step;
@@ -52,27 +52,37 @@ final class Resume {
     /** Records a message. {@code after} is empty if the message has no cursor. */
     void received(String after) {
         tried.clear();
+        route.resetRefusals();
         if (!after.isEmpty()) {
             cursor = after;
         }
     }
 
     /**
-     * Records that a stream failed, or could not be opened.
+     * Records that a stream failed, or could not be opened. Returns whether to search for a current agent.
      *
      * @throws QuorateException.Refused every other endpoint would answer the same
      */
-    void failed(Failure failure) {
+    boolean failed(Failure failure) {
         if (failure.isFinal()) {
             throw failure.refused();
         }
         long now = System.nanoTime();
+        Route.Verdict verdict = route.failed(failure, now);
+        if (verdict.counts()) {
+            ended(failure, now);
+        }
+        return verdict.search();
+    }
+
+    private void ended(Failure failure, long now) {
         if (tried.isEmpty()) {
             cutOff = now;
         }
         if (now - opened >= GOOD_AFTER) {
-            rotation.reset();
+            route.resetRounds();
         }
+        route.endFallback();
         tried.put(failure.endpoint(), failure.tried());
     }
 }

@@ -42,6 +42,11 @@ final class Rotation {
         return new Step(index, wait, rounds);
     }
 
+    /** Continues the round at the endpoint after this one. */
+    void continueAfter(int index) {
+        next = (index + 1) % endpoints;
+    }
+
     /** Starts again without a pause, at the endpoint after the last one. */
     void reset() {
         attempts = 0;

@@ -73,7 +73,8 @@ public final class Sites {
                 new Watch.Source<>(
                         HierarchyServiceGrpc.getWatchSitesMethod(),
                         cursor -> WatchSitesRequest.getDefaultInstance(),
-                        message -> ""),
+                        message -> "",
+                        message -> message.getHeader()),
                 options);
     }
 }

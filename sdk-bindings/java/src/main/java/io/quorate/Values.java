@@ -231,7 +231,8 @@ public final class Values {
                                 .setPrefix(prefix)
                                 .setCursor(cursor)
                                 .build(),
-                        WatchValuesResponse::getCursor),
+                        WatchValuesResponse::getCursor,
+                        message -> message.getHeader()),
                 options);
     }
 

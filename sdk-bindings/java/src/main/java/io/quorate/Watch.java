@@ -1,6 +1,7 @@
 package io.quorate;
 
 import io.grpc.CallOptions;
+import io.grpc.Channel;
 import io.grpc.ClientCall;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
@@ -8,6 +9,7 @@ import io.grpc.Status;
 import io.quorate.QuorateException.Closed;
 import io.quorate.QuorateException.DeadlineExceeded;
 import io.quorate.QuorateException.Interrupted;
+import io.quorate.v1.ResponseHeader;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
@@ -31,6 +33,9 @@ import java.util.function.Function;
  * {@code HISTORY_DROPPED} mean that changes are missing, and that the snapshot replaces them. {@code ACCESS_CHANGED}
  * replaces the state, too: the client may now see other paths. The watch returns all of these messages.
  *
+ * <p>A watch leaves an agent that is cut off when another one is current. Otherwise it stays, and {@link #isStale} is
+ * true. Watches of membership and quorum always stay, because they report the loss.
+ *
  * <p>The watch throws an error only if every agent would answer the same, such as {@link QuorateException.BadCursor},
  * or {@link QuorateException.Unavailable} if the options say when to give up. A slow reader is held back by flow
  * control, and gets a {@code LAGGED} snapshot if it falls too far behind.
@@ -45,9 +50,13 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     private static final long IDLE = 15_000_000_000L;
 
     /** The watched call. */
-    record Source<Q, M>(MethodDescriptor<Q, M> method, Function<String, Q> request, Function<M, String> cursor) {
-        ClientCall<Q, M> open(Endpoint endpoint, ClientCall.Listener<M> listener, String after) {
-            ClientCall<Q, M> call = endpoint.ready().newCall(method, CallOptions.DEFAULT);
+    record Source<Q, M>(
+            MethodDescriptor<Q, M> method,
+            Function<String, Q> request,
+            Function<M, String> cursor,
+            Function<M, ResponseHeader> header) {
+        ClientCall<Q, M> open(Channel channel, ClientCall.Listener<M> listener, String after) {
+            ClientCall<Q, M> call = channel.newCall(method, CallOptions.DEFAULT);
             call.start(listener, new Metadata());
             call.sendMessage(request.apply(after));
             call.halfClose();
@@ -57,10 +66,12 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
 
     private final Pool pool;
     private final Source<?, M> source;
+    private final Route route;
     private final Resume resume;
     private final Pool.Part part = () -> end(new Closed());
     private volatile String cursor;
     private volatile String endpoint;
+    private volatile boolean stale;
     private volatile boolean closed;
 
     // Used only in the client's thread.
@@ -71,14 +82,15 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     private Failure failure;
     private Stream stream;
     private Future<?> timer = CompletableFuture.completedFuture(null);
+    private Future<?> search = CompletableFuture.completedFuture(null);
 
     Watch(Pool pool, Source<?, M> source, WatchOptions options) {
         this.pool = pool;
         this.source = source;
         this.cursor = options.cursor();
         int endpoints = pool.options().endpoints().size();
-        this.resume = new Resume(
-                endpoints, pool.preferred(), cursor, options.giveUpAfter().orElse(null));
+        this.route = new Route(endpoints, pool.preferred(), pool.options().requireQuorum());
+        this.resume = new Resume(route, cursor, options.giveUpAfter().orElse(null));
         pool.add(part, () -> {});
     }
 
@@ -93,6 +105,11 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     /** {@return the endpoint that sends the messages; empty while the watch connects} */
     public Optional<String> endpoint() {
         return Optional.ofNullable(endpoint);
+    }
+
+    /** {@return whether the last message, bookmarks included, came from an agent that is cut off or has not joined} */
+    public boolean isStale() {
+        return stale;
     }
 
     /** {@return whether the watch is open} */
@@ -221,21 +238,21 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
 
     private void open() {
         try {
-            Rotation.Step step = resume.step();
+            Route.Step step = resume.step();
             opening = true;
-            timer = pool.schedule(() -> connect(step.index()), step.pause());
+            timer = pool.schedule(() -> connect(step), step.pause());
         } catch (QuorateException over) {
             fail(over);
         }
     }
 
-    private void connect(int index) {
+    private void connect(Route.Step step) {
         opening = false;
-        stream = new Stream(index);
-        endpoint = pool.endpoint(index).name();
+        stream = new Stream(step.index());
+        endpoint = pool.endpoint(step.index()).name();
         resume.opened();
         try {
-            stream.begin();
+            stream.begin(step.requireQuorum());
         } catch (RuntimeException thrown) {
             Log.thrown("an interceptor", thrown);
             lost(Failure.of(endpoint, thrown));
@@ -244,11 +261,38 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
 
     private void recover(Failure noticed) {
         try {
-            resume.failed(noticed);
+            boolean searches = resume.failed(noticed);
             Log.goesOn("a watch", noticed.tried());
-            open();
+            if (searches) {
+                opening = true;
+                search = pool.search(route, Route.SEARCH, found -> {
+                    opening = false;
+                    proceed();
+                });
+            } else {
+                open();
+            }
         } catch (QuorateException known) {
             fail(known);
+        }
+    }
+
+    /** Moves a watch that has fallen back, if another agent is current. */
+    private void leaveStale() {
+        if (search.isDone() && route.sawStale(System.nanoTime())) {
+            search = pool.search(route, Route.SEARCH, found -> {
+                if (found) {
+                    drop();
+                    proceed();
+                }
+            });
+        }
+    }
+
+    /** Continues after a search. Without a reader, the next read does that. */
+    private void proceed() {
+        if (isRead()) {
+            goOn();
         }
     }
 
@@ -263,6 +307,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
 
     private void drop() {
         timer.cancel(false);
+        search.cancel(false);
         endpoint = null;
         if (stream != null) {
             if (stream.call != null) {
@@ -295,9 +340,12 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
             String before = cursor;
             String after = source.cursor.apply(message);
             cursor = after.isEmpty() ? before : after;
+            boolean wasStale = stale;
+            stale = source.header.apply(message).getStale();
             boolean taken = told.future.complete(message);
             if (!taken) {
                 cursor = before;
+                stale = wasStale;
             }
             pool.execute(() -> handed(taken ? null : message));
         });
@@ -335,8 +383,8 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
             this.index = index;
         }
 
-        void begin() {
-            call = source.open(pool.endpoint(index), this, resume.cursor());
+        void begin(boolean requireQuorum) {
+            call = source.open(pool.endpoint(index).ready(requireQuorum), this, resume.cursor());
             ask();
             look();
         }
@@ -378,7 +426,13 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
                 return;
             }
             asked = false;
-            pool.prefer(index);
+            boolean isStale = source.header.apply(message).getStale();
+            pool.endpoint(index).staleness().observe(isStale);
+            if (isStale) {
+                leaveStale();
+            } else {
+                pool.prefer(index);
+            }
             resume.received(source.cursor.apply(message));
             if (isRead()) {
                 hand(message);

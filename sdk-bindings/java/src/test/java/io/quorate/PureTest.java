@@ -188,7 +188,7 @@ final class PureTest {
 
     @Test
     void aWatchGoesOnAfterItsLastMessage() {
-        Resume watch = new Resume(2, 0, "", null);
+        Resume watch = new Resume(new Route(2, 0, false), "", null);
         assertEquals(0, watch.step().index());
         watch.opened();
         watch.received("c1");
@@ -202,7 +202,7 @@ final class PureTest {
 
     @Test
     void aWatchGivesUpWhenItWasToldTo() {
-        Resume watch = new Resume(1, 0, "", Duration.ZERO);
+        Resume watch = new Resume(new Route(1, 0, false), "", Duration.ZERO);
         watch.step();
         watch.failed(later("n1:1"));
         assertThrows(Unavailable.class, watch::step);
