@@ -69,7 +69,8 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
     const { endpoints, rounds, at, key } = args;
     const callTimeoutMs = ms(args.call_timeout);
     const attemptTimeoutMs = ms(args.attempt_timeout);
-    clients.put(new Client({ endpoints, callTimeoutMs, attemptTimeoutMs, rounds, at, key }), args.client);
+    const options = { endpoints, callTimeoutMs, attemptTimeoutMs, rounds, at, key, requireQuorum: args.require_quorum };
+    clients.put(new Client(options), args.client);
     return {};
   },
   async close_client(args) {
@@ -240,6 +241,9 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
       const { value } = await inTime(watched.pending, ms(args.timeout) ?? 10_000);
       if (value?.message.case !== "bookmark") return { cursor: watched.watch.cursor, ...messageShown(value) };
     }
+  },
+  stale(args) {
+    return { stale: watches.get(args.watch).watch.stale };
   },
   async close_watch(args) {
     await watches.get(args.watch).watch.close();

@@ -293,6 +293,13 @@ export class AccessDenied extends Refused {}
 /** The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry. */
 export class BadKey extends Refused {}
 
+/**
+ * The agent is cut off or has not joined, and the call requires quorum. Ask another agent.
+ *
+ * The client does that by itself. If no agent is current, the error is {@link Unavailable} with the reason `STALE`.
+ */
+export class Stale extends Refused {}
+
 /** The class for each documented reason. */
 export const REASONS: ReadonlyMap<string, new (answer: Answer) => Refused> = new Map([
   ["BAD_REQUEST", BadRequest],
@@ -332,4 +339,5 @@ export const REASONS: ReadonlyMap<string, new (answer: Answer) => Refused> = new
   ["VALUE_CHANGED", ValueChanged],
   ["ACCESS_DENIED", AccessDenied],
   ["BAD_KEY", BadKey],
+  ["STALE", Stale],
 ]);

@@ -29,6 +29,9 @@ const FINAL = new Set([
 
 const SILENCE = new Set([Code.DeadlineExceeded, Code.Canceled]);
 
+/** Codes with which a call ends when a proxy cuts it. */
+const CUT = new Set([Code.Unavailable, Code.Canceled, Code.Internal, Code.Unknown, Code.DeadlineExceeded]);
+
 /** Codes of errors that Connect makes itself. With any other code of its own, Connect reports a broken connection. */
 const OWN = new Set([
   Code.DeadlineExceeded,
@@ -70,6 +73,16 @@ export class Failure {
   /** Whether the agent did not answer in time. If the agent notices the deadline first, its error is `Canceled`. */
   get isSilence(): boolean {
     return SILENCE.has(this.answer.code) && this.answer.reason === undefined;
+  }
+
+  /** Whether the call ended without an answer of an agent, as when a proxy cuts it or the connection is lost. */
+  get isCut(): boolean {
+    return CUT.has(this.answer.code) && this.answer.reason === undefined;
+  }
+
+  /** Whether the agent refused the call because it is cut off or has not joined. */
+  get isStale(): boolean {
+    return this.answer.reason === "STALE";
   }
 
   /** Whether another agent, or the same one a little later, may serve the call. */

@@ -10,7 +10,7 @@ export interface Logger {
   debug(message: string): void;
   /** Another agent keeps a session alive from now on. */
   info(message: string): void;
-  /** A session was lost, or a release at the end of a block failed. */
+  /** An endpoint began to give stale data, a session was lost, or a release at the end of a block failed. */
   warn(message: string): void;
   /** A callback of the program threw an error. */
   error(message: string): void;

@@ -36,6 +36,16 @@ export interface Level {
   readonly at?: string | undefined;
 }
 
+/** Handling of agents that are cut off or have not joined. */
+export interface Staleness {
+  /**
+   * Whether to refuse stale data also when no agent is current. Calls then fail with {@link Unavailable} and the reason
+   * `STALE`, and watches reconnect until they give up. Default: no; the client prefers a current agent, and otherwise
+   * uses a stale one.
+   */
+  readonly requireQuorum?: boolean | undefined;
+}
+
 /** Logging, metrics and tracing. */
 export interface Hooks {
   /** Gets messages about failover, lost sessions and errors of callbacks. Default: none. */
@@ -53,19 +63,22 @@ export interface Settings {
   readonly callTimeoutMs: number;
   readonly attemptTimeoutMs: number | undefined;
   readonly rounds: number;
+  readonly requireQuorum: boolean;
   readonly log: Logger;
 }
 
-export function settings(endpoints: readonly string[], options: CallTimes & Hooks): Settings {
+export function settings(endpoints: readonly string[], options: CallTimes & Staleness & Hooks): Settings {
   checkHooks(options);
   within("number of endpoints", endpoints.length, 1, MOST_ENDPOINTS);
-  const { attemptTimeoutMs } = options;
+  const { attemptTimeoutMs, requireQuorum = false } = options;
+  if (typeof requireQuorum !== "boolean") throw wrong("requireQuorum", requireQuorum, "true or false");
   if (attemptTimeoutMs !== undefined) within("attemptTimeoutMs", attemptTimeoutMs, 10, HOUR_MS);
   return {
     endpoints,
     callTimeoutMs: within("callTimeoutMs", options.callTimeoutMs ?? 5000, 10, HOUR_MS),
     attemptTimeoutMs,
     rounds: within("rounds", options.rounds ?? 3, 1, 100),
+    requireQuorum,
     log: safe(options.logger),
   };
 }

@@ -9,12 +9,14 @@
 import { ConnectionLost, DeadlineExceeded, type Tried, Unavailable } from "./errors.js";
 import type { Failure } from "./failure.js";
 import { type Settings, share } from "./options.js";
-import { Rotation } from "./rotation.js";
+import { Route, SEARCH_MS } from "./route.js";
 
 /** Maximum timeout of gRPC, which has eight digits. */
 const LONGEST_MS = 99_999_999;
-/** After a stream that lasted this long, the next attempt follows without a pause. */
+/** After a stream or an attempt that lasted this long, the next attempt follows without a pause. */
 export const GOOD_AFTER_MS = 2000;
+/** An attempt that ends less than this before its timeout has timed out. Timers are not exact. */
+const TIMER_SLACK_MS = 100;
 
 /** The next attempt. */
 export interface Attempt {
@@ -24,6 +26,8 @@ export interface Attempt {
   readonly pauseMs: number;
   /** Maximum time for the attempt, in milliseconds; `undefined` for no limit. */
   readonly timeoutMs: number | undefined;
+  /** Whether an agent that is cut off is to refuse the attempt. */
+  readonly requireQuorum: boolean;
 }
 
 /** Limits of a call. */
@@ -40,18 +44,20 @@ export interface Terms {
 
 /** The attempts of a call that starts now. */
 export class Plan {
+  readonly route: Route;
   readonly #settings: Settings;
-  readonly #rotation: Rotation;
   readonly #limitMs: number | undefined;
   readonly #end: number;
   readonly #shareMs: number;
   readonly #repeat: boolean;
   readonly #isPatient: boolean;
   readonly #tried = new Map<string, Tried>();
+  /** The start of the last attempt, and the time that it had. */
+  #attempt = { start: Infinity, timeoutMs: Infinity };
 
   constructor(settings: Settings, first: number, terms: Terms) {
     this.#settings = settings;
-    this.#rotation = new Rotation(settings.endpoints.length, first);
+    this.route = new Route(settings.endpoints.length, first, settings.requireQuorum);
     this.#limitMs = terms.limitMs;
     this.#end = performance.now() + (terms.limitMs ?? Infinity);
     this.#shareMs = terms.limitMs !== undefined && (terms.share ?? true) ? share(settings, terms.limitMs) : Infinity;
@@ -66,9 +72,11 @@ export class Plan {
    * @throws DeadlineExceeded - The deadline has passed.
    */
   step(): Attempt {
-    const { index, pauseMs, roundsDone } = this.#rotation.step();
-    if (this.#limitMs === undefined) return { index, pauseMs, timeoutMs: undefined };
-    const left = this.#end - performance.now() - pauseMs;
+    const { index, pauseMs, roundsDone, requireQuorum } = this.route.step();
+    const start = performance.now() + pauseMs;
+    const left = this.#end - start;
+    this.#attempt = { start, timeoutMs: Math.min(left, this.#shareMs) };
+    if (this.#limitMs === undefined) return { index, pauseMs, timeoutMs: undefined, requireQuorum };
     const tried = [...this.#tried.values()];
     const isSilent = tried.some((one) => one.silent);
     // A call that waits for other sessions also waits for an agent that does not respond for a while.
@@ -78,19 +86,34 @@ export class Plan {
       }
       throw new Unavailable(tried);
     }
-    return { index, pauseMs, timeoutMs: Math.ceil(Math.min(left, this.#shareMs, LONGEST_MS)) };
+    return { index, pauseMs, timeoutMs: Math.ceil(Math.min(this.#attempt.timeoutMs, LONGEST_MS)), requireQuorum };
+  }
+
+  /** Maximum time for a search for a current agent, in milliseconds. Half of the time is kept for the fallback. */
+  get searchMs(): number {
+    return Math.max(1, Math.floor(Math.min(SEARCH_MS, (this.#end - performance.now()) / 2)));
   }
 
   /**
-   * Records a failed attempt.
+   * Records a failed attempt. Returns whether to search for a current agent before the next one.
    *
    * @throws Refused - Every other endpoint would answer the same.
    * @throws ConnectionLost - The call is not safe to repeat, and may have been carried out.
    */
-  failed(failure: Failure): void {
-    if (!failure.mayPass) throw failure.refused();
+  failed(failure: Failure): boolean {
+    if (!(failure.mayPass || (this.#repeat && failure.isCut))) throw failure.refused();
     if (!this.#repeat && failure.wasSent) throw new ConnectionLost(failure.tried());
-    this.#tried.set(failure.answer.endpoint, failure.tried());
+    if (this.#isIdleCut(failure)) this.route.resetRounds();
+    const { search, counts } = this.route.failed(failure);
+    if (counts) this.#tried.set(failure.answer.endpoint, failure.tried());
+    return search;
+  }
+
+  /** Whether the attempt was cut after a while and before its own timeout, as by the idle timeout of a proxy. */
+  #isIdleCut(failure: Failure): boolean {
+    const lastedMs = performance.now() - this.#attempt.start;
+    const hasTimedOut = lastedMs >= this.#attempt.timeoutMs - TIMER_SLACK_MS;
+    return failure.isCut && failure.wasSent && lastedMs >= GOOD_AFTER_MS && !hasTimedOut;
   }
 }
 
@@ -98,15 +121,15 @@ export class Plan {
 export class Resume {
   /** The position after the last message; empty at first. */
   cursor: string;
-  readonly #rotation: Rotation;
+  readonly route: Route;
   readonly #giveUpAfterMs: number;
   readonly #tried = new Map<string, Tried>();
   #cutOff = performance.now();
   #opened = 0;
 
-  constructor(endpoints: number, first: number, cursor: string, giveUpAfterMs = Infinity) {
+  constructor(endpoints: number, first: number, cursor: string, giveUpAfterMs = Infinity, requireQuorum = false) {
     this.cursor = cursor;
-    this.#rotation = new Rotation(endpoints, first);
+    this.route = new Route(endpoints, first, requireQuorum);
     this.#giveUpAfterMs = giveUpAfterMs;
   }
 
@@ -116,11 +139,11 @@ export class Resume {
    * @throws Unavailable - No message has come for the maximum time.
    */
   step(): Attempt {
-    const { index, pauseMs } = this.#rotation.step();
-    if (this.#tried.size > 0 && performance.now() + pauseMs >= this.#cutOff + this.#giveUpAfterMs) {
+    const { index, pauseMs, isMove, requireQuorum } = this.route.step();
+    if (!isMove && this.#tried.size > 0 && performance.now() + pauseMs >= this.#cutOff + this.#giveUpAfterMs) {
       throw new Unavailable([...this.#tried.values()]);
     }
-    return { index, pauseMs, timeoutMs: undefined };
+    return { index, pauseMs, timeoutMs: undefined, requireQuorum };
   }
 
   /** Records that a stream is being opened. */
@@ -131,24 +154,28 @@ export class Resume {
   /** Records a message. `cursor` is empty if the message has none. */
   received(cursor: string): void {
     this.#tried.clear();
+    this.route.resetRefusals();
     if (cursor) this.cursor = cursor;
   }
 
   /**
-   * Records that a stream failed, or could not be opened.
+   * Records that a stream failed, or could not be opened. Returns whether to search for a current agent.
    *
    * @throws Refused - Every other endpoint would answer the same.
    */
-  failed(failure: Failure): void {
+  failed(failure: Failure): boolean {
     if (failure.isFinal) throw failure.refused();
-    this.ended(failure.tried());
+    const { search, counts } = this.route.failed(failure);
+    if (counts) this.ended(failure.tried());
+    return search;
   }
 
   /** Records that an agent ended the stream without an error. */
   ended(tried: Tried): void {
     const now = performance.now();
     if (this.#tried.size === 0) this.#cutOff = now;
-    if (now - this.#opened >= GOOD_AFTER_MS) this.#rotation.reset();
+    if (now - this.#opened >= GOOD_AFTER_MS) this.route.resetRounds();
+    this.route.endFallback();
     this.#tried.set(tried.endpoint, tried);
   }
 }

@@ -8,11 +8,16 @@ import { object, signal } from "./checks.js";
 import { ClientClosed } from "./errors.js";
 import { Failure } from "./failure.js";
 import { limit, type Settings } from "./options.js";
-import { Plan, type Terms } from "./plan.js";
+import { type Attempt, Plan, type Terms } from "./plan.js";
+import { type Route, SEARCH_MS } from "./route.js";
 import { type Scope, Scopes } from "./scope.js";
 import { whileResponsive } from "./silence.js";
-import { type Channel, type Invoke, Stubs } from "./stubs.js";
+import { findCurrent, MOVED, observed, staleOf } from "./stale.js";
+import { type Channel, type How, type Invoke, Stubs } from "./stubs.js";
 import { pause, SILENT } from "./wait.js";
+
+/** Makes one attempt of a call. */
+type Send<T> = (attempt: Attempt, how: How, route: Route) => Promise<T>;
 
 /** The endpoints of a client, in the order in which calls try them. */
 export class Pool {
@@ -21,12 +26,18 @@ export class Pool {
   /** The endpoint that answered last. */
   preferred = 0;
   readonly #channels: readonly Channel[];
+  readonly #requiringQuorum: readonly Stubs[];
+  /** The endpoints whose last data was stale. */
+  readonly #stale = new Set<string>();
   readonly #underWay = new Scopes();
 
   constructor(settings: Settings, channels: readonly Channel[]) {
     this.settings = settings;
     this.#channels = channels;
-    this.stubs = channels.map((channel) => new Stubs(channel));
+    const stubs = (requireQuorum: boolean) =>
+      channels.map((one) => new Stubs(observed(one, requireQuorum, (message) => this.observe(one.endpoint, message))));
+    this.stubs = stubs(false);
+    this.#requiringQuorum = stubs(true);
   }
 
   get closed(): boolean {
@@ -34,30 +45,35 @@ export class Pool {
   }
 
   /** Makes a call at one endpoint after the other, until one answers, the time is over, or the signal is aborted. */
-  async call<T>(invoke: Invoke<T>, terms: Terms, signal?: AbortSignal): Promise<T> {
+  call<T>(invoke: Invoke<T>, terms: Terms, signal?: AbortSignal): Promise<T> {
+    return this.#call(({ index, requireQuorum }, how) => invoke(this.at(index, requireQuorum), how), terms, signal);
+  }
+
+  async #call<T>(send: Send<T>, terms: Terms, signal?: AbortSignal): Promise<T> {
     if (terms.limitMs !== undefined) limit(terms.limitMs);
     const scope = this.open(signal);
     try {
-      return await this.#call(invoke, new Plan(this.settings, this.preferred, terms), scope.signal);
+      return await this.#follow(send, new Plan(this.settings, this.preferred, terms), scope.signal);
     } finally {
       scope.close();
     }
   }
 
-  async #call<T>(invoke: Invoke<T>, plan: Plan, signal: AbortSignal): Promise<T> {
+  async #follow<T>(send: Send<T>, plan: Plan, signal: AbortSignal): Promise<T> {
     for (;;) {
-      const { index, pauseMs, timeoutMs } = plan.step();
+      const attempt = plan.step();
+      const { index, pauseMs, timeoutMs } = attempt;
       await pause(pauseMs, signal);
-      const stubs = this.at(index);
       try {
-        const answer = await invoke(stubs, timeoutMs === undefined ? { signal } : { signal, timeoutMs });
+        const answer = await send(attempt, timeoutMs === undefined ? { signal } : { signal, timeoutMs }, plan.route);
         this.preferred = index;
         return answer;
       } catch (error) {
         signal.throwIfAborted();
-        const failure = Failure.of(stubs.endpoint, error);
+        if (error === MOVED) continue;
+        const failure = Failure.of(this.at(index).endpoint, error);
         this.settings.log.debug(`a call failed at ${failure.shown}`);
-        plan.failed(failure);
+        if (plan.failed(failure)) await this.search(index, plan.route, signal, plan.searchMs);
       }
     }
   }
@@ -67,27 +83,58 @@ export class Pool {
     return this.call(invoke, { limitMs: this.settings.callTimeoutMs });
   }
 
-  /** Makes a call that is safe to repeat and waits for other sessions. It moves on when its agent stops responding. */
+  /**
+   * Makes a call that is safe to repeat and waits for other sessions. It moves on when its agent stops responding, or
+   * is stale while another one is current.
+   */
   wait<T>(invoke: Invoke<T>, limitMs?: number, signal?: AbortSignal): Promise<T> {
-    const patient: Invoke<T> = async (stubs, how) => {
+    const patient: Send<T> = async ({ index, requireQuorum }, how, route) => {
       const scope = this.open(how.signal);
       try {
-        return await whileResponsive(stubs, scope, invoke(stubs, { ...how, signal: scope.signal }));
+        const work = invoke(this.at(index, requireQuorum), { ...how, signal: scope.signal });
+        return await whileResponsive(this.at(index), scope, work, () => void this.leaveStale(index, route, scope));
+      } catch (error) {
+        throw scope.signal.reason === MOVED ? MOVED : error;
       } finally {
-        if (scope.signal.reason === SILENT) this.#avoid(stubs);
+        if (scope.signal.reason === SILENT) this.#avoid(index);
         scope.close();
       }
     };
-    return this.call(patient, { limitMs, share: false }, signal);
+    return this.#call(patient, { limitMs, share: false }, signal);
   }
 
   /** Lets later calls start at another endpoint. */
-  #avoid(stubs: Stubs): void {
-    if (this.stubs[this.preferred] === stubs) this.preferred = (this.preferred + 1) % this.stubs.length;
+  #avoid(index: number): void {
+    if (this.preferred === index) this.preferred = (index + 1) % this.stubs.length;
   }
 
-  at(index: number): Stubs {
-    const stubs = this.stubs[index];
+  /** Searches for a current agent in place of a stale one, and moves the route there. Returns whether there is one. */
+  async search(stale: number, route: Route, signal: AbortSignal, timeoutMs = SEARCH_MS): Promise<boolean> {
+    if (signal.aborted || this.closed) return false;
+    const found = await findCurrent(this.stubs, stale, timeoutMs, this.open(signal));
+    if (found === undefined || signal.aborted) return false;
+    this.preferred = found;
+    route.moveTo(found);
+    return true;
+  }
+
+  /** Closes the scope of a stream or a waiting call with `MOVED`, if it has fallen back and another agent is current. */
+  async leaveStale(stale: number, route: Route, scope: Scope): Promise<void> {
+    if (route.sawStale() && (await this.search(stale, route, scope.signal))) scope.close(MOVED);
+  }
+
+  /** Records whether a message of an endpoint is stale, and warns when that begins. */
+  observe(endpoint: string, message: object): void {
+    const isStale = staleOf(message);
+    if (isStale === false) this.#stale.delete(endpoint);
+    if (!isStale || this.#stale.has(endpoint)) return;
+    this.#stale.add(endpoint);
+    this.settings.log.warn(`${endpoint} gives stale data: its agent is cut off or has not joined`);
+  }
+
+  /** Returns the generated clients of an endpoint. With `requireQuorum`, a stale agent refuses their calls. */
+  at(index: number, requireQuorum = false): Stubs {
+    const stubs = (requireQuorum ? this.#requiringQuorum : this.stubs)[index];
     if (!stubs) throw new RangeError(`there is no endpoint ${index}`);
     return stubs;
   }

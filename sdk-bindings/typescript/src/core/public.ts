@@ -24,7 +24,7 @@ export {
   type Token,
   type Value,
 } from "./messages.js";
-export type { CallTimes, Hooks } from "./options.js";
+export type { CallTimes, Hooks, Staleness } from "./options.js";
 export type { WaitOptions } from "./pool.js";
 export {
   Barriers,

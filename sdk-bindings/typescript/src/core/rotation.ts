@@ -45,6 +45,11 @@ export class Rotation {
     return { index, pauseMs, roundsDone };
   }
 
+  /** Continues the round at the endpoint after this one. */
+  continueAfter(index: number): void {
+    this.#next = (index + 1) % this.#endpoints;
+  }
+
   /** Starts again without a pause, at the endpoint after the last one. */
   reset(): void {
     this.#attempts = 0;

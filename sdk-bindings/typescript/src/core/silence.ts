@@ -18,11 +18,12 @@ const PROBE_MS = 1000;
 
 /**
  * Waits for a call at an agent. When the agent does not respond for 2 s, closes the scope, which cancels the call, and
- * throws a deadline error. There is no probe in the first second.
+ * throws a deadline error. There is no probe in the first second. Calls `onStale` whenever a probe shows that the agent
+ * is stale.
  */
-export async function whileResponsive<T>(stubs: Stubs, scope: Scope, work: Promise<T>): Promise<T> {
+export async function whileResponsive<T>(stubs: Stubs, scope: Scope, work: Promise<T>, onStale = () => {}): Promise<T> {
   const done = new AbortController();
-  void watch(stubs, scope, done.signal);
+  void watch(stubs, scope, done.signal, onStale);
   try {
     return await work;
   } catch (error) {
@@ -33,27 +34,35 @@ export async function whileResponsive<T>(stubs: Stubs, scope: Scope, work: Promi
   }
 }
 
-async function watch(stubs: Stubs, scope: Scope, signal: AbortSignal): Promise<void> {
+async function watch(stubs: Stubs, scope: Scope, signal: AbortSignal, onStale: () => void): Promise<void> {
   try {
-    do await pause(PROBE_MS, signal);
-    while (await answers(stubs));
-    if (!signal.aborted) scope.close(SILENT);
+    for (;;) {
+      await pause(PROBE_MS, signal);
+      const state = await probe(stubs);
+      signal.throwIfAborted();
+      if (state === "silent") return scope.close(SILENT);
+      if (state === "stale") onStale();
+    }
   } catch {
     // The call has ended.
   }
 }
 
-/** The last probe of each agent. All calls that wait there share its result. */
-const asked = new WeakMap<Stubs, { readonly at: number; readonly answer: Promise<boolean> }>();
+/** The result of a probe. */
+type AgentState = "responsive" | "stale" | "silent";
 
-/** Returns whether an agent responds. */
-function answers(stubs: Stubs): Promise<boolean> {
+/** The last probe of each agent. All calls that wait there share its result. */
+const asked = new WeakMap<Stubs, { readonly at: number; readonly answer: Promise<AgentState> }>();
+
+/** Returns whether an agent responds, and whether it is stale. */
+function probe(stubs: Stubs): Promise<AgentState> {
   const last = asked.get(stubs);
   if (last && performance.now() - last.at < PROBE_MS) return last.answer;
   const answer = stubs.quorum.getQuorum({}, { timeoutMs: PROBE_MS }).then(
-    () => true,
+    ({ header }): AgentState => (header?.stale ? "stale" : "responsive"),
     // A refusal is a response, too. If the connection is lost, the waiting call fails by itself.
-    (error) => !(error instanceof ConnectError && Failure.of(stubs.endpoint, error).isSilence),
+    (error): AgentState =>
+      error instanceof ConnectError && Failure.of(stubs.endpoint, error).isSilence ? "silent" : "responsive",
   );
   asked.set(stubs, { at: performance.now(), answer });
   return answer;

@@ -8,6 +8,7 @@ import { Failure } from "./failure.js";
 import { Resume } from "./plan.js";
 import type { Pool } from "./pool.js";
 import type { Scope } from "./scope.js";
+import { MOVED, staleOf } from "./stale.js";
 import type { How, Stubs } from "./stubs.js";
 import { pause, SILENT, Watchdog } from "./wait.js";
 
@@ -48,6 +49,9 @@ interface Stream<M> {
  * mean that changes are missing, and that the snapshot replaces them. `ACCESS_CHANGED` replaces the state, too: the
  * client may now see other paths. The watch returns all of these messages.
  *
+ * A watch leaves an agent that is cut off when another one is current. Otherwise it stays, and {@link Watch.stale} is
+ * `true`. Watches of membership and quorum always stay, because they report the loss.
+ *
  * The watch fails only if every agent would answer the same, such as {@link BadCursor}, when its signal is aborted,
  * when the client is closed ({@link ClientClosed}), or with {@link Unavailable} if `giveUpAfterMs` is set. A slow
  * reader is held back by flow control, and gets a `LAGGED` snapshot if it falls too far behind. Close the watch, use it
@@ -61,6 +65,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   #stream: Stream<M> | undefined;
   #scope: Scope | undefined;
   #closed = false;
+  #stale = false;
   #last: Promise<unknown> = Promise.resolve();
 
   /** @internal */
@@ -69,7 +74,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     this.#openStream = openStream;
     this.#signal = options.signal;
     const { cursor = "", giveUpAfterMs } = options;
-    this.#resume = new Resume(pool.stubs.length, pool.preferred, cursor, giveUpAfterMs);
+    this.#resume = new Resume(pool.stubs.length, pool.preferred, cursor, giveUpAfterMs, pool.settings.requireQuorum);
   }
 
   /** The position after the last message. Another watch, also in another process, can resume there. Empty at first. */
@@ -80,6 +85,11 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   /** The endpoint that sends the messages; `undefined` while the watch connects. */
   get endpoint(): string | undefined {
     return this.#stream?.endpoint;
+  }
+
+  /** Whether the last message, bookmarks included, came from an agent that is cut off or has not joined. */
+  get stale(): boolean {
+    return this.#stale;
   }
 
   /** Returns the watch itself, so that only one loop can read it. */
@@ -125,6 +135,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
    */
   async #read(): Promise<M | undefined> {
     try {
+      if (this.#stream?.scope.signal.reason === MOVED) this.#drop();
       const stream = this.#stream ?? (await this.#open());
       const message = await this.#receive(stream);
       if (message) return message;
@@ -144,17 +155,23 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     } catch (error) {
       if (scope.signal.reason === SILENT) {
         this.#resume.ended({ endpoint, what: "silent", silent: true });
-      } else {
+      } else if (scope.signal.reason !== MOVED) {
         scope.signal.throwIfAborted();
-        this.#resume.failed(Failure.of(endpoint, error));
+        watchdog.close();
+        const { route } = this.#resume;
+        if (this.#resume.failed(Failure.of(endpoint, error))) await this.#pool.search(index, route, scope.signal);
       }
       return undefined;
     }
+    if (scope.signal.reason === MOVED) return undefined;
     if (read.done) {
       this.#resume.ended({ endpoint, what: "the stream was ended", silent: false });
       return undefined;
     }
-    this.#pool.preferred = index;
+    this.#stale = staleOf(read.value) ?? false;
+    this.#pool.observe(endpoint, read.value);
+    if (this.#stale) void this.#pool.leaveStale(index, this.#resume.route, scope);
+    else this.#pool.preferred = index;
     this.#resume.received("cursor" in read.value ? String(read.value.cursor) : "");
     return read.value;
   }
@@ -162,9 +179,9 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   async #open(): Promise<Stream<M>> {
     const scope = this.#pool.open(this.#signal);
     this.#scope = scope;
-    const { index, pauseMs } = this.#resume.step();
+    const { index, pauseMs, requireQuorum } = this.#resume.step();
     await pause(pauseMs, scope.signal);
-    const stubs = this.#pool.at(index);
+    const stubs = this.#pool.at(index, requireQuorum);
     const messages = this.#openStream(stubs, this.cursor, { signal: scope.signal })[Symbol.asyncIterator]();
     this.#resume.opened();
     const watchdog = new Watchdog(IDLE_MS, () => scope.close(SILENT));

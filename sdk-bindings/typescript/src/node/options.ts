@@ -8,7 +8,7 @@ import { isIPv6 } from "node:net";
 import type { Interceptor } from "@connectrpc/connect";
 import { wrong } from "../core/checks.js";
 import { OptionsError } from "../core/errors.js";
-import { type CallTimes, type Hooks, intercepting, type Level, within } from "../core/options.js";
+import { type CallTimes, type Hooks, intercepting, type Level, type Staleness, within } from "../core/options.js";
 import { loadKey } from "./key.js";
 
 /** Certificates for TLS. All files are in PEM format, and are read when the client is made. */
@@ -24,7 +24,7 @@ export interface TlsOptions {
 }
 
 /** Options of a client. Times are in milliseconds. A value that is out of range throws {@link OptionsError}. */
-export interface ClientOptions extends Level, CallTimes, Hooks {
+export interface ClientOptions extends Level, CallTimes, Staleness, Hooks {
   /**
    * API addresses of 1 to 64 agents, as `host:port`, `[v6]:port` or `unix:/path`. The client uses the first one that
    * answers. When that one fails, it uses the next one.

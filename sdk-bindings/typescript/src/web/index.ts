@@ -11,7 +11,7 @@ import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { ClientBase } from "../core/client.js";
 import { NotSupported, OptionsError } from "../core/errors.js";
 import { bearer } from "../core/key.js";
-import { type CallTimes, type Hooks, intercepting, type Level, settings } from "../core/options.js";
+import { type CallTimes, type Hooks, intercepting, type Level, type Staleness, settings } from "../core/options.js";
 import { Pool } from "../core/pool.js";
 import type { Session } from "../core/session.js";
 import type { Channel } from "../core/stubs.js";
@@ -19,7 +19,7 @@ import type { Channel } from "../core/stubs.js";
 export * from "../core/public.js";
 
 /** Options of a client. Times are in milliseconds. A value that is out of range throws {@link OptionsError}. */
-export interface ClientOptions extends Level, CallTimes, Hooks {
+export interface ClientOptions extends Level, CallTimes, Staleness, Hooks {
   /**
    * 1 to 64 URLs of agents, such as `http://host:7401`, or of proxies in front of them. The client uses the first one
    * that answers. When that one fails, it uses the next one. Default: the origin of the page.

@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/barrier.proto.
  */
 export const file_quorate_v1_barrier: GenFile = /*@__PURE__*/
-  fileDesc("ChhxdW9yYXRlL3YxL2JhcnJpZXIucHJvdG8SCnF1b3JhdGUudjEihgIKC0JhcnJpZXJQbGFuEg8KBWNvdW50GAEgASgNSAASLAoHbWVtYmVycxgCIAEoCzIZLnF1b3JhdGUudjEuTWVtYmVyUGFydGllc0gAEikKBWdyb3VwGAMgASgLMhgucXVvcmF0ZS52MS5Hcm91cFBhcnRpZXNIABIRCglpc19kb3VibGUYBCABKAgSLgoJZGVwYXJ0dXJlGAUgASgOMhsucXVvcmF0ZS52MS5EZXBhcnR1cmVQb2xpY3kSKwoIZGVhZGxpbmUYBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKc3RheXNfb3BlbhgHIAEoCEIJCgdwYXJ0aWVzInUKDU1lbWJlclBhcnRpZXMSNQoGbGFiZWxzGAEgAygLMiUucXVvcmF0ZS52MS5NZW1iZXJQYXJ0aWVzLkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiKwoMR3JvdXBQYXJ0aWVzEgwKBG5hbWUYASABKAkSDQoFbGVhc3QYAiABKA0ixwIKB0JhcnJpZXISDAoEcGF0aBgBIAEoCRIlCgRwbGFuGAIgASgLMhcucXVvcmF0ZS52MS5CYXJyaWVyUGxhbhISCgpnZW5lcmF0aW9uGAMgASgEEg4KBmluc2lkZRgEIAEoCBIbChNhcnJpdmVkX3Nlc3Npb25faWRzGAUgAygJEhsKE2xlYXZpbmdfc2Vzc2lvbl9pZHMYBiADKAkSDwoHbWlzc2luZxgHIAEoDRIVCg1taXNzaW5nX25vZGVzGAggAygJEhsKE21pc3Npbmdfc2Vzc2lvbl9pZHMYCSADKAkSKAoEcGFzdBgKIAMoCzIaLnF1b3JhdGUudjEuUGFzdEdlbmVyYXRpb24SDAoEb3BlbhgLIAEoCBIVCg1hcnJpdmVkX2NvdW50GAwgASgNEhUKDWxlYXZpbmdfY291bnQYDSABKA0iRgoOUGFzdEdlbmVyYXRpb24SEgoKZ2VuZXJhdGlvbhgBIAEoBBIQCghyZWxlYXNlZBgCIAEoCBIOCgZicm9rZW4YAyABKAkimAEKE0VudGVyQmFycmllclJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoCRIMCgRwYXRoGAIgASgJEiUKBHBsYW4YAyABKAsyFy5xdW9yYXRlLnYxLkJhcnJpZXJQbGFuEhIKCnJlcXVlc3RfaWQYBCABKAkSEwoLcGFydGljaXBhbnQYBSABKAkSEgoKZ2VuZXJhdGlvbhgGIAEoBCJWChRFbnRlckJhcnJpZXJSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhIKCmdlbmVyYXRpb24YAiABKAQiSAoTTGVhdmVCYXJyaWVyUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgJEgwKBHBhdGgYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSJWChRMZWF2ZUJhcnJpZXJSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhIKCmdlbmVyYXRpb24YAiABKAQiIQoRR2V0QmFycmllclJlcXVlc3QSDAoEcGF0aBgBIAEoCSJmChJHZXRCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIkCgdiYXJyaWVyGAIgASgLMhMucXVvcmF0ZS52MS5CYXJyaWVyIkwKE0xpc3RCYXJyaWVyc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoDRISCgpwYWdlX3Rva2VuGAMgASgJIoIBChRMaXN0QmFycmllcnNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKCGJhcnJpZXJzGAIgAygLMhMucXVvcmF0ZS52MS5CYXJyaWVyEhcKD25leHRfcGFnZV90b2tlbhgDIAEoCSIjChNXYXRjaEJhcnJpZXJSZXF1ZXN0EgwKBHBhdGgYASABKAkizAEKFFdhdGNoQmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJgoHYmFycmllchgCIAEoCzITLnF1b3JhdGUudjEuQmFycmllckgAEisKCm5vX2JhcnJpZXIYAyABKAsyFS5xdW9yYXRlLnYxLk5vQmFycmllckgAEigKCGJvb2ttYXJrGAQgASgLMhQucXVvcmF0ZS52MS5Cb29rbWFya0gAQgkKB21lc3NhZ2UiCwoJTm9CYXJyaWVyIlgKE0Fib3J0QmFycmllclJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoCRIMCgRwYXRoGAIgASgJEg4KBnJlYXNvbhgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIlYKFEFib3J0QmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEgoKZ2VuZXJhdGlvbhgCIAEoBCqHAQoPRGVwYXJ0dXJlUG9saWN5EiAKHERFUEFSVFVSRV9QT0xJQ1lfVU5TUEVDSUZJRUQQABIaChZERVBBUlRVUkVfUE9MSUNZX0FCT1JUEAESGQoVREVQQVJUVVJFX1BPTElDWV9XQUlUEAISGwoXREVQQVJUVVJFX1BPTElDWV9TSFJJTksQAzKiBAoOQmFycmllclNlcnZpY2USVwoMRW50ZXJCYXJyaWVyEh8ucXVvcmF0ZS52MS5FbnRlckJhcnJpZXJSZXF1ZXN0GiAucXVvcmF0ZS52MS5FbnRlckJhcnJpZXJSZXNwb25zZSIE6OAYBBJXCgxMZWF2ZUJhcnJpZXISHy5xdW9yYXRlLnYxLkxlYXZlQmFycmllclJlcXVlc3QaIC5xdW9yYXRlLnYxLkxlYXZlQmFycmllclJlc3BvbnNlIgTo4BgCElEKCkdldEJhcnJpZXISHS5xdW9yYXRlLnYxLkdldEJhcnJpZXJSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5HZXRCYXJyaWVyUmVzcG9uc2UiBOjgGAMSVwoMTGlzdEJhcnJpZXJzEh8ucXVvcmF0ZS52MS5MaXN0QmFycmllcnNSZXF1ZXN0GiAucXVvcmF0ZS52MS5MaXN0QmFycmllcnNSZXNwb25zZSIE6OAYAxJZCgxXYXRjaEJhcnJpZXISHy5xdW9yYXRlLnYxLldhdGNoQmFycmllclJlcXVlc3QaIC5xdW9yYXRlLnYxLldhdGNoQmFycmllclJlc3BvbnNlIgTo4BgDMAESVwoMQWJvcnRCYXJyaWVyEh8ucXVvcmF0ZS52MS5BYm9ydEJhcnJpZXJSZXF1ZXN0GiAucXVvcmF0ZS52MS5BYm9ydEJhcnJpZXJSZXNwb25zZSIE6OAYBEKYAQoNaW8ucXVvcmF0ZS52MUIMQmFycmllclByb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FYWKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx4gIWUXVvcmF0ZVxWMVxHUEJNZXRhZGF0YeoCC1F1b3JhdGU6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_rights]);
+  fileDesc("ChhxdW9yYXRlL3YxL2JhcnJpZXIucHJvdG8SCnF1b3JhdGUudjEihgIKC0JhcnJpZXJQbGFuEg8KBWNvdW50GAEgASgNSAASLAoHbWVtYmVycxgCIAEoCzIZLnF1b3JhdGUudjEuTWVtYmVyUGFydGllc0gAEikKBWdyb3VwGAMgASgLMhgucXVvcmF0ZS52MS5Hcm91cFBhcnRpZXNIABIRCglpc19kb3VibGUYBCABKAgSLgoJZGVwYXJ0dXJlGAUgASgOMhsucXVvcmF0ZS52MS5EZXBhcnR1cmVQb2xpY3kSKwoIZGVhZGxpbmUYBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKc3RheXNfb3BlbhgHIAEoCEIJCgdwYXJ0aWVzInUKDU1lbWJlclBhcnRpZXMSNQoGbGFiZWxzGAEgAygLMiUucXVvcmF0ZS52MS5NZW1iZXJQYXJ0aWVzLkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiKwoMR3JvdXBQYXJ0aWVzEgwKBG5hbWUYASABKAkSDQoFbGVhc3QYAiABKA0ixwIKB0JhcnJpZXISDAoEcGF0aBgBIAEoCRIlCgRwbGFuGAIgASgLMhcucXVvcmF0ZS52MS5CYXJyaWVyUGxhbhISCgpnZW5lcmF0aW9uGAMgASgEEg4KBmluc2lkZRgEIAEoCBIbChNhcnJpdmVkX3Nlc3Npb25faWRzGAUgAygJEhsKE2xlYXZpbmdfc2Vzc2lvbl9pZHMYBiADKAkSDwoHbWlzc2luZxgHIAEoDRIVCg1taXNzaW5nX25vZGVzGAggAygJEhsKE21pc3Npbmdfc2Vzc2lvbl9pZHMYCSADKAkSKAoEcGFzdBgKIAMoCzIaLnF1b3JhdGUudjEuUGFzdEdlbmVyYXRpb24SDAoEb3BlbhgLIAEoCBIVCg1hcnJpdmVkX2NvdW50GAwgASgNEhUKDWxlYXZpbmdfY291bnQYDSABKA0iRgoOUGFzdEdlbmVyYXRpb24SEgoKZ2VuZXJhdGlvbhgBIAEoBBIQCghyZWxlYXNlZBgCIAEoCBIOCgZicm9rZW4YAyABKAkimAEKE0VudGVyQmFycmllclJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoCRIMCgRwYXRoGAIgASgJEiUKBHBsYW4YAyABKAsyFy5xdW9yYXRlLnYxLkJhcnJpZXJQbGFuEhIKCnJlcXVlc3RfaWQYBCABKAkSEwoLcGFydGljaXBhbnQYBSABKAkSEgoKZ2VuZXJhdGlvbhgGIAEoBCJWChRFbnRlckJhcnJpZXJSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhIKCmdlbmVyYXRpb24YAiABKAQiXQoTQXdhaXRCYXJyaWVyUmVxdWVzdBIuCgVlbnRlchgBIAEoCzIfLnF1b3JhdGUudjEuRW50ZXJCYXJyaWVyUmVxdWVzdBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCKkAQoUQXdhaXRCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIoCghib29rbWFyaxgCIAEoCzIULnF1b3JhdGUudjEuQm9va21hcmtIABIrCgZwYXNzZWQYAyABKAsyGS5xdW9yYXRlLnYxLkJhcnJpZXJQYXNzZWRIAEIJCgdtZXNzYWdlIiMKDUJhcnJpZXJQYXNzZWQSEgoKZ2VuZXJhdGlvbhgBIAEoBCJIChNMZWF2ZUJhcnJpZXJSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSDAoEcGF0aBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIlYKFExlYXZlQmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEgoKZ2VuZXJhdGlvbhgCIAEoBCI5ChFHZXRCYXJyaWVyUmVxdWVzdBIMCgRwYXRoGAEgASgJEhYKDnJlcXVpcmVfcXVvcnVtGA8gASgIImYKEkdldEJhcnJpZXJSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiQKB2JhcnJpZXIYAiABKAsyEy5xdW9yYXRlLnYxLkJhcnJpZXIiZAoTTGlzdEJhcnJpZXJzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEQoJcGFnZV9zaXplGAIgASgNEhIKCnBhZ2VfdG9rZW4YAyABKAkSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiggEKFExpc3RCYXJyaWVyc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJQoIYmFycmllcnMYAiADKAsyEy5xdW9yYXRlLnYxLkJhcnJpZXISFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJIjsKE1dhdGNoQmFycmllclJlcXVlc3QSDAoEcGF0aBgBIAEoCRIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCLMAQoUV2F0Y2hCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchImCgdiYXJyaWVyGAIgASgLMhMucXVvcmF0ZS52MS5CYXJyaWVySAASKwoKbm9fYmFycmllchgDIAEoCzIVLnF1b3JhdGUudjEuTm9CYXJyaWVySAASKAoIYm9va21hcmsYBCABKAsyFC5xdW9yYXRlLnYxLkJvb2ttYXJrSABCCQoHbWVzc2FnZSILCglOb0JhcnJpZXIiWAoTQWJvcnRCYXJyaWVyUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgJEgwKBHBhdGgYAiABKAkSDgoGcmVhc29uGAMgASgJEhIKCnJlcXVlc3RfaWQYBCABKAkiVgoUQWJvcnRCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchISCgpnZW5lcmF0aW9uGAIgASgEKocBCg9EZXBhcnR1cmVQb2xpY3kSIAocREVQQVJUVVJFX1BPTElDWV9VTlNQRUNJRklFRBAAEhoKFkRFUEFSVFVSRV9QT0xJQ1lfQUJPUlQQARIZChVERVBBUlRVUkVfUE9MSUNZX1dBSVQQAhIbChdERVBBUlRVUkVfUE9MSUNZX1NIUklOSxADMv0ECg5CYXJyaWVyU2VydmljZRJXCgxFbnRlckJhcnJpZXISHy5xdW9yYXRlLnYxLkVudGVyQmFycmllclJlcXVlc3QaIC5xdW9yYXRlLnYxLkVudGVyQmFycmllclJlc3BvbnNlIgTo4BgEElkKDEF3YWl0QmFycmllchIfLnF1b3JhdGUudjEuQXdhaXRCYXJyaWVyUmVxdWVzdBogLnF1b3JhdGUudjEuQXdhaXRCYXJyaWVyUmVzcG9uc2UiBOjgGAQwARJXCgxMZWF2ZUJhcnJpZXISHy5xdW9yYXRlLnYxLkxlYXZlQmFycmllclJlcXVlc3QaIC5xdW9yYXRlLnYxLkxlYXZlQmFycmllclJlc3BvbnNlIgTo4BgCElEKCkdldEJhcnJpZXISHS5xdW9yYXRlLnYxLkdldEJhcnJpZXJSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5HZXRCYXJyaWVyUmVzcG9uc2UiBOjgGAMSVwoMTGlzdEJhcnJpZXJzEh8ucXVvcmF0ZS52MS5MaXN0QmFycmllcnNSZXF1ZXN0GiAucXVvcmF0ZS52MS5MaXN0QmFycmllcnNSZXNwb25zZSIE6OAYAxJZCgxXYXRjaEJhcnJpZXISHy5xdW9yYXRlLnYxLldhdGNoQmFycmllclJlcXVlc3QaIC5xdW9yYXRlLnYxLldhdGNoQmFycmllclJlc3BvbnNlIgTo4BgDMAESVwoMQWJvcnRCYXJyaWVyEh8ucXVvcmF0ZS52MS5BYm9ydEJhcnJpZXJSZXF1ZXN0GiAucXVvcmF0ZS52MS5BYm9ydEJhcnJpZXJSZXNwb25zZSIE6OAYBEJ/Cg1pby5xdW9yYXRlLnYxQgxCYXJyaWVyUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_rights]);
 
 /**
  * Settings of a barrier. All participants must give the same settings.
@@ -374,6 +374,99 @@ export const EnterBarrierResponseSchema: GenMessage<EnterBarrierResponse> = /*@_
   messageDesc(file_quorate_v1_barrier, 6);
 
 /**
+ * Request message for AwaitBarrier.
+ *
+ * @generated from message quorate.v1.AwaitBarrierRequest
+ */
+export type AwaitBarrierRequest = Message<"quorate.v1.AwaitBarrierRequest"> & {
+  /**
+   * The barrier to enter; required.
+   *
+   * @generated from field: quorate.v1.EnterBarrierRequest enter = 1;
+   */
+  enter?: EnterBarrierRequest | undefined;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined, now or while the call waits.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
+};
+
+/**
+ * Describes the message quorate.v1.AwaitBarrierRequest.
+ * Use `create(AwaitBarrierRequestSchema)` to create a new message.
+ */
+export const AwaitBarrierRequestSchema: GenMessage<AwaitBarrierRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_barrier, 7);
+
+/**
+ * One message of the AwaitBarrier stream.
+ *
+ * @generated from message quorate.v1.AwaitBarrierResponse
+ */
+export type AwaitBarrierResponse = Message<"quorate.v1.AwaitBarrierResponse"> & {
+  /**
+   * Cluster state that this message reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * Content of the message.
+   *
+   * @generated from oneof quorate.v1.AwaitBarrierResponse.message
+   */
+  message: {
+    /**
+     * The call still waits for other participants.
+     *
+     * @generated from field: quorate.v1.Bookmark bookmark = 2;
+     */
+    value: Bookmark;
+    case: "bookmark";
+  } | {
+    /**
+     * All participants have arrived. This is the last message.
+     *
+     * @generated from field: quorate.v1.BarrierPassed passed = 3;
+     */
+    value: BarrierPassed;
+    case: "passed";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message quorate.v1.AwaitBarrierResponse.
+ * Use `create(AwaitBarrierResponseSchema)` to create a new message.
+ */
+export const AwaitBarrierResponseSchema: GenMessage<AwaitBarrierResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_barrier, 8);
+
+/**
+ * All participants have arrived at a barrier.
+ *
+ * @generated from message quorate.v1.BarrierPassed
+ */
+export type BarrierPassed = Message<"quorate.v1.BarrierPassed"> & {
+  /**
+   * Number of the generation that the caller passed.
+   *
+   * @generated from field: uint64 generation = 1;
+   */
+  generation: bigint;
+};
+
+/**
+ * Describes the message quorate.v1.BarrierPassed.
+ * Use `create(BarrierPassedSchema)` to create a new message.
+ */
+export const BarrierPassedSchema: GenMessage<BarrierPassed> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_barrier, 9);
+
+/**
  * Request message for LeaveBarrier.
  *
  * @generated from message quorate.v1.LeaveBarrierRequest
@@ -406,7 +499,7 @@ export type LeaveBarrierRequest = Message<"quorate.v1.LeaveBarrierRequest"> & {
  * Use `create(LeaveBarrierRequestSchema)` to create a new message.
  */
 export const LeaveBarrierRequestSchema: GenMessage<LeaveBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 7);
+  messageDesc(file_quorate_v1_barrier, 10);
 
 /**
  * Response message for LeaveBarrier.
@@ -434,7 +527,7 @@ export type LeaveBarrierResponse = Message<"quorate.v1.LeaveBarrierResponse"> & 
  * Use `create(LeaveBarrierResponseSchema)` to create a new message.
  */
 export const LeaveBarrierResponseSchema: GenMessage<LeaveBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 8);
+  messageDesc(file_quorate_v1_barrier, 11);
 
 /**
  * Request message for GetBarrier.
@@ -448,6 +541,13 @@ export type GetBarrierRequest = Message<"quorate.v1.GetBarrierRequest"> & {
    * @generated from field: string path = 1;
    */
   path: string;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
 };
 
 /**
@@ -455,7 +555,7 @@ export type GetBarrierRequest = Message<"quorate.v1.GetBarrierRequest"> & {
  * Use `create(GetBarrierRequestSchema)` to create a new message.
  */
 export const GetBarrierRequestSchema: GenMessage<GetBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 9);
+  messageDesc(file_quorate_v1_barrier, 12);
 
 /**
  * Response message for GetBarrier.
@@ -483,7 +583,7 @@ export type GetBarrierResponse = Message<"quorate.v1.GetBarrierResponse"> & {
  * Use `create(GetBarrierResponseSchema)` to create a new message.
  */
 export const GetBarrierResponseSchema: GenMessage<GetBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 10);
+  messageDesc(file_quorate_v1_barrier, 13);
 
 /**
  * Request message for ListBarriers.
@@ -511,6 +611,13 @@ export type ListBarriersRequest = Message<"quorate.v1.ListBarriersRequest"> & {
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
 };
 
 /**
@@ -518,7 +625,7 @@ export type ListBarriersRequest = Message<"quorate.v1.ListBarriersRequest"> & {
  * Use `create(ListBarriersRequestSchema)` to create a new message.
  */
 export const ListBarriersRequestSchema: GenMessage<ListBarriersRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 11);
+  messageDesc(file_quorate_v1_barrier, 14);
 
 /**
  * Response message for ListBarriers.
@@ -553,7 +660,7 @@ export type ListBarriersResponse = Message<"quorate.v1.ListBarriersResponse"> & 
  * Use `create(ListBarriersResponseSchema)` to create a new message.
  */
 export const ListBarriersResponseSchema: GenMessage<ListBarriersResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 12);
+  messageDesc(file_quorate_v1_barrier, 15);
 
 /**
  * Request message for WatchBarrier.
@@ -567,6 +674,14 @@ export type WatchBarrierRequest = Message<"quorate.v1.WatchBarrierRequest"> & {
    * @generated from field: string path = 1;
    */
   path: string;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+   * `header.stale` says so in each message.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
 };
 
 /**
@@ -574,7 +689,7 @@ export type WatchBarrierRequest = Message<"quorate.v1.WatchBarrierRequest"> & {
  * Use `create(WatchBarrierRequestSchema)` to create a new message.
  */
 export const WatchBarrierRequestSchema: GenMessage<WatchBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 13);
+  messageDesc(file_quorate_v1_barrier, 16);
 
 /**
  * One message of the WatchBarrier stream.
@@ -626,7 +741,7 @@ export type WatchBarrierResponse = Message<"quorate.v1.WatchBarrierResponse"> & 
  * Use `create(WatchBarrierResponseSchema)` to create a new message.
  */
 export const WatchBarrierResponseSchema: GenMessage<WatchBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 14);
+  messageDesc(file_quorate_v1_barrier, 17);
 
 /**
  * The barrier is empty: no session has entered it.
@@ -641,7 +756,7 @@ export type NoBarrier = Message<"quorate.v1.NoBarrier"> & {
  * Use `create(NoBarrierSchema)` to create a new message.
  */
 export const NoBarrierSchema: GenMessage<NoBarrier> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 15);
+  messageDesc(file_quorate_v1_barrier, 18);
 
 /**
  * Request message for AbortBarrier.
@@ -683,7 +798,7 @@ export type AbortBarrierRequest = Message<"quorate.v1.AbortBarrierRequest"> & {
  * Use `create(AbortBarrierRequestSchema)` to create a new message.
  */
 export const AbortBarrierRequestSchema: GenMessage<AbortBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 16);
+  messageDesc(file_quorate_v1_barrier, 19);
 
 /**
  * Response message for AbortBarrier.
@@ -711,7 +826,7 @@ export type AbortBarrierResponse = Message<"quorate.v1.AbortBarrierResponse"> & 
  * Use `create(AbortBarrierResponseSchema)` to create a new message.
  */
 export const AbortBarrierResponseSchema: GenMessage<AbortBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 17);
+  messageDesc(file_quorate_v1_barrier, 20);
 
 /**
  * What happens if a participant leaves before all have arrived.
@@ -779,6 +894,19 @@ export const BarrierService: GenService<{
     methodKind: "unary";
     input: typeof EnterBarrierRequestSchema;
     output: typeof EnterBarrierResponseSchema;
+  },
+  /**
+   * Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+   * proxies keep it open. Its last message is `passed`.
+   *
+   * Errors: those of EnterBarrier.
+   *
+   * @generated from rpc quorate.v1.BarrierService.AwaitBarrier
+   */
+  awaitBarrier: {
+    methodKind: "server_streaming";
+    input: typeof AwaitBarrierRequestSchema;
+    output: typeof AwaitBarrierResponseSchema;
   },
   /**
    * Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have

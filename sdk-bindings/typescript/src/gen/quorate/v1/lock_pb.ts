@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/lock.proto.
  */
 export const file_quorate_v1_lock: GenFile = /*@__PURE__*/
-  fileDesc("ChVxdW9yYXRlL3YxL2xvY2sucHJvdG8SCnF1b3JhdGUudjEilgEKCUxvY2tDbGFpbRIMCgRwYXRoGAEgASgJEiIKBG1vZGUYAiABKA4yFC5xdW9yYXRlLnYxLk5hbWVNb2RlEg0KBWxpbWl0GAMgASgNEg0KBXZhbHVlGAQgASgMEigKBWRlbGF5GAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg8KB25vX3dhaXQYBiABKAgiXwoSQWNxdWlyZUxvY2tSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSJAoFY2xhaW0YAiABKAsyFS5xdW9yYXRlLnYxLkxvY2tDbGFpbRISCgpyZXF1ZXN0X2lkGAMgASgJImMKE0FjcXVpcmVMb2NrUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIgCgV0b2tlbhgCIAEoCzIRLnF1b3JhdGUudjEuVG9rZW4iaQoSUmVsZWFzZUxvY2tSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSDAoEcGF0aBgCIAEoCRIgCgV0b2tlbhgDIAEoCzIRLnF1b3JhdGUudjEuVG9rZW4SEgoKcmVxdWVzdF9pZBgEIAEoCSJBChNSZWxlYXNlTG9ja1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXIifwoPSG9sZExvY2tSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSJAoFY2xhaW0YAiABKAsyFS5xdW9yYXRlLnYxLkxvY2tDbGFpbRImCgN0dGwYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFbGFiZWwYBCABKAki7QEKEEhvbGRMb2NrUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIkCgRoZWxkGAIgASgLMhQucXVvcmF0ZS52MS5Mb2NrSGVsZEgAEiwKCGV4dGVuZGVkGAMgASgLMhgucXVvcmF0ZS52MS5Mb2NrRXh0ZW5kZWRIABIkCgRsb3N0GAQgASgLMhQucXVvcmF0ZS52MS5Mb2NrTG9zdEgAEigKBnF1ZXVlZBgFIAEoCzIWLnF1b3JhdGUudjEuTG9ja1F1ZXVlZEgAQgkKB21lc3NhZ2UiSAoKTG9ja1F1ZXVlZBINCgVhaGVhZBgBIAEoDRIaChJob2xkZXJfc2Vzc2lvbl9pZHMYAiADKAkSDwoHZGVsYXllZBgDIAEoCCJuCghMb2NrSGVsZBIgCgV0b2tlbhgBIAEoCzIRLnF1b3JhdGUudjEuVG9rZW4SEgoKc2Vzc2lvbl9pZBgCIAEoCRIsCgl2YWxpZF9mb3IYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iPAoMTG9ja0V4dGVuZGVkEiwKCXZhbGlkX2ZvchgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiI/CghMb2NrTG9zdBIlCgZyZWFzb24YASABKA4yFS5xdW9yYXRlLnYxLkVuZFJlYXNvbhIMCgR0ZXh0GAIgASgJIkwKDkdldExvY2tSZXF1ZXN0EgwKBHBhdGgYASABKAkSLAoLY29uc2lzdGVuY3kYAiABKA4yFy5xdW9yYXRlLnYxLkNvbnNpc3RlbmN5IvgBCg9HZXRMb2NrUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIkCgdob2xkZXJzGAIgAygLMhMucXVvcmF0ZS52MS5CaW5kaW5nEg8KB3dhaXRpbmcYAyABKA0SGwoTd2FpdGluZ19zZXNzaW9uX2lkcxgEIAMoCRIPCgdkZWxheWVkGAUgASgIEhQKDGhvbGRlcl9jb3VudBgGIAEoDRINCgVsaW1pdBgHIAEoDRIvCgxyZXNlcnZlZF9mb3IYCCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24y0gIKC0xvY2tTZXJ2aWNlElQKC0FjcXVpcmVMb2NrEh4ucXVvcmF0ZS52MS5BY3F1aXJlTG9ja1JlcXVlc3QaHy5xdW9yYXRlLnYxLkFjcXVpcmVMb2NrUmVzcG9uc2UiBOjgGAQSVAoLUmVsZWFzZUxvY2sSHi5xdW9yYXRlLnYxLlJlbGVhc2VMb2NrUmVxdWVzdBofLnF1b3JhdGUudjEuUmVsZWFzZUxvY2tSZXNwb25zZSIE6OAYAhJNCghIb2xkTG9jaxIbLnF1b3JhdGUudjEuSG9sZExvY2tSZXF1ZXN0GhwucXVvcmF0ZS52MS5Ib2xkTG9ja1Jlc3BvbnNlIgTo4BgEMAESSAoHR2V0TG9jaxIaLnF1b3JhdGUudjEuR2V0TG9ja1JlcXVlc3QaGy5xdW9yYXRlLnYxLkdldExvY2tSZXNwb25zZSIE6OAYA0KVAQoNaW8ucXVvcmF0ZS52MUIJTG9ja1Byb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FYWKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx4gIWUXVvcmF0ZVxWMVxHUEJNZXRhZGF0YeoCC1F1b3JhdGU6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_name, file_quorate_v1_rights]);
+  fileDesc("ChVxdW9yYXRlL3YxL2xvY2sucHJvdG8SCnF1b3JhdGUudjEilgEKCUxvY2tDbGFpbRIMCgRwYXRoGAEgASgJEiIKBG1vZGUYAiABKA4yFC5xdW9yYXRlLnYxLk5hbWVNb2RlEg0KBWxpbWl0GAMgASgNEg0KBXZhbHVlGAQgASgMEigKBWRlbGF5GAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg8KB25vX3dhaXQYBiABKAgiXwoSQWNxdWlyZUxvY2tSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSJAoFY2xhaW0YAiABKAsyFS5xdW9yYXRlLnYxLkxvY2tDbGFpbRISCgpyZXF1ZXN0X2lkGAMgASgJImMKE0FjcXVpcmVMb2NrUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIgCgV0b2tlbhgCIAEoCzIRLnF1b3JhdGUudjEuVG9rZW4iaQoSUmVsZWFzZUxvY2tSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSDAoEcGF0aBgCIAEoCRIgCgV0b2tlbhgDIAEoCzIRLnF1b3JhdGUudjEuVG9rZW4SEgoKcmVxdWVzdF9pZBgEIAEoCSJBChNSZWxlYXNlTG9ja1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXIilwEKD0hvbGRMb2NrUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgJEiQKBWNsYWltGAIgASgLMhUucXVvcmF0ZS52MS5Mb2NrQ2xhaW0SJgoDdHRsGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWxhYmVsGAQgASgJEhYKDnJlcXVpcmVfcXVvcnVtGA8gASgIIu0BChBIb2xkTG9ja1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJAoEaGVsZBgCIAEoCzIULnF1b3JhdGUudjEuTG9ja0hlbGRIABIsCghleHRlbmRlZBgDIAEoCzIYLnF1b3JhdGUudjEuTG9ja0V4dGVuZGVkSAASJAoEbG9zdBgEIAEoCzIULnF1b3JhdGUudjEuTG9ja0xvc3RIABIoCgZxdWV1ZWQYBSABKAsyFi5xdW9yYXRlLnYxLkxvY2tRdWV1ZWRIAEIJCgdtZXNzYWdlIkgKCkxvY2tRdWV1ZWQSDQoFYWhlYWQYASABKA0SGgoSaG9sZGVyX3Nlc3Npb25faWRzGAIgAygJEg8KB2RlbGF5ZWQYAyABKAgibgoITG9ja0hlbGQSIAoFdG9rZW4YASABKAsyES5xdW9yYXRlLnYxLlRva2VuEhIKCnNlc3Npb25faWQYAiABKAkSLAoJdmFsaWRfZm9yGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIjwKDExvY2tFeHRlbmRlZBIsCgl2YWxpZF9mb3IYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iPwoITG9ja0xvc3QSJQoGcmVhc29uGAEgASgOMhUucXVvcmF0ZS52MS5FbmRSZWFzb24SDAoEdGV4dBgCIAEoCSJkCg5HZXRMb2NrUmVxdWVzdBIMCgRwYXRoGAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCL4AQoPR2V0TG9ja1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJAoHaG9sZGVycxgCIAMoCzITLnF1b3JhdGUudjEuQmluZGluZxIPCgd3YWl0aW5nGAMgASgNEhsKE3dhaXRpbmdfc2Vzc2lvbl9pZHMYBCADKAkSDwoHZGVsYXllZBgFIAEoCBIUCgxob2xkZXJfY291bnQYBiABKA0SDQoFbGltaXQYByABKA0SLwoMcmVzZXJ2ZWRfZm9yGAggASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uMtICCgtMb2NrU2VydmljZRJUCgtBY3F1aXJlTG9jaxIeLnF1b3JhdGUudjEuQWNxdWlyZUxvY2tSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5BY3F1aXJlTG9ja1Jlc3BvbnNlIgTo4BgEElQKC1JlbGVhc2VMb2NrEh4ucXVvcmF0ZS52MS5SZWxlYXNlTG9ja1JlcXVlc3QaHy5xdW9yYXRlLnYxLlJlbGVhc2VMb2NrUmVzcG9uc2UiBOjgGAISTQoISG9sZExvY2sSGy5xdW9yYXRlLnYxLkhvbGRMb2NrUmVxdWVzdBocLnF1b3JhdGUudjEuSG9sZExvY2tSZXNwb25zZSIE6OAYBDABEkgKB0dldExvY2sSGi5xdW9yYXRlLnYxLkdldExvY2tSZXF1ZXN0GhsucXVvcmF0ZS52MS5HZXRMb2NrUmVzcG9uc2UiBOjgGANCfAoNaW8ucXVvcmF0ZS52MUIJTG9ja1Byb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FSVKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx6gILUXVvcmF0ZTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_name, file_quorate_v1_rights]);
 
 /**
  * The lock to acquire, and how to acquire it.
@@ -225,8 +225,8 @@ export type HoldLockRequest = Message<"quorate.v1.HoldLockRequest"> & {
   claim?: LockClaim | undefined;
 
   /**
-   * Without a session: time for which the lock stays reserved if the agent dies during the call, 1 s to 1 h; 5 s if
-   * unset.
+   * Without a session: time for which the lock stays reserved if the agent dies or the client falls silent, 1 s to 1 h; 5
+   * s if unset.
    *
    * @generated from field: google.protobuf.Duration ttl = 3;
    */
@@ -238,6 +238,13 @@ export type HoldLockRequest = Message<"quorate.v1.HoldLockRequest"> & {
    * @generated from field: string label = 4;
    */
   label: string;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined, now or while the call waits for the lock.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
 };
 
 /**
@@ -267,7 +274,7 @@ export type HoldLockResponse = Message<"quorate.v1.HoldLockResponse"> & {
    */
   message: {
     /**
-     * The lock is granted. This is the first message, or the one after `queued`.
+     * The lock is granted. This is the first message, or the one after the last `queued`.
      *
      * @generated from field: quorate.v1.LockHeld held = 2;
      */
@@ -275,7 +282,7 @@ export type HoldLockResponse = Message<"quorate.v1.HoldLockResponse"> & {
     case: "held";
   } | {
     /**
-     * The time of the lock was extended. Sent only if the request had no session.
+     * The lock is still held.
      *
      * @generated from field: quorate.v1.LockExtended extended = 3;
      */
@@ -291,7 +298,7 @@ export type HoldLockResponse = Message<"quorate.v1.HoldLockResponse"> & {
     case: "lost";
   } | {
     /**
-     * The lock is not free, and the call is waiting. Sent at most once, as the first message.
+     * The lock is not free, and the call is waiting. Sent first, and again every 5 s.
      *
      * @generated from field: quorate.v1.LockQueued queued = 5;
      */
@@ -380,13 +387,13 @@ export const LockHeldSchema: GenMessage<LockHeld> = /*@__PURE__*/
   messageDesc(file_quorate_v1_lock, 8);
 
 /**
- * The time of the lock was extended.
+ * The lock is still held.
  *
  * @generated from message quorate.v1.LockExtended
  */
 export type LockExtended = Message<"quorate.v1.LockExtended"> & {
   /**
-   * The client may use the lock for this long after the message was sent.
+   * The client may use the lock for this long after the message was sent. Unset if the request had a session.
    *
    * @generated from field: google.protobuf.Duration valid_for = 1;
    */
@@ -447,6 +454,13 @@ export type GetLockRequest = Message<"quorate.v1.GetLockRequest"> & {
    * @generated from field: quorate.v1.Consistency consistency = 2;
    */
   consistency: Consistency;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
 };
 
 /**
@@ -570,12 +584,14 @@ export const LockService: GenService<{
    * Acquires a lock and holds it while the stream is open.
    *
    * If the request has a session, the lock belongs to that session. The client keeps the session alive, and the lock
-   * stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive, and closes
-   * it when the call ends.
+   * stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive while the client
+   * answers HTTP/2 pings, and closes it when the call ends. So a client that is frozen or cut off loses the lock after
+   * `ttl`. Behind a proxy, it is the proxy that answers: use a session there.
    *
    * The stream sends `queued` if the lock is not free, then `held` with the fencing token when the lock is granted.
    * Without a session it sends `extended` whenever the lock's time is extended. The last message is `lost`, with a
-   * reason: it is sent before another client can get the lock.
+   * reason: it is sent before another client can get the lock. The stream is never silent for more than 5 s, so that
+   * proxies keep it open: it repeats `queued` while it waits, and `extended` while it holds the lock.
    *
    * The client may use the lock until `valid_for` after a message was sent. Subtract the time that the message may have
    * taken to arrive, or use KeepAlive and measure the time with a clock of the client. Protect data with the fencing
