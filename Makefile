@@ -154,7 +154,7 @@ check-static: check-tree ## All that is checked without running anything
 .PHONY: check-tree check-rust-sources check-sdk-sources
 check-tree: check-version check-lock check-format check-mutants
 check-rust-sources: check-lint check-core check-docs
-check-sdk-sources: check-api check-stubs check-bindings check-released-apis
+check-sdk-sources: check-api check-stubs check-protoc check-bindings check-released-apis
 
 .PHONY: check-machine
 check-machine: ## This machine can run the tests of tests/; installs iproute2 on Debian when `ip` is missing
@@ -195,6 +195,11 @@ check-api: $(BUF) ## The schema: lint, format, and nothing broken since the last
 check-stubs: $(GENERATORS) ## The stubs of the SDKs are those of the schema
 	$(call say,The stubs of the SDKs are those of the schema)
 	@proto/tools/generate --check $(call or-else,run "make stubs")
+
+.PHONY: check-protoc
+check-protoc: ## Stock protoc generates usable packages for Go, Java, C#, Ruby, PHP, Objective-C and C++
+	$(call say,Stock protoc generates usable packages)
+	@sdk-bindings/tools/check_protoc
 
 # Each in a folder of its own, and mostly waiting for one core or the network.
 .PHONY: check-bindings
