@@ -508,7 +508,10 @@ final class ClusterTest {
             assertEquals("snapshot", collector.take());
             session.bind("java/flow/a", bytes("1"));
             session.bind("java/flow/a", bytes("2"));
-            assertThrows(DeadlineExceeded.class, () -> client.quorum().watch().next(Duration.ZERO));
+            try (var quorum = client.quorum().watch()) {
+                quorum.next();
+                assertThrows(DeadlineExceeded.class, () -> quorum.next(Duration.ZERO));
+            }
             assertTrue(collector.told.isEmpty(), "nothing was requested");
             collector.subscription.request(2);
             assertEquals("1", collector.take());
