@@ -214,7 +214,7 @@ withAgents("a watch keeps a stale stream until an agent is current", 2, {}, asyn
   const begun = performance.now();
   await watch.next();
   const reading = (async () => {
-    while (watch.stale) await watch.next();
+    for await (const _ of watch) if (!watch.stale) return;
   })();
   await until(() => {
     a.tick();
