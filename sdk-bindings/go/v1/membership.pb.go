@@ -91,9 +91,7 @@ func (SnapshotReason) EnumDescriptor() ([]byte, []int) {
 
 // Request message for GetView.
 type GetViewRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
-	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,13 +124,6 @@ func (x *GetViewRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetViewRequest.ProtoReflect.Descriptor instead.
 func (*GetViewRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_membership_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *GetViewRequest) GetRequireQuorum() bool {
-	if x != nil {
-		return x.RequireQuorum
-	}
-	return false
 }
 
 // Response message for GetView.
@@ -1249,9 +1240,8 @@ var File_quorate_v1_membership_proto protoreflect.FileDescriptor
 const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\n" +
 	"\x1bquorate/v1/membership.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"7\n" +
-	"\x0eGetViewRequest\x12%\n" +
-	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\x98\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x10\n" +
+	"\x0eGetViewRequest\"\x98\x01\n" +
 	"\x0fGetViewResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n" +
 	"\x04view\x18\x02 \x01(\v2\x10.quorate.v1.ViewR\x04view\x12+\n" +

@@ -71,17 +71,12 @@ class GetViewRequest(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
-    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
-    require_quorum: _builtins.bool
-    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
-        *,
-        require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
