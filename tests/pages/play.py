@@ -67,8 +67,8 @@ class Player:
     def play(self, block: Block) -> str:
         """What was done with a block."""
         marks = block.marks
-        if "needs" in marks and shutil.which(marks["needs"]) is None:
-            marks["skip"] = f"{marks['needs']} is not installed here"
+        if missing := [program for program in marks.get("needs", "").split() if shutil.which(program) is None]:
+            marks["skip"] = f"{missing[0]} is not installed here"
         if "skip" in marks:
             return "skipped"
         if "call" in marks:
