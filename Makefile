@@ -469,18 +469,12 @@ packages: $(if $(PROGRAMS),,static-programs) ## Debian packages, an archive for 
 FOR_MUSL = CC_$(subst -,_,$(STATIC))=musl-gcc RUSTFLAGS='-C link-arg=-Wl,--build-id=sha1'
 
 .PHONY: static-programs
-static-programs:
+static-programs: ## The programs of a release, in target/TRIPLE/dist
 	$(call say,Building static programs (minutes))
 	@command -v musl-gcc >/dev/null || { echo 'musl-gcc was not found: on Debian, apt-get install musl-tools' >&2; exit 1; }
 	@if command -v rustup >/dev/null && ! rustup target list --installed | grep -qx $(STATIC); then \
 	  echo 'Adding the target to the Rust toolchain'; rustup target add $(STATIC); fi
 	$(FOR_MUSL) cargo build --locked --profile dist --target $(STATIC) -p quorate-agent -p quorate-cli
-
-.PHONY: trained-programs
-trained-programs: check-machine static-programs ## The programs of a release, in target/TRIPLE/trained: the agent is optimised with a profile of its work (root; an hour)
-	$(call say,Training the agent)
-	cargo build --locked --release -p quorate-tests --bin quorate-benchmark
-	$(FOR_MUSL) server/packaging/train $(TARGET) $(STATIC)
 
 .PHONY: check-packages
 check-packages: packages ## Installs, upgrades and removes the packages in a Debian of their own, with systemd (root); PROGRAMS=DIR

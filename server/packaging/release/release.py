@@ -146,8 +146,8 @@ def release() -> None:
         prepare(tree, version)
         if not programs:
             # The target folder of the checkout has the compiled dependencies.
-            make(tree, "trained-programs", f"CARGO_TARGET_DIR={target}")
-            programs = target / f"{platform.machine()}-unknown-linux-musl/trained"
+            make(tree, "static-programs", f"CARGO_TARGET_DIR={target}")
+            programs = target / f"{platform.machine()}-unknown-linux-musl/dist"
             if checks_programs:
                 artifacts.check_programs(programs, version)
         files = tree.parent / "files"
