@@ -4,12 +4,6 @@ version: v2
 inputs:
   - directory: .
     paths: [quorate/v1]
-managed:
-  enabled: true
-  override:
-    # The import path of the Go SDK: a name, not an address.
-    - {file_option: go_package, value: github.com/quorate/quorate/sdk-bindings/go/v1;v1}
-    - {file_option: java_package_prefix, value: io}
 plugins:
   - {protoc_builtin: python, protoc_path: [../sdk-bindings/python/.venv/bin/python, -m, grpc_tools.protoc], out: ../sdk-bindings/python/src}
   - {local: [../sdk-bindings/python/.venv/bin/python, tools/protoc-gen-grpc_python], out: ../sdk-bindings/python/src}

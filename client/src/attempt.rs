@@ -27,6 +27,8 @@ const GRACE: Duration = Duration::from_millis(200);
 
 /// The metadata that names the level of a call.
 const AT: &str = "quorate-at";
+/// The metadata that has an agent refuse a call while its data is stale.
+const REQUIRE_QUORUM: &str = "quorate-require-quorum";
 
 /// One attempt of a call at one endpoint: the stubs to make it with, and its share of the deadline.
 ///
@@ -44,6 +46,7 @@ pub struct Attempt {
     /// The access key, as a bearer token.
     pub(crate) key: Option<AsciiMetadataValue>,
     pub(crate) max_message_size: usize,
+    pub(crate) require_quorum: bool,
 }
 
 impl Attempt {
@@ -52,6 +55,9 @@ impl Attempt {
         let mut request = self.unlimited(message);
         if let Some(timeout) = self.timeout() {
             request.set_timeout(timeout);
+        }
+        if self.require_quorum {
+            request.metadata_mut().insert(REQUIRE_QUORUM, AsciiMetadataValue::from_static("true"));
         }
         request
     }

@@ -42,7 +42,11 @@ impl Client {
     /// durable values and the agent does not vote; `QUORUM_LOST` at a node that does not vote.
     pub async fn read_backup(&self) -> Result<BackupReader, Error> {
         let begin = |attempt: Attempt| async move {
-            let mut messages = attempt.admin().backup(attempt.request(v1::BackupRequest {})).await?.into_inner();
+            let mut messages = attempt
+                .admin()
+                .backup(attempt.request(v1::BackupRequest { require_quorum: false }))
+                .await?
+                .into_inner();
             let first = messages.message().await?.ok_or_else(|| Status::unavailable("the backup is empty"))?;
             Ok(Response::new((first, messages)))
         };

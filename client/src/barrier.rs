@@ -75,7 +75,7 @@ impl Client {
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `BARRIER_NOT_THERE`, `NOT_SERVED`.
     pub async fn barrier(&self, path: &str) -> Result<v1::GetBarrierResponse, Error> {
-        let message = v1::GetBarrierRequest { path: path.to_owned() };
+        let message = v1::GetBarrierRequest { path: path.to_owned(), require_quorum: false };
         self.ask(message, |a, r| async move { a.barriers().get_barrier(r).await }).await
     }
 
@@ -84,7 +84,8 @@ impl Client {
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn barriers(&self, prefix: &str) -> Result<v1::ListBarriersResponse, Error> {
         self.pages(|a, page_size, page_token| {
-            let message = v1::ListBarriersRequest { prefix: prefix.to_owned(), page_size, page_token };
+            let message =
+                v1::ListBarriersRequest { prefix: prefix.to_owned(), page_size, page_token, require_quorum: false };
             async move { a.barriers().list_barriers(a.request(message)).await }
         })
         .await

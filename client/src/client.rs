@@ -172,14 +172,21 @@ impl Client {
     /// passed, but no longer than [`ClientOptions::leave_timeout`]. Repeated when the connection is lost, which joins
     /// the departure under way. After [`Error::Unavailable`] the agent may have left and stopped already. Reasons:
     /// `STOPPING`.
+    ///
+    /// The cluster refuses with `CLUSTER_STATE` if the remaining nodes would lose quorum.
     pub async fn leave(&self) -> Result<v1::LeaveResponse, Error> {
+        self.leave_with(v1::LeaveRequest::default()).await
+    }
+
+    /// Does what [`leave`](Self::leave) does. The request can accept the end of quorum.
+    pub async fn leave_with(&self, request: v1::LeaveRequest) -> Result<v1::LeaveResponse, Error> {
         if self.pool.len() > 1 {
             return Err(Error::SeveralEndpoints(self.pool.len()));
         }
         let total = self.pool.options().leave_timeout;
         let limits = Limits { share: Some(total), ..self.pool.limits(total) };
         let leave = |a: Attempt, r| async move { a.membership().leave(r).await };
-        self.ask_within(limits, v1::LeaveRequest {}, leave).await.result
+        self.ask_within(limits, request, leave).await.result
     }
 
     /// Removes a node from the cluster and has it refused from then on by every member, until
@@ -189,8 +196,19 @@ impl Client {
     /// the view without the node follows. Repeated when needed; when an attempt without an answer had been carried out
     /// after all, this is a success without a header. Reasons: `BAD_REQUEST`, `EVICTION_STATE` when the node was
     /// evicted already, `LIMIT_REACHED`.
+    ///
+    /// The cluster refuses with `CLUSTER_STATE` if the remaining nodes would lose quorum.
     pub async fn evict(&self, name: &str, reason: &str) -> Result<v1::EvictNodeResponse, Error> {
-        let message = v1::EvictNodeRequest { node_name: name.to_owned(), reason: reason.to_owned() };
+        self.evict_with(v1::EvictNodeRequest {
+            node_name: name.to_owned(),
+            reason: reason.to_owned(),
+            end_quorum: false,
+        })
+        .await
+    }
+
+    /// Does what [`evict`](Self::evict) does. The request can accept the end of quorum.
+    pub async fn evict_with(&self, message: v1::EvictNodeRequest) -> Result<v1::EvictNodeResponse, Error> {
         settled(self.ask_unsure(message, |a, r| async move { a.membership().evict_node(r).await }).await)
     }
 

@@ -71,7 +71,11 @@ impl Client {
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NAME_MISMATCH`, `NOT_SERVED`.
     pub async fn leader(&self, path: &str) -> Result<v1::GetLeaderResponse, Error> {
-        let message = v1::GetLeaderRequest { path: path.to_owned(), consistency: v1::Consistency::Latest.into() };
+        let message = v1::GetLeaderRequest {
+            path: path.to_owned(),
+            consistency: v1::Consistency::Latest.into(),
+            require_quorum: false,
+        };
         self.ask(message, |a, r| async move { a.elections().get_leader(r).await }).await
     }
 

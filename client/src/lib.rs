@@ -50,6 +50,7 @@ mod request;
 mod retry;
 mod rotation;
 mod session;
+mod staleness;
 mod streamed;
 mod tls;
 mod upgrade;

@@ -44,7 +44,11 @@ impl Client {
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn name(&self, path: &str) -> Result<v1::GetNameResponse, Error> {
-        let message = v1::GetNameRequest { path: path.to_owned(), consistency: v1::Consistency::Latest.into() };
+        let message = v1::GetNameRequest {
+            path: path.to_owned(),
+            consistency: v1::Consistency::Latest.into(),
+            require_quorum: false,
+        };
         self.ask(message, |a, r| async move { a.names().get_name(r).await }).await
     }
 
@@ -56,7 +60,13 @@ impl Client {
     pub async fn names(&self, prefix: &str) -> Result<v1::ListNamesResponse, Error> {
         self.pages(|a, page_size, page_token| {
             let consistency = v1::Consistency::Local.into();
-            let message = v1::ListNamesRequest { prefix: prefix.to_owned(), consistency, page_size, page_token };
+            let message = v1::ListNamesRequest {
+                prefix: prefix.to_owned(),
+                consistency,
+                page_size,
+                page_token,
+                require_quorum: false,
+            };
             async move { a.names().list_names(a.request(message)).await }
         })
         .await

@@ -47,7 +47,7 @@ impl fmt::Debug for Observer {
 }
 
 /// The method that is answered with a message of this type.
-fn method<T>() -> &'static str {
+pub(crate) fn method<T>() -> &'static str {
     let name = std::any::type_name::<T>();
     name.rsplit("::").next().and_then(|name| name.strip_suffix("Response")).unwrap_or("call")
 }

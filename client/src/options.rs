@@ -11,6 +11,7 @@ use crate::address::Address;
 use crate::error::OptionsError;
 use crate::key::KeySource;
 use crate::observe::{AttemptReport, Observer};
+use crate::staleness::StaleHandler;
 use crate::tls::TlsOptions;
 
 /// Most endpoints a client takes.
@@ -38,6 +39,8 @@ pub struct ClientOptions {
     pub(crate) keep_alive_interval: Duration,
     pub(crate) keep_alive_timeout: Duration,
     pub(crate) observer: Option<Observer>,
+    pub(crate) require_quorum: bool,
+    pub(crate) on_stale: Option<StaleHandler>,
 }
 
 impl ClientOptions {
@@ -62,7 +65,25 @@ impl ClientOptions {
             keep_alive_interval: Duration::from_secs(10),
             keep_alive_timeout: Duration::from_secs(5),
             observer: None,
+            require_quorum: false,
+            on_stale: None,
         }
+    }
+
+    /// Never takes data from an agent that is cut off or has not joined. If no endpoint is current, calls fail with
+    /// [`Error::Unavailable`](crate::Error::Unavailable) and the reason `STALE`, and watches reconnect. Default: off. Then the client
+    /// moves to a current agent if it knows one, and otherwise takes the stale data, with `header.stale` set.
+    #[must_use]
+    pub fn require_quorum(mut self, required: bool) -> Self {
+        self.require_quorum = required;
+        self
+    }
+
+    /// Calls a function with the endpoint when a call or a watch begins to get stale data from it. The function must not block.
+    #[must_use]
+    pub fn on_stale(mut self, handler: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.on_stale = Some(StaleHandler(std::sync::Arc::new(handler)));
+        self
     }
 
     /// Makes all calls in the cluster of clusters with this name, in which the agents' own cluster is a member. The agents pass them on.

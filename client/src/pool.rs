@@ -1,6 +1,6 @@
 //! The endpoints of a client and the connection to each.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -38,6 +38,8 @@ struct Slot {
     /// None for a Unix socket, which tonic connects to by itself.
     connector: Option<Connector>,
     faults: Faults,
+    /// Whether its last data was stale.
+    is_stale: AtomicBool,
     connection: Mutex<Connection>,
 }
 
@@ -106,6 +108,16 @@ impl Pool {
             at: self.at.clone(),
             key: self.key.clone(),
             max_message_size: self.options.max_message_size,
+            require_quorum: false,
+        }
+    }
+
+    /// Takes note of whether data from this endpoint is stale, and says so when it begins to be.
+    pub(crate) fn note_staleness(&self, index: usize, is_stale: bool) {
+        let Slot { name, is_stale: known, .. } = &*self.slots[index];
+        if known.load(Ordering::Relaxed) != is_stale && !known.swap(is_stale, Ordering::Relaxed) && is_stale {
+            tracing::warn!(endpoint = name, "the agent is cut off or has not joined: its data may be out of date");
+            self.options.on_stale.iter().for_each(|handler| handler.call(name));
         }
     }
 
@@ -149,7 +161,8 @@ impl Slot {
         let faults = Faults::default();
         let connector = matches!(address, Address::Tcp { .. })
             .then(|| Connector::new(tls, Some(options.connect_timeout), faults.clone()));
-        Ok(Self { name: address.to_string(), endpoint, connector, faults, connection: Mutex::default() })
+        let (is_stale, connection) = <_>::default();
+        Ok(Self { name: address.to_string(), endpoint, connector, faults, is_stale, connection })
     }
 
     fn connect(&self) -> (u64, (Channel, Arc<Streams>)) {

@@ -90,6 +90,8 @@ pub enum Reason {
     AccessDenied,
     /// The access key is unknown, revoked or expired, or was sent to another machine without TLS.
     BadKey,
+    /// The agent is cut off or has not joined, and the call requires quorum. Nothing was changed. Ask another agent.
+    Stale,
     /// A reason that this version of the client does not know, as the agent wrote it.
     Unknown(String),
 }
@@ -135,6 +137,7 @@ impl Reason {
             Self::HostNotAllowed => ErrorReason::HostNotAllowed,
             Self::AccessDenied => ErrorReason::AccessDenied,
             Self::BadKey => ErrorReason::BadKey,
+            Self::Stale => ErrorReason::Stale,
             Self::Unknown(text) => return text,
         };
         known.as_str_name().trim_start_matches(PREFIX)
@@ -180,6 +183,7 @@ impl Reason {
             Some(ErrorReason::HostNotAllowed) => Self::HostNotAllowed,
             Some(ErrorReason::AccessDenied) => Self::AccessDenied,
             Some(ErrorReason::BadKey) => Self::BadKey,
+            Some(ErrorReason::Stale) => Self::Stale,
             Some(ErrorReason::Unspecified) | None => Self::Unknown(text.to_owned()),
         }
     }

@@ -11,7 +11,10 @@ use crate::attempt::Attempt;
 use crate::error::{Cause, Error, Refusal, TriedList};
 use crate::observe;
 use crate::pool::Pool;
+use crate::reason::Reason;
 use crate::rotation::Step;
+use crate::staleness::{Requirement, SEARCH};
+use crate::watch::GOOD_AFTER;
 
 /// Whether a call may be carried out more than once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,8 +70,18 @@ struct Call<'a> {
     limits: Limits,
     tried: TriedList,
     unsure: bool,
+    requirement: Requirement,
 }
 
+/// Why an attempt has no response.
+enum Failure {
+    Failed(Cause),
+    /// It waited at a stale agent, and this endpoint is current.
+    Found(usize),
+}
+
+/// The metadata of a response from stale data.
+const STALE: &str = "quorate-stale";
 /// How often it is looked whether an agent is still there that lets a call wait, and what the answer may take.
 const LOOK: Duration = Duration::from_secs(1);
 /// The least time for another attempt at an endpoint that has refused one.
@@ -88,29 +101,45 @@ impl Pool {
         F: FnMut(Attempt) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let mut state = Call { pool: self, safety, limits, tried: TriedList::default(), unsure: false };
-        let mut rotation = self.rotation();
+        let requirement = Requirement::new(self);
+        let mut state = Call { pool: self, safety, limits, tried: TriedList::default(), unsure: false, requirement };
+        let (mut rotation, mut at_once) = (self.rotation(), None);
         loop {
-            let step = rotation.step();
+            let step = at_once.take().map_or_else(|| rotation.step(), Step::at_once);
             let index = step.index;
             if !state.wait_for(&step).await {
                 return state.out_of_attempts(index);
             }
-            let attempt = self.attempt(index, state.attempt_limit());
+            let require_quorum = state.requirement.is_required();
+            let attempt = Attempt { require_quorum, ..self.attempt(index, state.attempt_limit()) };
             let (began, span) = (Instant::now(), observe::span::<T>(self.name(index)));
-            let came = state.try_once(index, attempt, &mut call).instrument(span.clone()).await;
+            let came = match state.try_once(index, attempt, &mut call).instrument(span.clone()).await {
+                Ok(answer) => Ok(answer),
+                Err(Failure::Failed(cause)) => Err(cause),
+                Err(Failure::Found(current)) => {
+                    (at_once, state.requirement, state.unsure) = (Some(current), requirement, true);
+                    continue;
+                }
+            };
             let observer = self.options().observer.as_ref();
             observe::attempted::<T>(observer, &span, self.name(index), began.elapsed(), came.as_ref().err());
-            match came {
+            let cause = match came {
                 Ok(answer) => {
                     self.prefer(index);
                     return Outcome { result: Ok(answer), index, unsure: state.unsure };
                 }
-                Err(cause) => {
-                    if let Some(error) = state.end(index, cause) {
-                        return Outcome { result: Err(error), index, unsure: state.unsure };
-                    }
-                }
+                Err(cause) => cause,
+            };
+            // A call that waits without a deadline begins anew after each long attempt, as behind a proxy that cuts it.
+            if limits.deadline.is_none() && began.elapsed() >= GOOD_AFTER {
+                rotation.reset();
+                state.requirement = requirement;
+            }
+            at_once = Box::pin(state.search(index, &cause)).await;
+            if at_once.is_some() {
+                state.tried.note(self.tried(index, cause));
+            } else if let Some(error) = state.end(index, cause) {
+                return Outcome { result: Err(error), index, unsure: state.unsure };
             }
         }
     }
@@ -122,7 +151,8 @@ impl Call<'_> {
         let spent = step.rounds_done >= self.limits.rounds;
         // An endpoint that has said why it cannot answer is not asked again when it has no time for more: to have been silent
         // would hide the reason.
-        let needed = if self.tried.has_refused(self.pool.name(step.index)) { SHORTEST } else { Duration::ZERO };
+        let needed =
+            if !step.is_move && self.tried.has_refused(self.pool.name(step.index)) { SHORTEST } else { Duration::ZERO };
         if spent || self.limits.left().is_some_and(|left| left <= step.pause + needed) {
             return false;
         }
@@ -130,6 +160,12 @@ impl Call<'_> {
             sleep(step.pause).await;
         }
         true
+    }
+
+    /// Looks for a current agent after a refusal by a stale one, for at most half of the time that is left.
+    async fn search(&mut self, index: usize, cause: &Cause) -> Option<usize> {
+        let limit = self.limits.left().map_or(SEARCH, |left| SEARCH.min(left / 2));
+        self.requirement.after(self.pool, index, cause, limit).await
     }
 
     fn attempt_limit(&self) -> Option<Duration> {
@@ -140,32 +176,67 @@ impl Call<'_> {
         }
     }
 
-    async fn try_once<T, F, Fut>(&self, index: usize, attempt: Attempt, call: &mut F) -> Result<T, Cause>
+    async fn try_once<T, F, Fut>(&self, index: usize, attempt: Attempt, call: &mut F) -> Result<T, Failure>
     where
         F: FnMut(Attempt) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
         let limit = attempt.limit.unwrap_or(Duration::MAX);
         let generation = attempt.generation;
-        let beside = attempt.clone();
+        let beside = Attempt { require_quorum: false, ..attempt.clone() };
         let silence = tokio::select! {
             biased;
             answer = timeout(limit, call(attempt)) => match answer {
-                Ok(Ok(answer)) => return Ok(answer.into_inner()),
-                Ok(Err(status)) => return Err(self.pool.cause(index, &status)),
+                Ok(Ok(answer)) => {
+                    // These two are about the agent itself.
+                    if !matches!(observe::method::<T>(), "GetQuorum" | "GetAgent") {
+                        self.pool.note_staleness(index, answer.metadata().contains_key(STALE));
+                    }
+                    return Ok(answer.into_inner());
+                }
+                Ok(Err(status)) => {
+                    if status.metadata().contains_key(STALE) && status.code() == Code::NotFound {
+                        self.pool.note_staleness(index, true);
+                    }
+                    return Err(Failure::Failed(self.pool.cause(index, &status)));
+                }
                 Err(_) => limit,
             },
-            () = silent(&beside), if self.limits.looks => LOOK + LOOK,
+            found = self.look(index, &beside), if self.limits.looks => match found {
+                Some(current) => return Err(Failure::Found(current)),
+                None => LOOK + LOOK,
+            },
         };
         self.pool.renew(index, generation);
-        Err(Cause::Silent(silence))
+        Err(Failure::Failed(Cause::Silent(silence)))
+    }
+
+    /// Asks an agent again and again what it knows at once. Returns none when it does not answer, and a current endpoint when the
+    /// call has fallen back to this agent and it is still stale.
+    async fn look(&self, index: usize, attempt: &Attempt) -> Option<usize> {
+        loop {
+            sleep(LOOK).await;
+            let look = async { attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await };
+            let response = timeout(LOOK, look).await.ok()?;
+            let is_stale = response.is_ok_and(|response| response.into_inner().header.is_some_and(|it| it.stale));
+            if is_stale
+                && self.requirement == Requirement::Waived
+                && let Some(current) = self.pool.find_current(index, SEARCH).await
+            {
+                return Some(current);
+            }
+        }
     }
 
     /// Takes note of a failed attempt; returns the error when it ends the call.
     fn end(&mut self, index: usize, cause: Cause) -> Option<Error> {
         let tried = self.pool.tried(index, cause);
-        let sent = matches!(tried.cause, Cause::Lost(_) | Cause::Silent(_) | Cause::Ended);
+        let sent = match &tried.cause {
+            Cause::Refused(refusal) => is_from_proxy(refusal),
+            cause => matches!(cause, Cause::Lost(_) | Cause::Silent(_) | Cause::Ended),
+        };
         match (&tried.cause, self.safety) {
+            (Cause::Refused(refusal), _) if refusal.reason == Some(Reason::Stale) => {}
             (Cause::Refused(refusal), Safety::Idempotent) if may_pass(refusal) => {}
             (Cause::Refused(refusal), _) => return Some(Error::Refused(refusal.clone())),
             (Cause::Silent(_), Safety::AtMostOnce) => {
@@ -189,18 +260,13 @@ impl Call<'_> {
     }
 }
 
-/// Comes when an agent does not answer what it knows at once.
-async fn silent(attempt: &Attempt) {
-    loop {
-        sleep(LOOK).await;
-        let look = async { attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await };
-        if timeout(LOOK, look).await.is_err() {
-            return;
-        }
-    }
+/// Whether a proxy has cut the call, or could not pass it on. Agents give a reason with each error.
+fn is_from_proxy(refusal: &Refusal) -> bool {
+    use Code::{Cancelled, DeadlineExceeded, Internal, Unavailable, Unknown};
+    refusal.reason.is_none() && matches!(refusal.code, Unavailable | Cancelled | Internal | Unknown | DeadlineExceeded)
 }
 
 /// True when another agent, or the same one a little later, may well answer.
 pub(crate) fn may_pass(refusal: &Refusal) -> bool {
-    refusal.code == Code::Unavailable
+    refusal.code == Code::Unavailable || is_from_proxy(refusal)
 }

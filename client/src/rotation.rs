@@ -27,6 +27,15 @@ pub(crate) struct Step {
     pub(crate) pause: Duration,
     /// How many rounds over all endpoints are complete.
     pub(crate) rounds_done: usize,
+    /// Whether it follows a refusal by a stale agent, outside the rounds.
+    pub(crate) is_move: bool,
+}
+
+impl Step {
+    /// Returns a step outside the rounds, without a pause.
+    pub(crate) fn at_once(index: usize) -> Self {
+        Self { index, pause: Duration::ZERO, rounds_done: 0, is_move: true }
+    }
 }
 
 impl Rotation {
@@ -42,7 +51,7 @@ impl Rotation {
         self.next = (index + 1) % self.endpoints;
         self.attempts += 1;
         let pause = if new_round { self.pauses.next().unwrap_or(MAX_PAUSE) } else { Duration::ZERO };
-        Step { index, pause, rounds_done }
+        Step { index, pause, rounds_done, is_move: false }
     }
 
     /// Starts over without a pause, with the endpoint after the last one tried.

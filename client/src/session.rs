@@ -133,7 +133,7 @@ impl Client {
     /// Does not block. Repeated when needed. Reasons: `NOT_SERVED`.
     pub async fn sessions(&self) -> Result<v1::ListSessionsResponse, Error> {
         self.pages(|a, page_size, page_token| async move {
-            let request = a.request(v1::ListSessionsRequest { page_size, page_token });
+            let request = a.request(v1::ListSessionsRequest { page_size, page_token, require_quorum: false });
             a.sessions().list_sessions(request).await
         })
         .await
@@ -144,7 +144,7 @@ impl Client {
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`, `SESSION_ENDED`, `SESSION_LOST`,
     /// `NOT_SERVED`.
     pub async fn session(&self, session_id: &str) -> Result<v1::GetSessionResponse, Error> {
-        let message = v1::GetSessionRequest { session_id: session_id.to_owned() };
+        let message = v1::GetSessionRequest { session_id: session_id.to_owned(), require_quorum: false };
         self.ask(message, |a, r| async move { a.sessions().get_session(r).await }).await
     }
 }

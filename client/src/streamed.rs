@@ -64,7 +64,7 @@ impl Attempt {
 
     async fn exchange(&self, call: Call) -> Result<Option<Answer>, Status> {
         let timeout = self.timeout().and_then(|timeout| timeout.try_into().ok());
-        let request = StreamCallsRequest { timeout, call: Some(call) };
+        let request = StreamCallsRequest { timeout, call: Some(call), require_quorum: self.require_quorum };
         let mut stream = match self.streams.take() {
             Some(stream) => {
                 // If the stream has just ended, its responses say why.

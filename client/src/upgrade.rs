@@ -17,9 +17,17 @@ impl Client {
     /// Has a member leave the cluster and start again with its installed program, if it still has this boot id.
     ///
     /// Returns when the restart begins. Repeated when needed. Reasons: `BAD_REQUEST`, `NO_VIEW`, `NODE_NOT_FOUND` (also
-    /// while the member restarts), `CLUSTER_STATE`, `OUTCOME_UNKNOWN`.
+    /// while the member restarts), `CLUSTER_STATE` (also if quorum would end), `NOT_SERVED`, `OUTCOME_UNKNOWN`.
     pub async fn restart_agent(&self, node: &str, boot_id: &str) -> Result<v1::RestartAgentResponse, Error> {
-        let message = v1::RestartAgentRequest { node_name: node.to_owned(), boot_id: boot_id.to_owned() };
+        let (node_name, boot_id) = (node.to_owned(), boot_id.to_owned());
+        self.restart_agent_with(v1::RestartAgentRequest { node_name, boot_id, end_quorum: false }).await
+    }
+
+    /// Does what [`restart_agent`](Self::restart_agent) does. The request can accept the end of quorum.
+    pub async fn restart_agent_with(
+        &self,
+        message: v1::RestartAgentRequest,
+    ) -> Result<v1::RestartAgentResponse, Error> {
         self.ask(message, |a, r| async move { a.admin().restart_agent(r).await }).await
     }
 }

@@ -19,7 +19,11 @@ impl Client {
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`, `QUORUM_LOST`.
     pub async fn value(&self, path: &str) -> Result<Option<v1::Value>, Error> {
-        let message = v1::GetValueRequest { path: path.to_owned(), consistency: v1::Consistency::Latest.into() };
+        let message = v1::GetValueRequest {
+            path: path.to_owned(),
+            consistency: v1::Consistency::Latest.into(),
+            require_quorum: false,
+        };
         let answer = self.ask(message, |a, r| async move { a.values().get_value(r).await }).await?;
         Ok(answer.value)
     }
@@ -78,7 +82,8 @@ impl Client {
     async fn list_values(&self, prefix: &str, paths_only: bool) -> Result<v1::ListValuesResponse, Error> {
         self.pages(|a, page_size, page_token| {
             let (prefix, consistency) = (prefix.to_owned(), v1::Consistency::Latest.into());
-            let message = v1::ListValuesRequest { prefix, consistency, paths_only, page_size, page_token };
+            let message =
+                v1::ListValuesRequest { prefix, consistency, paths_only, page_size, page_token, require_quorum: false };
             async move { a.values().list_values(a.request(message)).await }
         })
         .await

@@ -36,7 +36,12 @@ pub(crate) fn events(pool: Pool, options: EventWatchOptions) -> Result<Watch<v1:
     let kinds: Vec<i32> = options.kinds.iter().map(|&kind| kind.into()).collect();
     let path_prefix = options.path_prefix;
     let open = move |a: Attempt, cursor: String| {
-        let request = v1::WatchEventsRequest { cursor, kinds: kinds.clone(), path_prefix: path_prefix.clone() };
+        let request = v1::WatchEventsRequest {
+            cursor,
+            kinds: kinds.clone(),
+            path_prefix: path_prefix.clone(),
+            require_quorum: false,
+        };
         async move { a.events().watch_events(a.request(request)).await }
     };
     let cursor = options.cursor.unwrap_or_default();
@@ -48,7 +53,7 @@ pub(crate) fn names(pool: Pool, options: NameWatchOptions) -> Result<Watch<v1::W
     let NameWatchOptions { prefix, cursor, resume } = options;
     resume.check()?;
     let open = move |a: Attempt, cursor: String| {
-        let request = v1::WatchNamesRequest { prefix: prefix.clone(), cursor };
+        let request = v1::WatchNamesRequest { prefix: prefix.clone(), cursor, require_quorum: false };
         async move { a.names().watch_names(a.request(request)).await }
     };
     Ok(resume::watch(pool, resume, cursor.unwrap_or_default(), open, |message| &message.cursor))
@@ -59,7 +64,7 @@ pub(crate) fn values(pool: Pool, options: ValueWatchOptions) -> Result<Watch<v1:
     let ValueWatchOptions { prefix, cursor, resume } = options;
     resume.check()?;
     let open = move |a: Attempt, cursor: String| {
-        let request = v1::WatchValuesRequest { prefix: prefix.clone(), cursor };
+        let request = v1::WatchValuesRequest { prefix: prefix.clone(), cursor, require_quorum: false };
         async move { a.values().watch_values(a.request(request)).await }
     };
     Ok(resume::watch(pool, resume, cursor.unwrap_or_default(), open, |message| &message.cursor))
@@ -68,7 +73,7 @@ pub(crate) fn values(pool: Pool, options: ValueWatchOptions) -> Result<Watch<v1:
 /// Watches the leader of an election.
 pub(crate) fn leader(pool: Pool, path: String) -> Watch<v1::ObserveLeaderResponse> {
     let open = move |a: Attempt, _| {
-        let request = v1::ObserveLeaderRequest { path: path.clone() };
+        let request = v1::ObserveLeaderRequest { path: path.clone(), require_quorum: false };
         async move { a.elections().observe_leader(a.request(request)).await }
     };
     resume::watch(pool, ResumeOptions::default(), String::new(), open, |_| "")
@@ -77,7 +82,7 @@ pub(crate) fn leader(pool: Pool, path: String) -> Watch<v1::ObserveLeaderRespons
 /// Watches the state of a barrier.
 pub(crate) fn barrier(pool: Pool, path: String) -> Watch<v1::WatchBarrierResponse> {
     let open = move |a: Attempt, _| {
-        let request = v1::WatchBarrierRequest { path: path.clone() };
+        let request = v1::WatchBarrierRequest { path: path.clone(), require_quorum: false };
         async move { a.barriers().watch_barrier(a.request(request)).await }
     };
     resume::watch(pool, ResumeOptions::default(), String::new(), open, |_| "")
@@ -85,14 +90,16 @@ pub(crate) fn barrier(pool: Pool, path: String) -> Watch<v1::WatchBarrierRespons
 
 /// Watches the sites of a cluster of clusters.
 pub(crate) fn sites(pool: Pool) -> Watch<v1::WatchSitesResponse> {
-    let open = |a: Attempt, _| async move { a.hierarchy().watch_sites(a.request(v1::WatchSitesRequest {})).await };
+    let open = |a: Attempt, _| async move {
+        a.hierarchy().watch_sites(a.request(v1::WatchSitesRequest { require_quorum: false })).await
+    };
     resume::watch(pool, ResumeOptions::default(), String::new(), open, |_| "")
 }
 
 /// Watches the state of recovery.
 pub(crate) fn recovery(pool: Pool) -> Watch<v1::WatchRecoveryResponse> {
     let open = |a: Attempt, _| async move {
-        let request = a.request(v1::WatchRecoveryRequest {});
+        let request = a.request(v1::WatchRecoveryRequest { require_quorum: false });
         a.recovery().watch_recovery(request).await
     };
     resume::watch(pool, ResumeOptions::default(), String::new(), open, |_| "")

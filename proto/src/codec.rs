@@ -1,17 +1,19 @@
-//! Messages between agents on a connection. They are read only when what they would become is in proportion to what they are.
+//! Messages between agents. They are read only when what they would become is in proportion to what they are.
 //!
 //! Two bytes on the wire can be an empty entry of a list that takes hundreds of bytes in memory, so a limit of the bytes
 //! of a message is none of what it costs. [`PeerCodec`] counts the parts of a message before it is unpacked. The schema says which
 //! fields are messages: what clients have put into a field of bytes is one part, whatever it looks like.
 
-use std::{collections::HashMap, fmt, io, sync::LazyLock};
+use std::{collections::HashMap, marker::PhantomData, sync::LazyLock};
 
-use bytes::{BufMut, BytesMut};
+use bytes::{Buf, Bytes};
 use prost::{Message, Name};
 use prost_types::{DescriptorProto, FileDescriptorSet, field_descriptor_proto::Type};
-use tokio_util::codec::{Decoder, Encoder};
-
-use crate::peer::v1::PeerMessage;
+use tonic::{
+    Status,
+    codec::{BufferSettings, Codec, DecodeBuf, Decoder},
+};
+use tonic_prost::{ProstCodec, ProstEncoder};
 
 /// Most parts of one message: texts, bytes and messages, at all depths. A view of 10,000 members with all their causes
 /// has fewer; unpacked, they take 128 MiB at most.
@@ -19,84 +21,57 @@ pub const MAX_PARTS: usize = 262_144;
 /// Deeper messages are not unpacked by prost either.
 const MAX_DEPTH: usize = 100;
 
-/// Most bytes of one message.
+/// Most bytes of one frame.
 pub const MAX_BYTES: usize = 16 * 1024 * 1024;
-/// Bytes of the length before each message.
-const LENGTH: usize = 4;
 
-/// Writes and reads the messages of a connection between agents, each after its length.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct PeerCodec;
+/// Bytes of a new buffer. It grows for a larger message.
+const BUFFER: usize = 8 * 1024;
+/// Messages that are ready together are sent in pieces of about so many bytes. This is the default of tonic.
+const PIECE: usize = 32 * 1024;
 
-/// Why no message could be read.
+/// Codec of the stubs of `PeerService`: encodes `T`, and decodes `U` with [`decode`].
 #[derive(Debug)]
-pub enum ReadError {
-    /// The connection broke.
-    Io(io::Error),
-    /// What came in is no message, or one that is too large.
-    Unreadable(String),
-}
+pub struct PeerCodec<T, U>(PhantomData<(T, U)>);
 
-impl fmt::Display for ReadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(why) => why.fmt(f),
-            Self::Unreadable(why) => f.write_str(why),
-        }
+impl<T, U> Default for PeerCodec<T, U> {
+    fn default() -> Self {
+        Self(PhantomData)
     }
 }
 
-impl std::error::Error for ReadError {}
+impl<T: Message + Send + 'static, U: Name + Default + Send + 'static> Codec for PeerCodec<T, U> {
+    type Encode = T;
+    type Decode = U;
+    type Encoder = ProstEncoder<T>;
+    type Decoder = Self;
 
-impl From<io::Error> for ReadError {
-    fn from(why: io::Error) -> Self {
-        Self::Io(why)
+    fn encoder(&mut self) -> Self::Encoder {
+        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(BUFFER, PIECE))
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self::default()
     }
 }
 
-impl Encoder<PeerMessage> for PeerCodec {
-    type Error = io::Error;
+impl<T, U: Name + Default> Decoder for PeerCodec<T, U> {
+    type Item = U;
+    type Error = Status;
 
-    /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] for a message that is too large; nothing is written then.
-    fn encode(&mut self, message: PeerMessage, into: &mut BytesMut) -> io::Result<()> {
-        // The length is known, and put in its place, when the message is written.
-        let start = into.len();
-        into.put_u32(0);
-        message.encode(into).map_err(io::Error::other)?;
-        let size = into.len() - start - LENGTH;
-        let Some(length) = u32::try_from(size).ok().filter(|_| size <= MAX_BYTES) else {
-            into.truncate(start);
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, too_large(size)));
-        };
-        into[start..start + LENGTH].copy_from_slice(&length.to_be_bytes());
-        Ok(())
+    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
+        decode(from.copy_to_bytes(from.remaining())).map(Some).map_err(Status::invalid_argument)
     }
 }
 
-impl Decoder for PeerCodec {
-    type Item = PeerMessage;
-    type Error = ReadError;
-
-    fn decode(&mut self, from: &mut BytesMut) -> Result<Option<PeerMessage>, ReadError> {
-        let Some(length) = from.first_chunk::<LENGTH>() else { return Ok(None) };
-        let size = u32::from_be_bytes(*length) as usize;
-        if size > MAX_BYTES {
-            return Err(ReadError::Unreadable(too_large(size)));
-        }
-        if from.len() < LENGTH + size {
-            return Ok(None);
-        }
-        let message = from.split_to(LENGTH + size).split_off(LENGTH);
-        if has_too_many_parts::<PeerMessage>(&message) {
-            return Err(ReadError::Unreadable(format!("the message has more than {MAX_PARTS} parts")));
-        }
-        PeerMessage::decode(message).map(Some).map_err(|why| ReadError::Unreadable(why.to_string()))
+/// Decodes a message of a peer.
+///
+/// # Errors
+/// The reason as text, if the bytes are no such message or have more than [`MAX_PARTS`] parts.
+pub fn decode<M: Name + Default>(message: Bytes) -> Result<M, String> {
+    if has_too_many_parts::<M>(&message) {
+        return Err(format!("the message has more than {MAX_PARTS} parts"));
     }
-}
-
-fn too_large(size: usize) -> String {
-    format!("the message has {size} bytes; the limit is {MAX_BYTES}")
+    M::decode(message).map_err(|why| why.to_string())
 }
 
 /// For each message of the schema its fields that are messages: their numbers, and which messages they are.
@@ -196,24 +171,22 @@ fn varint(bytes: &mut &[u8]) -> Option<u64> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use bytes::{BufMut, BytesMut};
     use prost::Message;
-    use tokio_util::codec::{Decoder, Encoder};
 
-    use super::{MAX_BYTES, MAX_PARTS, PeerCodec, ReadError, SHAPES, count, has_too_many_parts};
+    use super::{MAX_PARTS, SHAPES, count, has_too_many_parts};
     use crate::peer::v1 as pb;
 
     fn frame(endpoints: usize) -> Vec<u8> {
         let endpoint = pb::Endpoint { network: "default".into(), address: "10.0.0.1:7501".into() };
         let hello = pb::Hello { cluster_id: "c".into(), endpoints: vec![endpoint; endpoints], ..pb::Hello::default() };
         let frame = pb::Frame { kind: Some(pb::frame::Kind::Hello(hello)) };
-        pb::PeerMessage { kind: Some(pb::peer_message::Kind::Frame(frame)) }.encode_to_vec()
+        pb::ChannelResponse { frames: vec![frame] }.encode_to_vec()
     }
 
     #[test]
     fn every_text_and_message_is_a_part() {
         let mut left = MAX_PARTS;
-        let shape = SHAPES.names.get(".quorate.peer.v1.PeerMessage").copied();
+        let shape = SHAPES.names.get(".quorate.peer.v1.ChannelResponse").copied();
         assert!(shape.is_some());
         count(&frame(100), shape, 100, &mut left);
         // The frame, the Hello, its cluster, and 100 times an endpoint with two texts.
@@ -222,40 +195,16 @@ mod tests {
 
     #[test]
     fn l1_a_list_of_nothing_has_too_many_parts() {
-        assert!(!has_too_many_parts::<pb::PeerMessage>(&frame(80_000)));
-        assert!(has_too_many_parts::<pb::PeerMessage>(&frame(90_000)));
+        assert!(!has_too_many_parts::<pb::ChannelResponse>(&frame(80_000)));
+        assert!(has_too_many_parts::<pb::ChannelResponse>(&frame(90_000)));
         let empty = vec![pb::Report::default(); MAX_PARTS + 1];
         assert!(has_too_many_parts::<pb::Reports>(&pb::Reports { reports: empty }.encode_to_vec()));
     }
 
     #[test]
-    fn messages_are_read_as_they_were_written_however_they_arrive() {
-        let message = |endpoints| pb::PeerMessage::decode(frame(endpoints).as_slice()).unwrap();
-        let (sent, mut written) = ([0, 1, 100].map(message), BytesMut::new());
-        sent.iter().for_each(|message| PeerCodec.encode(message.clone(), &mut written).unwrap());
-        let (mut arrived, mut read) = (BytesMut::new(), Vec::new());
-        for byte in written {
-            arrived.put_u8(byte);
-            read.extend(PeerCodec.decode(&mut arrived).unwrap());
-        }
-        assert_eq!((read.as_slice(), arrived.len()), (sent.as_slice(), 0));
-    }
-
-    #[test]
-    fn l1_a_message_that_is_too_large_is_neither_written_nor_waited_for() {
-        let text = "x".repeat(MAX_BYTES);
-        let failure = pb::Failure { reason: 1, text };
-        let large = pb::PeerMessage { kind: Some(pb::peer_message::Kind::Failure(failure)) };
-        let mut bytes = BytesMut::new();
-        assert!(PeerCodec.encode(large, &mut bytes).is_err() && bytes.is_empty());
-        bytes.put_u32(MAX_BYTES as u32 + 1);
-        assert!(matches!(PeerCodec.decode(&mut bytes), Err(ReadError::Unreadable(_))));
-    }
-
-    #[test]
     fn garbage_is_left_to_the_decoder() {
         for garbage in [&b""[..], b"\xff", b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", b"\x07", &[0x80; 40]] {
-            assert!(!has_too_many_parts::<pb::PeerMessage>(garbage));
+            assert!(!has_too_many_parts::<pb::ChannelResponse>(garbage));
         }
     }
 

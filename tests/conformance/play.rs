@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use quorate::{Client, Session, SessionOptions};
-use quorate_tests::{Cluster, Plan, services::PATIENT};
+use quorate_tests::{Cluster, Lab, Plan, services::PATIENT};
 use rustix::process::Signal;
 use serde_json::{Map, Value, json};
 use tokio::{sync::oneshot, time::timeout};
@@ -46,7 +46,8 @@ struct Stage<'a> {
 
 /// Plays it on a cluster of its own: what failed before would be remembered.
 pub async fn play(scenario: &Scenario, command: &[String]) -> Result<()> {
-    let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+    let plan = if scenario.has_cables { Plan::inside(Lab::new(3, 1)) } else { Plan::new(3) };
+    let mut plan = plan.quorate().flags(&PATIENT);
     if scenario.is_site {
         plan.is_site("here", &[], 1);
     }
@@ -106,6 +107,19 @@ impl Stage<'_> {
         }
         if let Some(proxy) = step.text("newer") {
             self.proxy(proxy)?.be_newer();
+            return Ok(());
+        }
+        let node = |word| step.0.get(word).and_then(Value::as_u64).and_then(|node| usize::try_from(node).ok());
+        if let Some(node) = node("cut_off") {
+            self.cluster.lab().cut_off(node);
+            return Ok(());
+        }
+        if let Some(node) = node("reconnect") {
+            self.cluster.lab().reconnect(node);
+            return Ok(());
+        }
+        if let Some(node) = node("new_disk") {
+            self.cluster.agent_mut(&format!("n{node}")).restart_alone_with_new_disk().await;
             return Ok(());
         }
         let whom = ["kill", "start", "freeze", "thaw"].into_iter().find_map(|word| Some((word, step.0.get(word)?)));

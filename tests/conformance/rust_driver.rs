@@ -51,6 +51,8 @@ struct Driver {
     /// The tokens of the locks that are held.
     held: Mutex<BTreeMap<Key, v1::Token>>,
     watches: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<Messages>>>>,
+    /// Whether each watch was stale when it was last read.
+    stale: Mutex<BTreeMap<String, bool>>,
     participations: Participations,
 }
 
@@ -107,6 +109,7 @@ impl Driver {
                 Ok(json!({"token": session.token()}))
             }
             "next" => self.next(args).await,
+            "stale" => Ok(json!({"stale": locked(&self.stale).get(&text(args, "watch")).is_some_and(|stale| *stale)})),
             "close_watch" => {
                 locked(&self.watches).remove(&text(args, "watch"));
                 Ok(json!({}))
@@ -130,6 +133,7 @@ impl Driver {
         if args.contains_key("key") {
             options = options.key(text(args, "key"));
         }
+        options = options.require_quorum(args.get("require_quorum") == Some(&Value::Bool(true)));
         if args.contains_key("at") {
             options = options.at(text(args, "at"));
         }
@@ -370,6 +374,7 @@ impl Driver {
         loop {
             let message = timeout(limit, watch.next()).await.map_err(|_| Failure::Late)?;
             let message = message.ok_or_else(|| odd("the watch has ended"))??;
+            locked(&self.stale).insert(text(args, "watch"), message["stale"] == true);
             if message["kind"] != "bookmark" {
                 return Ok(message);
             }
@@ -432,16 +437,17 @@ fn watch(client: &Client, args: &Args) -> Result<Messages, Failure> {
 }
 
 fn shown<M: Send + 'static>(watch: quorate::Watch<M>, show: fn(&M) -> (String, Value)) -> Messages {
-    let mut last = String::new();
-    let with_cursor = move |message: M| {
-        let (cursor, mut shown) = show(&message);
-        if !cursor.is_empty() {
-            last = cursor;
-        }
-        shown["cursor"] = last.clone().into();
-        shown
-    };
-    Box::pin(watch.scan(with_cursor, |with_cursor, message| std::future::ready(Some(message.map(with_cursor)))))
+    Box::pin(futures_util::stream::unfold((watch, String::new()), move |(mut watch, mut last)| async move {
+        let shown = watch.next().await?.map(|message| {
+            let (cursor, mut shown) = show(&message);
+            if !cursor.is_empty() {
+                last = cursor;
+            }
+            (shown["cursor"], shown["stale"]) = (last.clone().into(), watch.is_stale().into());
+            shown
+        });
+        Some((shown, (watch, last)))
+    }))
 }
 
 fn name_message(message: Option<&v1::watch_names_response::Message>) -> Value {

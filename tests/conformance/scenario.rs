@@ -21,6 +21,9 @@ pub struct Scenario {
     /// Whether the cluster is the only site of a cluster of clusters, `eu`.
     #[serde(default)]
     pub is_site: bool,
+    /// Whether the agents are in network namespaces, so that they can be cut off. That needs root.
+    #[serde(default)]
+    pub has_cables: bool,
     /// One after the other.
     pub steps: Vec<Step>,
 }

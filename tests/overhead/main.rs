@@ -67,7 +67,8 @@ async fn events(channel: &Channel, client: &Client) -> Result<Pair> {
     let mut stub = NameServiceClient::new(channel.clone());
     let (mut bare, mut sdk) = (Vec::new(), Vec::new());
     for _ in 0..=ROUNDS {
-        let request = v1::WatchNamesRequest { prefix: PREFIX.to_owned(), cursor: cursor.clone() };
+        let request =
+            v1::WatchNamesRequest { prefix: PREFIX.to_owned(), cursor: cursor.clone(), require_quorum: false };
         let mut stream = stub.watch_names(request).await?.into_inner();
         stream.message().await?.context("a first message")?;
         let began = Instant::now();

@@ -9,6 +9,7 @@ use std::{
 
 use quorate::{Client, ClientOptions, Error, TlsOptions, v1};
 use rustix::process::Signal;
+use tonic::transport::Channel;
 
 use crate::{
     binaries::binaries,
@@ -120,6 +121,19 @@ impl Agent {
         self.process = Some(Process::start(&mut self.spec.command(), &self.spec.log));
     }
 
+    /// Kills it, and starts it with an empty data folder where it finds no peers and they do not find it. Waits for its own view.
+    ///
+    /// # Panics
+    /// When the folder cannot be removed.
+    pub async fn restart_alone_with_new_disk(&mut self) {
+        self.kill_dash_nine();
+        fs::remove_dir_all(&self.spec.data).expect("the data folder can be removed");
+        self.spec.seeds.clear();
+        self.spec.peers.iter_mut().for_each(|(_, address)| *address = crate::free_address("127.0.0.1"));
+        self.restart();
+        wait_for(format!("a view at {}", self.name()), LIMIT, async || self.view().await).await;
+    }
+
     /// Has it look for peers there, too, from its next start on.
     pub fn seek(&mut self, seed: &str) {
         self.spec.seeds.push(seed.to_owned());
@@ -165,6 +179,15 @@ impl Agent {
     #[must_use]
     pub fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// A new connection to its API in plain text, for generated stubs.
+    ///
+    /// # Panics
+    /// When its address is none.
+    #[must_use]
+    pub fn channel(&self) -> Channel {
+        Channel::from_shared(format!("http://{}", self.api())).expect("an address").connect_lazy()
     }
 
     /// Its view and how far it has come with it.

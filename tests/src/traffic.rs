@@ -48,8 +48,13 @@ async fn received(agent: &Agent) -> Result<u64, String> {
 /// # Errors
 /// When it cannot be reached.
 pub async fn metrics(agent: &Agent) -> std::io::Result<String> {
+    get(agent, "/metrics").await
+}
+
+/// Returns the whole response of an agent's HTTP port.
+pub(crate) async fn get(agent: &Agent, path: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(agent.http()).await?;
-    let request = format!("GET /metrics HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n", agent.http());
+    let request = format!("GET {path} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n", agent.http());
     stream.write_all(request.as_bytes()).await?;
     let mut text = String::new();
     stream.read_to_string(&mut text).await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate::{Client, ClientOptions, TlsOptions};
 use serde::Serialize;
 
-use crate::args::Global;
+use crate::args::{Format, Global};
 use crate::failure::Failure;
 use crate::output::Output;
 
@@ -24,7 +24,18 @@ pub struct App {
 }
 
 impl App {
+    /// Returns an app that warns on standard error when an agent gives stale data.
     pub fn new(global: &Global) -> Result<Self, Failure> {
+        let format = global.output;
+        Self::with(global, |options| options.on_stale(move |endpoint| warn_of_stale_data(format, endpoint)))
+    }
+
+    /// Returns an app for a command whose own output shows whether each agent has quorum.
+    pub fn without_warnings(global: &Global) -> Result<Self, Failure> {
+        Self::with(global, |options| options)
+    }
+
+    fn with(global: &Global, adjust: impl FnOnce(ClientOptions) -> ClientOptions) -> Result<Self, Failure> {
         let timeout = global.timeout.unwrap_or(DEFAULT_TIMEOUT);
         let options = ClientOptions::new(&global.endpoints)
             .call_timeout(timeout)
@@ -43,7 +54,7 @@ impl App {
             Some(tls) => options.tls(tls),
             None => options,
         };
-        Ok(Self { client: Client::new(options)?, out: Output::new(global.output, global.color) })
+        Ok(Self { client: Client::new(adjust(options))?, out: Output::new(global.output, global.color) })
     }
 }
 
@@ -76,6 +87,18 @@ impl App {
             }
         }
     }
+}
+
+fn warn_of_stale_data(format: Format, endpoint: &str) {
+    let message = format!("the agent at {endpoint} is cut off or has not joined, so its data may be stale");
+    let line = match format {
+        Format::Table => format!("warning: {message}"),
+        Format::Json => {
+            serde_json::json!({"warning": {"kind": "stale", "endpoint": endpoint, "message": message}}).to_string()
+        }
+    };
+    // A closed standard error does not fail the command.
+    let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("{line}\n").as_bytes());
 }
 
 /// TLS as the flags and variables have it.

@@ -49,7 +49,14 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Man(args) => return man::run(args.all.as_deref()),
         _ => {}
     }
-    let app = App::new(&cli.global)?;
+    let app = match cli.command {
+        Command::Status(_)
+        | Command::Top(_)
+        | Command::Links(_)
+        | Command::Upgrade(_)
+        | Command::ForceNewCluster(_) => App::without_warnings(&cli.global)?,
+        _ => App::new(&cli.global)?,
+    };
     match cli.command {
         Command::Status(args) => status::run(app, args).await,
         Command::Top(args) => top::run(app, args).await,

@@ -8,14 +8,37 @@ use std::task::{Context, Poll, ready};
 use futures_util::future::BoxFuture;
 use futures_util::stream::poll_fn;
 use futures_util::{FutureExt, StreamExt};
+use quorate_proto::v1;
+use tokio::time::Instant;
 use tonic::{Response, Status, Streaming};
 
 use super::options::ResumeOptions;
-use super::session::{Inbound, Session};
+use super::session::{End, Inbound, Session};
 use super::stream::Watch;
 use crate::attempt::Attempt;
 use crate::error::Error;
 use crate::pool::Pool;
+
+/// A message of a watch.
+pub(super) trait Message: Send + 'static {
+    /// Whether it comes from stale data.
+    fn is_stale(&self) -> bool;
+}
+
+macro_rules! messages {
+    ($($message:ident)*) => {
+        $(impl Message for v1::$message {
+            fn is_stale(&self) -> bool {
+                self.header.as_ref().is_some_and(|header| header.stale)
+            }
+        })*
+    };
+}
+
+messages! {
+    WatchMembershipResponse WatchEventsResponse WatchNamesResponse WatchValuesResponse ObserveLeaderResponse WatchBarrierResponse
+    WatchSitesResponse WatchRecoveryResponse
+}
 
 #[expect(clippy::large_enum_variant, reason = "a watch is reading nearly all the time")]
 enum State<M, O> {
@@ -33,24 +56,24 @@ pub(super) fn watch<M, O, F>(
     cursor_of: fn(&M) -> &str,
 ) -> Watch<M>
 where
-    M: Send + 'static,
+    M: Message,
     O: Fn(Attempt, String) -> F + Send + Sync + 'static,
     F: Future<Output = Result<Response<Streaming<M>>, Status>> + Send,
 {
-    let (session, status) = Session::new(pool, options, cursor);
-    let mut state = State::opening(session, open);
-    Watch { messages: poll_fn(move |cx| state.poll(cx, cursor_of)).boxed(), status }
+    let (session, state) = Session::new(pool, options, cursor);
+    let mut stream = State::opening(session, open, None);
+    Watch { messages: poll_fn(move |cx| stream.poll(cx, cursor_of)).boxed(), state }
 }
 
 impl<M, O, F> State<M, O>
 where
-    M: Send + 'static,
+    M: Message,
     O: Fn(Attempt, String) -> F + Send + Sync + 'static,
     F: Future<Output = Result<Response<Streaming<M>>, Status>> + Send,
 {
-    fn opening(mut session: Session, open: O) -> Self {
+    fn opening(mut session: Session, open: O, last: Option<(usize, Instant, End)>) -> Self {
         Self::Opening(Box::pin(async move {
-            let inbound = session.open(&open).await?;
+            let inbound = session.open(&open, last).await?;
             Ok(Self::Reading(session, inbound, open))
         }))
     }
@@ -61,10 +84,13 @@ where
                 Self::Opening(opening) => ready!(opening.poll_unpin(cx)).map(|reading| *self = reading),
                 Self::Reading(session, inbound, _) => match ready!(session.poll_next(inbound, cx)) {
                     Ok(message) => {
-                        session.received(inbound.index(), cursor_of(&message));
+                        session.received(inbound, cursor_of(&message), message.is_stale());
                         return Poll::Ready(Some(Ok(message)));
                     }
-                    Err(cause) => session.lost(inbound.index(), inbound.opened(), cause).map(|()| self.reopen()),
+                    Err(end) => {
+                        self.reopen(end);
+                        Ok(())
+                    }
                 },
                 Self::Ended => return Poll::Ready(None),
             };
@@ -75,9 +101,9 @@ where
         }
     }
 
-    fn reopen(&mut self) {
-        if let Self::Reading(session, _, open) = std::mem::replace(self, Self::Ended) {
-            *self = Self::opening(session, open);
+    fn reopen(&mut self, end: End) {
+        if let Self::Reading(session, inbound, open) = std::mem::replace(self, Self::Ended) {
+            *self = Self::opening(session, open, Some((inbound.index(), inbound.opened(), end)));
         }
     }
 }

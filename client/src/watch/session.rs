@@ -6,17 +6,19 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep, timeout_at};
 use tonic::{Response, Status, Streaming};
 
 use super::options::ResumeOptions;
-use super::stream::WatchStatus;
+use super::stream::{State, WatchStatus};
 use crate::attempt::Attempt;
 use crate::error::{Cause, Error, TriedList};
 use crate::pool::Pool;
-use crate::rotation::Rotation;
+use crate::rotation::{Rotation, Step};
+use crate::staleness::{Requirement, SEARCH};
 
 /// A stream that held this long was a good one: what follows it is tried without a pause.
 pub(crate) const GOOD_AFTER: Duration = Duration::from_secs(2);
@@ -27,7 +29,17 @@ pub(super) struct Session {
     cursor: String,
     rotation: Rotation,
     outage: Option<Outage>,
-    status: watch::Sender<WatchStatus>,
+    state: watch::Sender<State>,
+    requirement: Requirement,
+    /// The endpoint of the last message, and whether that was stale; none after a stream has ended.
+    source: Option<(usize, bool)>,
+}
+
+/// Why a stream was given up.
+pub(super) enum End {
+    Failed(Cause),
+    /// Its agent is stale, and this endpoint is current.
+    Found(usize),
 }
 
 /// A time without messages.
@@ -46,58 +58,79 @@ pub(super) struct Inbound<M> {
     silence: Pin<Box<Sleep>>,
     /// Whether the wait for the next message has begun.
     is_waiting: bool,
+    /// The search for a current agent, while this one is stale.
+    search: Option<BoxFuture<'static, Option<usize>>>,
 }
 
 impl Session {
-    pub(super) fn new(pool: Pool, options: ResumeOptions, cursor: String) -> (Self, watch::Receiver<WatchStatus>) {
+    pub(super) fn new(pool: Pool, options: ResumeOptions, cursor: String) -> (Self, watch::Receiver<State>) {
         let since = Instant::now();
-        let (status, reader) = watch::channel(WatchStatus::Connecting { since, failed: None });
-        let rotation = pool.rotation();
+        let (state, reader) =
+            watch::channel(State { status: WatchStatus::Connecting { since, failed: None }, is_stale: false });
+        let (rotation, requirement) = (pool.rotation(), Requirement::new(&pool));
         let outage = Some(Outage { since, tried: TriedList::default() });
-        (Self { pool, options, cursor, rotation, outage, status }, reader)
+        (Self { pool, options, cursor, rotation, outage, state, requirement, source: None }, reader)
     }
 
-    /// Opens the stream at one endpoint after the other until one takes it. Fails when nothing more can help.
-    pub(super) async fn open<M, O, F>(&mut self, open: &O) -> Result<Inbound<M>, Error>
+    /// Opens the stream at one endpoint after the other until one takes it. `last` is the stream before it, and how that ended.
+    /// Fails when nothing more can help.
+    pub(super) async fn open<M, O, F>(
+        &mut self,
+        open: &O,
+        last: Option<(usize, Instant, End)>,
+    ) -> Result<Inbound<M>, Error>
     where
         O: Fn(Attempt, String) -> F,
         F: Future<Output = Result<Response<Streaming<M>>, Status>>,
     {
+        let mut at_once = match last {
+            Some((index, opened, end)) => self.lost(index, opened, end).await?,
+            None => None,
+        };
         loop {
-            let step = self.rotation.step();
-            if self.give_up_at().is_some_and(|end| Instant::now() + step.pause >= end) && self.has_failed() {
+            let step = at_once.take().map_or_else(|| self.rotation.step(), Step::at_once);
+            let is_late = self.give_up_at().is_some_and(|end| Instant::now() + step.pause >= end);
+            if is_late && self.has_failed() && !step.is_move {
                 return Err(self.unavailable());
             }
             if !step.pause.is_zero() {
                 sleep(step.pause).await;
             }
-            let attempt = self.pool.attempt(step.index, None);
+            let require_quorum = self.requirement.is_required();
+            let attempt = Attempt { require_quorum, ..self.pool.attempt(step.index, None) };
             let generation = attempt.generation;
             let limit = self.pool.options().call_timeout;
-            match timeout_at(self.patience(limit), open(attempt, self.cursor.clone())).await {
+            let cause = match timeout_at(self.patience(limit), open(attempt, self.cursor.clone())).await {
                 Ok(Ok(answer)) => {
                     let stream = answer.into_inner();
                     let silence = Box::pin(sleep(Duration::ZERO));
                     let (index, opened) = (step.index, Instant::now());
-                    return Ok(Inbound { index, generation, opened, stream, silence, is_waiting: false });
+                    return Ok(Inbound { index, generation, opened, stream, silence, is_waiting: false, search: None });
                 }
-                Ok(Err(status)) => self.note(step.index, self.pool.cause(step.index, &status))?,
+                Ok(Err(status)) => self.pool.cause(step.index, &status),
                 Err(_) => {
                     self.pool.renew(step.index, generation);
-                    self.note(step.index, Cause::Silent(limit))?;
+                    Cause::Silent(limit)
                 }
-            }
+            };
+            at_once = self.failed(step.index, cause).await?;
         }
     }
 
     /// The next message, or why there will be none.
-    pub(super) fn poll_next<M>(&self, inbound: &mut Inbound<M>, cx: &mut Context<'_>) -> Poll<Result<M, Cause>> {
+    pub(super) fn poll_next<M>(&self, inbound: &mut Inbound<M>, cx: &mut Context<'_>) -> Poll<Result<M, End>> {
+        if let Some(Poll::Ready(found)) = inbound.search.as_mut().map(|search| search.poll_unpin(cx)) {
+            inbound.search = None;
+            if let Some(current) = found {
+                return Poll::Ready(Err(End::Found(current)));
+            }
+        }
         if let Poll::Ready(message) = inbound.stream.poll_next_unpin(cx) {
             inbound.is_waiting = false;
             return Poll::Ready(match message {
                 Some(Ok(message)) => Ok(message),
-                Some(Err(status)) => Err(self.pool.cause(inbound.index, &status)),
-                None => Err(Cause::Ended),
+                Some(Err(status)) => Err(End::Failed(self.pool.cause(inbound.index, &status))),
+                None => Err(End::Failed(Cause::Ended)),
             });
         }
         let idle = self.options.idle_timeout;
@@ -106,27 +139,57 @@ impl Session {
         }
         ready!(inbound.silence.poll_unpin(cx));
         self.pool.renew(inbound.index, inbound.generation);
-        Poll::Ready(Err(Cause::Silent(idle)))
+        Poll::Ready(Err(End::Failed(Cause::Silent(idle))))
     }
 
     /// Takes note of a message.
-    pub(super) fn received(&mut self, index: usize, cursor: &str) {
+    pub(super) fn received<M>(&mut self, inbound: &mut Inbound<M>, cursor: &str, is_stale: bool) {
+        let index = inbound.index;
         if !cursor.is_empty() {
             cursor.clone_into(&mut self.cursor);
         }
-        if self.outage.take().is_some() {
+        let before = self.source.replace((index, is_stale));
+        if before.is_none() {
+            self.outage = None;
             self.pool.prefer(index);
-            let endpoint = self.pool.name(index).to_owned();
-            self.status.send_replace(WatchStatus::Connected { endpoint });
+        }
+        if before != self.source {
+            self.pool.note_staleness(index, is_stale);
+            let status = WatchStatus::Connected { endpoint: self.pool.name(index).to_owned() };
+            self.state.send_replace(State { status, is_stale });
+        }
+        if is_stale && self.requirement == Requirement::Waived && inbound.search.is_none() {
+            let (pool, next) = (self.pool.clone(), sleep(SEARCH));
+            inbound.search = Some(Box::pin(async move {
+                let found = pool.find_current(index, SEARCH).await;
+                if found.is_none() {
+                    next.await;
+                }
+                found
+            }));
         }
     }
 
-    /// Takes note of the end of a stream; an error when there is no use in another one.
-    pub(super) fn lost(&mut self, index: usize, opened: Instant, cause: Cause) -> Result<(), Error> {
-        if opened.elapsed() >= GOOD_AFTER && self.outage.is_none() {
-            self.rotation.reset();
+    /// Takes note of the end of a stream. Returns the endpoint to try at once, or an error when there is no use in another stream.
+    async fn lost(&mut self, index: usize, opened: Instant, end: End) -> Result<Option<usize>, Error> {
+        if self.source.take().is_some() {
+            self.requirement = Requirement::new(&self.pool);
+            if opened.elapsed() >= GOOD_AFTER {
+                self.rotation.reset();
+            }
         }
-        self.note(index, cause)
+        match end {
+            End::Found(current) => Ok(Some(current)),
+            End::Failed(cause) => self.failed(index, cause).await,
+        }
+    }
+
+    /// Takes note of a failure. A move away from a stale agent is no outage.
+    async fn failed(&mut self, index: usize, cause: Cause) -> Result<Option<usize>, Error> {
+        match self.requirement.after(&self.pool, index, &cause, SEARCH).await {
+            None => self.note(index, cause).map(|()| None),
+            at_once => Ok(at_once),
+        }
     }
 
     fn note(&mut self, index: usize, cause: Cause) -> Result<(), Error> {
@@ -140,7 +203,8 @@ impl Session {
         let outage = self.outage.get_or_insert_with(|| Outage { since: Instant::now(), tried: TriedList::default() });
         let failed = Some(tried.clone());
         outage.tried.note(tried);
-        self.status.send_replace(WatchStatus::Connecting { since: outage.since, failed });
+        let status = WatchStatus::Connecting { since: outage.since, failed };
+        self.state.send_modify(|state| state.status = status);
         Ok(())
     }
 

@@ -20,6 +20,9 @@ use crate::error::{Error, Tried};
 /// agent then sends a snapshot that says how it went on: `RESUMED` means that there is no gap, `LAGGED` and
 /// `HISTORY_DROPPED` mean that there is one and that this snapshot bridges it. All three are passed on.
 ///
+/// **Stale data.** When its agent is cut off, the watch moves to one that has quorum. If there is none, it stays, and
+/// [`is_stale`](Self::is_stale) says so. Watches of membership always stay, since they report the loss.
+///
 /// **When it ends.** With one error and then `None`: a refusal that another agent would repeat (as `BAD_CURSOR`), or
 /// [`Error::Unavailable`] when `give_up_after` is set and passed. Otherwise never.
 ///
@@ -28,7 +31,13 @@ use crate::error::{Error, Tried};
 /// cancels the call.
 pub struct Watch<M> {
     pub(super) messages: BoxStream<'static, Result<M, Error>>,
-    pub(super) status: watch::Receiver<WatchStatus>,
+    pub(super) state: watch::Receiver<State>,
+}
+
+/// The state of a watch as its reader sees it.
+pub(super) struct State {
+    pub(super) status: WatchStatus,
+    pub(super) is_stale: bool,
 }
 
 /// Whether a watch is connected now. What it sent last may be out of date while it is not.
@@ -52,7 +61,12 @@ pub enum WatchStatus {
 impl<M> Watch<M> {
     /// Whether the watch was connected when it was last polled.
     pub fn status(&self) -> WatchStatus {
-        self.status.borrow().clone()
+        self.state.borrow().status.clone()
+    }
+
+    /// Whether the last message came from an agent that is cut off or has not joined.
+    pub fn is_stale(&self) -> bool {
+        self.state.borrow().is_stale
     }
 }
 
@@ -66,6 +80,6 @@ impl<M> Stream for Watch<M> {
 
 impl<M> std::fmt::Debug for Watch<M> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Watch").field("status", &*self.status.borrow()).finish_non_exhaustive()
+        f.debug_struct("Watch").field("status", &self.status()).finish_non_exhaustive()
     }
 }

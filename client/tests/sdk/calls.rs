@@ -42,6 +42,20 @@ async fn an_agent_without_a_view_is_passed_over() {
 }
 
 #[tokio::test]
+async fn a_call_that_a_proxy_cuts_is_repeated_only_if_that_is_safe() {
+    for code in [Code::Cancelled, Code::Internal, Code::Unknown, Code::Unavailable] {
+        let agent = MockAgent::start("n1").await;
+        let (client, cut) = (client(&[&agent.address]), || [Answer::Refuse(tonic::Status::new(code, "stream reset"))]);
+        agent.answer(cut());
+        assert_eq!(answered_by(&client.view().await.unwrap()), "n1");
+        agent.answer(cut());
+        let view = |attempt: Attempt| async move { attempt.membership().get_view(v1::GetViewRequest {}).await };
+        assert!(client.call(Safety::AtMostOnce, view).await.is_err());
+        assert_eq!(agent.calls().len(), 3, "{code}");
+    }
+}
+
+#[tokio::test]
 async fn one_endpoint_is_asked_again_after_a_pause() {
     let agent = MockAgent::start("n1").await;
     agent.answer([Answer::Refuse(refusal(Code::Unavailable, "NO_VIEW", "no view yet"))]);

@@ -85,7 +85,9 @@ fn generate(root: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
     // The codec finds a message in the schema by its name.
     let mut named = prost_build::Config::new();
     named.enable_type_names();
-    stubs().compile_fds_with_config(peer, named).context("cannot generate the stubs for peers")?;
+    // The transport opens its connections itself.
+    let internal = stubs().codec_path("crate::codec::PeerCodec").build_transport(false);
+    internal.compile_fds_with_config(peer, named).context("cannot generate the stubs for peers")?;
     read_all(out)
 }
 

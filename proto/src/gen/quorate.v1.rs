@@ -23,6 +23,10 @@ pub struct ResponseHeader {
     /// whether anything exists at these paths.
     #[prost(bool, tag = "6")]
     pub filtered: bool,
+    /// True if the answering agent is cut off or has not joined: it has been without quorum or without a current copy of the
+    /// cluster's data for 0.5 s, or since it started. The response may then be out of date by any time: ask another agent.
+    #[prost(bool, tag = "7")]
+    pub stale: bool,
 }
 /// Identity of a view. Views are totally ordered, by incarnation and then by controller.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -513,7 +517,7 @@ pub enum ErrorReason {
     /// why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
     /// agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
     /// does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-    /// disabled) or "agent" (the session belongs to an agent).
+    /// disabled), "agent" (the session belongs to an agent) or "ends_quorum" (the remaining nodes would lose quorum).
     ClusterState = 13,
     /// INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
     /// says which. Nothing was changed. Do not retry.
@@ -585,6 +589,10 @@ pub enum ErrorReason {
     /// UNAUTHENTICATED: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not
     /// retry: use another key.
     BadKey = 37,
+    /// UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
+    /// the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+    /// session whose call was waiting for a lock, an election or a barrier keeps its place.
+    Stale = 38,
 }
 impl ErrorReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -631,6 +639,7 @@ impl ErrorReason {
             Self::ValueChanged => "ERROR_REASON_VALUE_CHANGED",
             Self::AccessDenied => "ERROR_REASON_ACCESS_DENIED",
             Self::BadKey => "ERROR_REASON_BAD_KEY",
+            Self::Stale => "ERROR_REASON_STALE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -674,6 +683,7 @@ impl ErrorReason {
             "ERROR_REASON_VALUE_CHANGED" => Some(Self::ValueChanged),
             "ERROR_REASON_ACCESS_DENIED" => Some(Self::AccessDenied),
             "ERROR_REASON_BAD_KEY" => Some(Self::BadKey),
+            "ERROR_REASON_STALE" => Some(Self::Stale),
             _ => None,
         }
     }
@@ -2353,12 +2363,16 @@ pub struct NodeForgotten {
     #[prost(string, tag = "1")]
     pub node_name: ::prost::alloc::string::String,
 }
-/// Sent from time to time while nothing changes.
+/// Sent every 2 s while nothing changes. `header.stale` of its message says whether the agent would know of a change.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Bookmark {}
 /// Request message for Leave.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct LeaveRequest {}
+pub struct LeaveRequest {
+    /// True to go ahead even if the remaining nodes lose quorum.
+    #[prost(bool, tag = "1")]
+    pub end_quorum: bool,
+}
 /// Response message for Leave.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaveResponse {
@@ -2378,6 +2392,9 @@ pub struct EvictNodeRequest {
     /// Human-readable reason: at most 256 bytes. It is shown in the causes of the next view and to the evicted node.
     #[prost(string, tag = "2")]
     pub reason: ::prost::alloc::string::String,
+    /// True to go ahead even if the remaining nodes lose quorum.
+    #[prost(bool, tag = "3")]
+    pub end_quorum: bool,
 }
 /// Response message for EvictNode.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2661,7 +2678,11 @@ pub mod membership_service_client {
         /// Makes the answering node leave the cluster cleanly, and then stops its agent.
         ///
         /// Blocks until the other members have agreed on a view without the node, or until the agent's `leave_timeout` has
-        /// passed. Safe to retry at the same agent: a second call waits for the same departure. Errors: STOPPING.
+        /// passed. The cluster executes Leave, EvictNode and RestartAgent one after the other, and refuses one that would end
+        /// the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
+        ///
+        /// Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
+        /// "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
         pub async fn leave(
             &mut self,
             request: impl tonic::IntoRequest<super::LeaveRequest>,
@@ -2685,9 +2706,9 @@ pub mod membership_service_client {
         }
         /// Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
         ///
-        /// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Safe to
-        /// retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors: BAD_REQUEST, EVICTION_STATE,
-        /// LIMIT_REACHED.
+        /// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
+        /// guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
+        /// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
         pub async fn evict_node(
             &mut self,
             request: impl tonic::IntoRequest<super::EvictNodeRequest>,
@@ -2806,16 +2827,20 @@ pub mod membership_service_server {
         /// Makes the answering node leave the cluster cleanly, and then stops its agent.
         ///
         /// Blocks until the other members have agreed on a view without the node, or until the agent's `leave_timeout` has
-        /// passed. Safe to retry at the same agent: a second call waits for the same departure. Errors: STOPPING.
+        /// passed. The cluster executes Leave, EvictNode and RestartAgent one after the other, and refuses one that would end
+        /// the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
+        ///
+        /// Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
+        /// "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
         async fn leave(
             &self,
             request: tonic::Request<super::LeaveRequest>,
         ) -> std::result::Result<tonic::Response<super::LeaveResponse>, tonic::Status>;
         /// Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
         ///
-        /// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Safe to
-        /// retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors: BAD_REQUEST, EVICTION_STATE,
-        /// LIMIT_REACHED.
+        /// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
+        /// guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
+        /// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
         async fn evict_node(
             &self,
             request: tonic::Request<super::EvictNodeRequest>,
@@ -3420,6 +3445,46 @@ pub struct EnterBarrierResponse {
     #[prost(uint64, tag = "2")]
     pub generation: u64,
 }
+/// Request message for AwaitBarrier.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AwaitBarrierRequest {
+    /// The barrier to enter; required.
+    #[prost(message, optional, tag = "1")]
+    pub enter: ::core::option::Option<EnterBarrierRequest>,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or while the call waits.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
+/// One message of the AwaitBarrier stream.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AwaitBarrierResponse {
+    /// Cluster state that this message reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Content of the message.
+    #[prost(oneof = "await_barrier_response::Message", tags = "2, 3")]
+    pub message: ::core::option::Option<await_barrier_response::Message>,
+}
+/// Nested message and enum types in `AwaitBarrierResponse`.
+pub mod await_barrier_response {
+    /// Content of the message.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Message {
+        /// The call still waits for other participants.
+        #[prost(message, tag = "2")]
+        Bookmark(super::Bookmark),
+        /// All participants have arrived. This is the last message.
+        #[prost(message, tag = "3")]
+        Passed(super::BarrierPassed),
+    }
+}
+/// All participants have arrived at a barrier.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BarrierPassed {
+    /// Number of the generation that the caller passed.
+    #[prost(uint64, tag = "1")]
+    pub generation: u64,
+}
 /// Request message for LeaveBarrier.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaveBarrierRequest {
@@ -3449,6 +3514,9 @@ pub struct GetBarrierRequest {
     /// Path of the barrier.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for GetBarrier.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3472,6 +3540,9 @@ pub struct ListBarriersRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for ListBarriers.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3492,6 +3563,10 @@ pub struct WatchBarrierRequest {
     /// Path of the barrier.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// One message of the WatchBarrier stream.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3712,6 +3787,34 @@ pub mod barrier_service_client {
                 .insert(GrpcMethod::new("quorate.v1.BarrierService", "EnterBarrier"));
             self.inner.unary(req, path, codec).await
         }
+        /// Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+        /// proxies keep it open. Its last message is `passed`.
+        ///
+        /// Errors: those of EnterBarrier.
+        pub async fn await_barrier(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AwaitBarrierRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::AwaitBarrierResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.BarrierService/AwaitBarrier",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.BarrierService", "AwaitBarrier"));
+            self.inner.server_streaming(req, path, codec).await
+        }
         /// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
         /// ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
         /// continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
@@ -3886,6 +3989,23 @@ pub mod barrier_service_server {
             request: tonic::Request<super::EnterBarrierRequest>,
         ) -> std::result::Result<
             tonic::Response<super::EnterBarrierResponse>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the AwaitBarrier method.
+        type AwaitBarrierStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::AwaitBarrierResponse, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
+        /// proxies keep it open. Its last message is `passed`.
+        ///
+        /// Errors: those of EnterBarrier.
+        async fn await_barrier(
+            &self,
+            request: tonic::Request<super::AwaitBarrierRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::AwaitBarrierStream>,
             tonic::Status,
         >;
         /// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
@@ -4075,6 +4195,52 @@ pub mod barrier_service_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.BarrierService/AwaitBarrier" => {
+                    #[allow(non_camel_case_types)]
+                    struct AwaitBarrierSvc<T: BarrierService>(pub Arc<T>);
+                    impl<
+                        T: BarrierService,
+                    > tonic::server::ServerStreamingService<super::AwaitBarrierRequest>
+                    for AwaitBarrierSvc<T> {
+                        type Response = super::AwaitBarrierResponse;
+                        type ResponseStream = T::AwaitBarrierStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AwaitBarrierRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as BarrierService>::await_barrier(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AwaitBarrierSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
@@ -4454,6 +4620,9 @@ pub struct GetNameRequest {
     /// How current the response must be.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for GetName.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4487,6 +4656,9 @@ pub struct ListNamesRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "4")]
     pub page_token: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for ListNames.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4515,6 +4687,10 @@ pub struct WatchNamesRequest {
     /// bindings.
     #[prost(string, tag = "2")]
     pub cursor: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// One message of the WatchNames stream.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -7299,7 +7475,12 @@ pub struct GetRecoveryResponse {
 }
 /// Request message for WatchRecovery.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct WatchRecoveryRequest {}
+pub struct WatchRecoveryRequest {
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
 /// One message of the WatchRecovery stream.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WatchRecoveryResponse {
@@ -9135,6 +9316,9 @@ pub struct GetSessionRequest {
     /// Public id of the session, such as "7-42".
     #[prost(string, tag = "1")]
     pub session_id: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for GetSession.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9155,6 +9339,9 @@ pub struct ListSessionsRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "2")]
     pub page_token: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for ListSessions.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -10164,6 +10351,11 @@ pub struct WatchEventsRequest {
     /// Sends only names and barriers whose paths begin with this prefix: at most 1,024 bytes. Empty means all.
     #[prost(string, tag = "3")]
     pub path_prefix: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message. A stream of only views, transitions and quorum always goes on, since it
+    /// reports the loss.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// One message of the WatchEvents stream.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -11243,6 +11435,9 @@ pub struct GetValueRequest {
     /// How current the response must be.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for GetValue.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11347,6 +11542,9 @@ pub struct ListValuesRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "5")]
     pub page_token: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for ListValues.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -11371,6 +11569,10 @@ pub struct WatchValuesRequest {
     /// values.
     #[prost(string, tag = "2")]
     pub cursor: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// One message of the WatchValues stream.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -12266,13 +12468,16 @@ pub struct HoldLockRequest {
     /// The lock to acquire.
     #[prost(message, optional, tag = "2")]
     pub claim: ::core::option::Option<LockClaim>,
-    /// Without a session: time for which the lock stays reserved if the agent dies during the call, 1 s to 1 h; 5 s if
-    /// unset.
+    /// Without a session: time for which the lock stays reserved if the agent dies or the client falls silent, 1 s to 1 h; 5
+    /// s if unset.
     #[prost(message, optional, tag = "3")]
     pub ttl: ::core::option::Option<::prost_types::Duration>,
     /// Without a session: human-readable label of the holder, at most 128 bytes.
     #[prost(string, tag = "4")]
     pub label: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or while the call waits for the lock.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// One message of the HoldLock stream.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -12289,16 +12494,16 @@ pub mod hold_lock_response {
     /// Content of the message.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Message {
-        /// The lock is granted. This is the first message, or the one after `queued`.
+        /// The lock is granted. This is the first message, or the one after the last `queued`.
         #[prost(message, tag = "2")]
         Held(super::LockHeld),
-        /// The time of the lock was extended. Sent only if the request had no session.
+        /// The lock is still held.
         #[prost(message, tag = "3")]
         Extended(super::LockExtended),
         /// The lock is no longer held. This is the last message.
         #[prost(message, tag = "4")]
         Lost(super::LockLost),
-        /// The lock is not free, and the call is waiting. Sent at most once, as the first message.
+        /// The lock is not free, and the call is waiting. Sent first, and again every 5 s.
         #[prost(message, tag = "5")]
         Queued(super::LockQueued),
     }
@@ -12331,10 +12536,10 @@ pub struct LockHeld {
     #[prost(message, optional, tag = "3")]
     pub valid_for: ::core::option::Option<::prost_types::Duration>,
 }
-/// The time of the lock was extended.
+/// The lock is still held.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LockExtended {
-    /// The client may use the lock for this long after the message was sent.
+    /// The client may use the lock for this long after the message was sent. Unset if the request had a session.
     #[prost(message, optional, tag = "1")]
     pub valid_for: ::core::option::Option<::prost_types::Duration>,
 }
@@ -12357,6 +12562,9 @@ pub struct GetLockRequest {
     /// How current the response must be.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for GetLock.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -12545,12 +12753,14 @@ pub mod lock_service_client {
         /// Acquires a lock and holds it while the stream is open.
         ///
         /// If the request has a session, the lock belongs to that session. The client keeps the session alive, and the lock
-        /// stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive, and closes
-        /// it when the call ends.
+        /// stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive while the client
+        /// answers HTTP/2 pings, and closes it when the call ends. So a client that is frozen or cut off loses the lock after
+        /// `ttl`. Behind a proxy, it is the proxy that answers: use a session there.
         ///
         /// The stream sends `queued` if the lock is not free, then `held` with the fencing token when the lock is granted.
         /// Without a session it sends `extended` whenever the lock's time is extended. The last message is `lost`, with a
-        /// reason: it is sent before another client can get the lock.
+        /// reason: it is sent before another client can get the lock. The stream is never silent for more than 5 s, so that
+        /// proxies keep it open: it repeats `queued` while it waits, and `extended` while it holds the lock.
         ///
         /// The client may use the lock until `valid_for` after a message was sent. Subtract the time that the message may have
         /// taken to arrive, or use KeepAlive and measure the time with a clock of the client. Protect data with the fencing
@@ -12658,12 +12868,14 @@ pub mod lock_service_server {
         /// Acquires a lock and holds it while the stream is open.
         ///
         /// If the request has a session, the lock belongs to that session. The client keeps the session alive, and the lock
-        /// stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive, and closes
-        /// it when the call ends.
+        /// stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive while the client
+        /// answers HTTP/2 pings, and closes it when the call ends. So a client that is frozen or cut off loses the lock after
+        /// `ttl`. Behind a proxy, it is the proxy that answers: use a session there.
         ///
         /// The stream sends `queued` if the lock is not free, then `held` with the fencing token when the lock is granted.
         /// Without a session it sends `extended` whenever the lock's time is extended. The last message is `lost`, with a
-        /// reason: it is sent before another client can get the lock.
+        /// reason: it is sent before another client can get the lock. The stream is never silent for more than 5 s, so that
+        /// proxies keep it open: it repeats `queued` while it waits, and `extended` while it holds the lock.
         ///
         /// The client may use the lock until `valid_for` after a message was sent. Subtract the time that the message may have
         /// taken to arrive, or use KeepAlive and measure the time with a clock of the client. Protect data with the fencing
@@ -13066,6 +13278,9 @@ pub struct GetLeaderRequest {
     /// How current the response must be.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// Response message for GetLeader.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -13083,6 +13298,10 @@ pub struct ObserveLeaderRequest {
     /// Path of the election.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
 }
 /// One message of the ObserveLeader stream.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -13773,6 +13992,9 @@ pub struct StreamCallsRequest {
     /// agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if unset.
     #[prost(message, optional, tag = "1")]
     pub timeout: ::core::option::Option<::prost_types::Duration>,
+    /// True to execute this call as with the metadata `quorate-require-quorum: true`.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
     /// The method and its request.
     #[prost(oneof = "stream_calls_request::Call", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub call: ::core::option::Option<stream_calls_request::Call>,
@@ -13947,7 +14169,8 @@ pub mod call_service_client {
         }
         /// Executes calls one after the other, and sends one response for each. For calls at the same time, open one stream for
         /// each. Each call is the same as a call of its method: it needs the same right, counts for the same limits, and is as
-        /// safe to retry. The stream itself needs no right. Its metadata applies to all its calls.
+        /// safe to retry. The stream itself needs no right. Its metadata applies to all its calls, except for
+        /// `quorate-require-quorum`: each request has a field for that.
         ///
         /// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
         /// Cancel the stream to cancel the present call. A request has at most 1 MiB.
@@ -14004,7 +14227,8 @@ pub mod call_service_server {
             + 'static;
         /// Executes calls one after the other, and sends one response for each. For calls at the same time, open one stream for
         /// each. Each call is the same as a call of its method: it needs the same right, counts for the same limits, and is as
-        /// safe to retry. The stream itself needs no right. Its metadata applies to all its calls.
+        /// safe to retry. The stream itself needs no right. Its metadata applies to all its calls, except for
+        /// `quorate-require-quorum`: each request has a field for that.
         ///
         /// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
         /// Cancel the stream to cancel the present call. A request has at most 1 MiB.
@@ -14793,7 +15017,12 @@ pub struct ListSitesResponse {
 }
 /// Request message for WatchSites.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct WatchSitesRequest {}
+pub struct WatchSitesRequest {
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
 /// One message of WatchSites.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WatchSitesResponse {
@@ -15422,6 +15651,9 @@ pub struct RestartAgentRequest {
     /// Identity of the run that is to end, as returned by GetUpgrade. Required.
     #[prost(string, tag = "2")]
     pub boot_id: ::prost::alloc::string::String,
+    /// True to go ahead even if the remaining nodes lose quorum.
+    #[prost(bool, tag = "3")]
+    pub end_quorum: bool,
 }
 /// Response message for RestartAgent.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -15560,7 +15792,11 @@ pub struct SetSettingResponse {
 }
 /// Request message for Backup.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BackupRequest {}
+pub struct BackupRequest {
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
 /// One message of the Backup stream.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupResponse {
@@ -15888,8 +16124,11 @@ pub mod admin_service_client {
         /// to other nodes unless the node is in maintenance.
         ///
         /// Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
-        /// Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
-        /// the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+        /// Quorum is guarded as for MembershipService.Leave.
+        ///
+        /// Errors: BAD_REQUEST; NO_VIEW; NOT_SERVED; NODE_NOT_FOUND if the node is not a member, also while it restarts;
+        /// CLUSTER_STATE if the installed program cannot start or quorum would end, and nothing was changed; OUTCOME_UNKNOWN if
+        /// the member does not answer.
         pub async fn restart_agent(
             &mut self,
             request: impl tonic::IntoRequest<super::RestartAgentRequest>,
@@ -16010,8 +16249,11 @@ pub mod admin_service_server {
         /// to other nodes unless the node is in maintenance.
         ///
         /// Any agent accepts the call. Returns when the restart begins. Safe to retry: only the run with `boot_id` restarts.
-        /// Errors: BAD_REQUEST; NO_VIEW; NODE_NOT_FOUND if the node is not a member, also while it restarts; CLUSTER_STATE if
-        /// the installed program cannot start, and nothing was changed; OUTCOME_UNKNOWN if the member does not answer.
+        /// Quorum is guarded as for MembershipService.Leave.
+        ///
+        /// Errors: BAD_REQUEST; NO_VIEW; NOT_SERVED; NODE_NOT_FOUND if the node is not a member, also while it restarts;
+        /// CLUSTER_STATE if the installed program cannot start or quorum would end, and nothing was changed; OUTCOME_UNKNOWN if
+        /// the member does not answer.
         async fn restart_agent(
             &self,
             request: tonic::Request<super::RestartAgentRequest>,

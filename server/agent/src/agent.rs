@@ -45,6 +45,7 @@ use crate::{
     certificates::Caretaker,
     config::{Config, LimitsConfig},
     definition,
+    dns::Dns,
     driver::{Ended, Handle, Keep},
     ended::Reporter,
     error::AgentError,
@@ -56,7 +57,7 @@ use crate::{
     services::{self, Supervisor, Ways},
     store,
     tls::{ApiTls, Known, PeerTls},
-    transport::{EndedHolder, Entrance, Listening},
+    transport::{Connector, EndedHolder, Entrance, Listening},
     upgrade,
 };
 
@@ -137,7 +138,8 @@ impl Agent {
         let (dead, carriers) = watch::channel(BTreeSet::new());
         tokio::spawn(carrier::run(config.networks.clone(), dead));
         let disk = Disk::new(metrics.clone(), problems.clone());
-        let (stopping, peer_tls) = (CancellationToken::new(), tls.peer);
+        let stopping = CancellationToken::new();
+        let connector = Connector { tls: tls.peer, dns: Dns::new(&config.discovery.dns_servers) };
         let beginning = Beginning {
             config,
             node,
@@ -151,7 +153,7 @@ impl Agent {
             carriers,
             listeners: listeners.peers,
             entrance: peer_entrance(&config.limits, room, &metrics),
-            tls: peer_tls.clone(),
+            connector: connector.clone(),
             metrics: metrics.clone(),
             problems: problems.clone(),
         };
@@ -165,7 +167,7 @@ impl Agent {
             let below = Below {
                 name: config.node_name.clone(),
                 handle: handle.clone(),
-                tls: peer_tls,
+                connector,
                 serving,
                 consensus,
                 problems: problems.clone(),

@@ -9,6 +9,7 @@
 
 use std::{
     io,
+    net::SocketAddr,
     path::{PathBuf, absolute},
     process::ExitCode,
     time::{Duration, Instant},
@@ -22,10 +23,11 @@ use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
     config::{Config, PeerMode, PeerTlsConfig, TlsConfig},
+    dns::Dns,
     own_program::OWN_PROGRAM,
     store::peers,
     tls::{Known, PeerTls},
-    transport::tell_ended,
+    transport::{Connector, tell_ended},
     wire,
 };
 
@@ -55,6 +57,9 @@ pub struct Reporter {
     /// Whether the data folder has a certificate of the cluster's own CA.
     #[serde(default)]
     pub own_authority: bool,
+    /// The DNS servers to ask instead of those of the system.
+    #[serde(default)]
+    pub dns_servers: Vec<SocketAddr>,
 }
 
 /// What `quorated ended` reads.
@@ -81,7 +86,8 @@ impl Reporter {
         });
         let (agent, node) = (ProcessId::own()?, config.node_name.to_string());
         let TlsConfig { peer_mode, own_authority, .. } = config.tls;
-        Ok(Self { agent, node, data_dir: absolute(&config.data_dir)?, tls: tls.transpose()?, peer_mode, own_authority })
+        let (data_dir, dns_servers) = (absolute(&config.data_dir)?, config.discovery.dns_servers.clone());
+        Ok(Self { agent, node, data_dir, tls: tls.transpose()?, peer_mode, own_authority, dns_servers })
     }
 
     /// The hook that has this request made once the agent and the instance have ended.
@@ -105,7 +111,7 @@ impl Reporter {
         let Self { peer_mode, own_authority, .. } = *self;
         let tls = TlsConfig { peer: self.tls.clone(), peer_mode, own_authority, api: None };
         let tls = PeerTls::configured(&tls, &node, &self.data_dir, &Known::load(&self.data_dir));
-        let tls = tls.map_err(|why| why.to_string())?;
+        let connector = Connector { tls: tls.map_err(|why| why.to_string())?, dns: Dns::new(&self.dns_servers) };
         let mut peers: Vec<_> = peers::load(&self.data_dir).into_iter().collect();
         fastrand::shuffle(&mut peers);
         let mut asked = JoinSet::new();
@@ -114,8 +120,8 @@ impl Reporter {
         while let Some(left) = LIMIT.checked_sub(begun.elapsed()) {
             while asked.len() < AT_ONCE.min(peers.len()) {
                 let Some(peer) = next.next().cloned() else { break };
-                let (tls, request) = (tls.clone(), request.to_vec());
-                asked.spawn(async move { tell_ended(&peer, tls.as_ref(), &request, left).await });
+                let (connector, request) = (connector.clone(), request.to_vec());
+                asked.spawn(async move { tell_ended(&peer, &connector, &request, left).await });
             }
             match asked.join_next().await {
                 Some(Ok(Ok(()))) => return Ok(()),

@@ -30,8 +30,7 @@ use crate::{
     problems::Problems,
     scheduling,
     services::Ways,
-    tls::PeerTls,
-    transport::{AdmissionCall, EndedHolder, Entrance, Traffic, Transport, Tunnel},
+    transport::{AdmissionCall, Connector, EndedHolder, Entrance, Traffic, Transport, Tunnel},
     upgrade,
 };
 
@@ -67,8 +66,8 @@ pub struct Beginning<'a> {
     pub listeners: Vec<(Network, TcpListener)>,
     /// What is demanded of them.
     pub entrance: Entrance,
-    /// Who is trusted.
-    pub tls: Option<PeerTls>,
+    /// Opens its connections to peers.
+    pub connector: Connector,
     /// Its figures.
     pub metrics: Metrics,
     /// What is wrong with it.
@@ -104,7 +103,7 @@ impl Level {
     pub fn start(from: Beginning<'_>, cancel: &CancellationToken, stopping: &CancellationToken) -> Self {
         let Beginning { config, node, identity, problems, metrics, .. } = from;
         let open_timeout = config.settings(identity.clone()).open_timeout();
-        let mut transport = Transport::start(from.listeners, open_timeout, &from.entrance, from.tls);
+        let mut transport = Transport::start(from.listeners, open_timeout, &from.entrance, from.connector);
         let (ended, tunnels, traffic) = (transport.ended(), transport.tunnels(), transport.traffic());
         let admissions = transport.admissions();
         let (findings, discovered) = mpsc::channel(FINDINGS);

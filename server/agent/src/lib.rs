@@ -17,6 +17,7 @@ pub mod consensus;
 pub mod definition;
 pub mod dev;
 pub mod discovery;
+pub mod dns;
 pub mod driver;
 pub mod ended;
 pub mod error;

@@ -1,9 +1,15 @@
-//! The log on stderr: text lines, or JSON.
+//! The log on stderr: text lines, or JSON. Nobody who logs waits for the reader.
 
+mod queue;
 mod throttle;
 
-use std::io::{self, IsTerminal};
+use std::{
+    io::{self, IsTerminal, Write},
+    sync::{LazyLock, OnceLock},
+    time::Duration,
+};
 
+use prometheus_client::metrics::counter::Counter;
 use tracing_subscriber::{
     filter::{LevelFilter, Targets},
     fmt,
@@ -11,22 +17,51 @@ use tracing_subscriber::{
     util::SubscriberInitExt,
 };
 
+use self::queue::Queue;
 pub use self::throttle::Throttle;
 pub(crate) use self::throttle::warn_if;
 use crate::config::{LogConfig, LogFormat, filter};
 
+/// How long the last lines may take when the process ends.
+const LAST_LINES: Duration = Duration::from_secs(1);
+
+/// The number of lines that were dropped because stderr did not take them.
+pub static DROPPED: LazyLock<Counter> = LazyLock::new(Counter::default);
+static QUEUE: OnceLock<Queue> = OnceLock::new();
+
 /// Sends the log of this process to stderr; colours only on a terminal, and not with `NO_COLOR`. A second call does
 /// nothing.
-pub fn init(config: &LogConfig) {
+///
+/// # Errors
+/// When no thread can be started.
+pub fn init(config: &LogConfig) -> io::Result<()> {
+    let queue = Queue::start(io::stderr(), DROPPED.clone())?;
+    let queue = QUEUE.get_or_init(|| queue);
     let filter = filter(&config.level).unwrap_or_else(|_| Targets::new().with_default(LevelFilter::INFO));
-    let registry = tracing_subscriber::registry().with(filter);
+    let (registry, layer) = (tracing_subscriber::registry().with(filter), fmt::layer().with_writer(move || queue));
     let ready = match config.format {
-        LogFormat::Json => registry.with(fmt::layer().json().flatten_event(true).with_writer(io::stderr)).try_init(),
+        LogFormat::Json => registry.with(layer.json().flatten_event(true)).try_init(),
         LogFormat::Text => {
             let colour = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty());
-            registry.with(fmt::layer().with_ansi(colour).with_target(false).with_writer(io::stderr)).try_init()
+            registry.with(layer.with_ansi(colour).with_target(false)).try_init()
         }
     };
     // Only a test process that runs several agents comes here twice; the first log serves all of them.
     drop(ready);
+    Ok(())
+}
+
+/// Writes a line to stderr, after the log.
+pub fn print(line: &str) {
+    match QUEUE.get() {
+        Some(mut queue) => drop(queue.write_all(format!("{line}\n").as_bytes())),
+        None => eprintln!("{line}"),
+    }
+}
+
+/// Waits for a moment until the log is written. Call it before the process ends or replaces its program.
+pub fn flush() {
+    if let Some(queue) = QUEUE.get() {
+        queue.wait_until_empty(LAST_LINES);
+    }
 }

@@ -50,13 +50,11 @@ fn main() -> ExitCode {
         Some(Command::Config(ConfigCommand::Check { file, config })) => check(&file.or(config).unwrap_or_default()),
         Some(Command::Config(ConfigCommand::Show { file, .. })) => show(file.as_deref(), &given),
     };
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("quorated: {why}");
-            why.exit_code()
-        }
+    if let Err(why) = &done {
+        logging::print(&format!("quorated: {why}"));
     }
+    logging::flush();
+    done.map_or_else(|why| why.exit_code(), |()| ExitCode::SUCCESS)
 }
 
 /// Does something with a unit of systemd, and says why when it fails, to people and to the runner.
@@ -87,7 +85,7 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
         parent::die_with(pid)?;
     }
     let config = Config::load(given)?;
-    logging::init(&config.log);
+    logging::init(&config.log).map_err(AgentError::runtime)?;
     for warning in config.warnings() {
         tracing::warn!("{warning}");
     }
@@ -139,6 +137,7 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
 fn start_again(program: &Path) -> AgentError {
     let mut args = std::env::args_os();
     let name = args.next().unwrap_or_default();
+    logging::flush();
     let failed = std::process::Command::new(program).arg0(name).args(args).exec();
     AgentError::Runtime(format!("cannot start {}: {failed}", program.display()))
 }

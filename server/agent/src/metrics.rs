@@ -166,7 +166,10 @@ impl Metrics {
     /// Figures that are all zero; `version` is the program's.
     #[must_use]
     pub fn new(version: &str, cluster: &str, node: &str) -> Self {
-        Self::with_prefix("quorate".to_owned(), version, cluster, node)
+        let metrics = Self::with_prefix("quorate".to_owned(), version, cluster, node);
+        let help = "Lines of the log that were dropped because its reader did not take them";
+        crate::lock(&metrics.0.registry).register("quorate_log_lines_dropped", help, crate::logging::DROPPED.clone());
+        metrics
     }
 
     /// Figures of the seat in the cluster above. They are encoded with these for as long as somebody has them.

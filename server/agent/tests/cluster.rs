@@ -153,7 +153,7 @@ async fn leaving_is_confirmed_and_ends_the_agent() {
     let mut events = EventServiceClient::connect(c.api.clone()).await.unwrap();
     let mut watch = events.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
     let mut client = MembershipServiceClient::connect(c.api.clone()).await.unwrap();
-    let left = timeout(LIMIT, client.leave(LeaveRequest {})).await.unwrap().unwrap().into_inner();
+    let left = timeout(LIMIT, client.leave(LeaveRequest { end_quorum: false })).await.unwrap().unwrap().into_inner();
     assert!(left.confirmed);
     assert!(timeout(LIMIT, c.ended).await.unwrap().unwrap().is_ok());
     let last = async {
@@ -254,7 +254,7 @@ async fn a_session_with_very_many_names_is_shown_to_clients_with_default_limits(
         async move { names.bind_name(request).await }
     };
     stream::iter(0..NAMES).map(bind).buffer_unordered(64).try_for_each(async |_| Ok(())).await.unwrap();
-    let asked = GetSessionRequest { session_id: opened.session_id };
+    let asked = GetSessionRequest { session_id: opened.session_id, require_quorum: false };
     let found = sessions.get_session(asked).await.unwrap().into_inner().session.unwrap();
     assert_eq!(found.path_count, NAMES);
     assert!((1000..4000).contains(&found.paths.len()), "{}", found.paths.len());

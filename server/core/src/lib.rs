@@ -38,5 +38,9 @@ pub mod status;
 pub mod types;
 pub mod wire;
 
-pub use node::{Command, Durable, Effect, Event, Node, Note, Outcome, Publication, Timer};
+pub use discovery::REMEMBERED;
+pub use node::{
+    Command, DepartureKind, DepartureVerdict, Durable, Effect, Event, Node, NotReady, Note, Outcome, Publication,
+    Readiness, StaleReason, Timer,
+};
 pub use settings::{Settings, SettingsError};

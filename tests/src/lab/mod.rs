@@ -10,6 +10,7 @@
 //!
 //! The API and HTTP of an agent listen on its loopback; forwarders lead from the host to them.
 
+mod capture;
 mod faults;
 mod guests;
 mod namespaces;
@@ -24,7 +25,7 @@ use std::{
     },
 };
 
-pub use self::weather::Weather;
+pub use self::{capture::Capture, weather::Weather};
 use self::{
     namespaces::{PREFIX, check_rights, ip, remove, remove_stale},
     wire::Wire,

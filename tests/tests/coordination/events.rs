@@ -69,7 +69,8 @@ fn read(endpoints: Vec<String>, kinds: Vec<EventKind>) -> (Arc<Mutex<Told>>, Joi
                 continue;
             };
             let cursor = shared.lock().unwrap().cursor.clone();
-            let request = WatchEventsRequest { cursor, kinds: kinds.clone(), path_prefix: String::new() };
+            let request =
+                WatchEventsRequest { cursor, kinds: kinds.clone(), path_prefix: String::new(), require_quorum: false };
             let Ok(answer) = client.watch_events(request).await else { continue };
             let mut stream = answer.into_inner();
             // It moves on of its own will as well.

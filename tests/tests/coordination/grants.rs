@@ -86,7 +86,11 @@ async fn s1_a_lock_goes_from_holder_to_waiter_through_different_agents() {
     let first = acquire(cluster.agent("n2"), &one.session, "db/migrate").await.unwrap();
     assert_eq!(acquire(cluster.agent("n3"), &one.session, "db/migrate").await.unwrap(), first, "a retry elsewhere");
     let get = || async {
-        let request = GetLockRequest { path: "db/migrate".into(), consistency: Consistency::Latest.into() };
+        let request = GetLockRequest {
+            path: "db/migrate".into(),
+            consistency: Consistency::Latest.into(),
+            require_quorum: false,
+        };
         LockServiceClient::new(channel(cluster.agent("n1")).await).get_lock(request).await.unwrap().into_inner()
     };
     let waiter = async { acquire(cluster.agent("n3"), &two.session, "db/migrate").await.unwrap() };
@@ -139,7 +143,8 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
     // Who comes back has the same state, told by a later epoch.
     cluster.agent_mut(&leader).restart();
     cluster.quorum_all().await;
-    let request = GetNameRequest { path: "service/a".into(), consistency: Consistency::Latest.into() };
+    let request =
+        GetNameRequest { path: "service/a".into(), consistency: Consistency::Latest.into(), require_quorum: false };
     let mut names = NameServiceClient::new(channel(cluster.agent(&leader)).await);
     let found = names.get_name(request).await.unwrap().into_inner();
     assert_eq!(found.bindings[0].value, b"1");
@@ -168,7 +173,8 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
     };
     let refused = LockServiceClient::new(channel(cluster.agent("n2")).await).acquire_lock(request).await;
     assert_eq!(reason(&refused.unwrap_err()), "NAME_DELAYED");
-    let request = GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into() };
+    let request =
+        GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into(), require_quorum: false };
     let seen = LockServiceClient::new(channel(cluster.agent("n3")).await).get_lock(request).await.unwrap().into_inner();
     assert!(seen.delayed && seen.holders.is_empty(), "{seen:?}");
     let bind = BindNameRequest { session: next.session.clone(), path: "service/a".into(), ..<_>::default() };
@@ -198,10 +204,10 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
     granted.unwrap();
     assert_eq!(reason(&waited.unwrap_err()), "SESSION_ENDED");
     assert!(begun.elapsed() > Duration::from_secs(10), "{:?}", begun.elapsed());
-    let get = GetSessionRequest { session_id: silent.session_id };
+    let get = GetSessionRequest { session_id: silent.session_id, require_quorum: false };
     let mut sessions = SessionServiceClient::new(channel(cluster.agent("n3")).await);
     assert_eq!(reason(&sessions.get_session(get).await.unwrap_err()), "SESSION_ENDED");
-    let get = GetSessionRequest { session_id: alive.session_id };
+    let get = GetSessionRequest { session_id: alive.session_id, require_quorum: false };
     let found = sessions.get_session(get).await.unwrap().into_inner().session.unwrap();
     assert_eq!((found.paths, found.label.as_str()), (vec!["lock".to_owned(), "other".to_owned()], "test"));
     // A stream for a session that is over ends with the reason.
@@ -235,7 +241,8 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
     let mut second = hold(cluster.agent("n2"), "lock").await;
     let hold_lock_response::Message::Queued(queued) = told(&mut second).await else { panic!("not queued") };
     assert_eq!((queued.ahead, queued.holder_session_ids, queued.delayed), (0, vec![held.session_id], false));
-    let request = GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into() };
+    let request =
+        GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into(), require_quorum: false };
     let mut locks = LockServiceClient::new(channel(cluster.agent("n3")).await);
     assert_eq!(locks.get_lock(request).await.unwrap().into_inner().waiting, 1);
     drop(first);
@@ -302,7 +309,7 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
         }
     };
     timeout(LIMIT, async { tokio::join!(pass("n1"), pass("n2"), pass("n3")) }).await.expect("all pass");
-    let get = GetBarrierRequest { path: "job".into() };
+    let get = GetBarrierRequest { path: "job".into(), require_quorum: false };
     let mut barriers = BarrierServiceClient::new(channel(cluster.agent("n2")).await);
     let barrier = barriers.get_barrier(get).await.unwrap().into_inner().barrier.unwrap();
     assert_eq!((barrier.generation, barrier.past.len()), (3, 2));
@@ -320,7 +327,7 @@ async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log(
     let holder = cluster.holder().await;
     let others: Vec<String> = cluster.others(&holder).into_iter().map(str::to_owned).collect();
     let mut elections = ElectionServiceClient::new(channel(cluster.agent(&others[0])).await);
-    let observe = ObserveLeaderRequest { path: "boss".into() };
+    let observe = ObserveLeaderRequest { path: "boss".into(), require_quorum: false };
     let mut seen = elections.observe_leader(observe).await.unwrap().into_inner();
     let mut leader = async || loop {
         let message = timeout(LIMIT, seen.message()).await.expect("a message in time").unwrap().unwrap();
@@ -353,7 +360,8 @@ async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log(
     elections.resign(resign).await.unwrap();
     timeout(LIMIT, second).await.expect("elected in time").unwrap().unwrap();
     while leader().await != Some(b"two".to_vec()) {}
-    let request = GetLeaderRequest { path: "boss".into(), consistency: Consistency::Latest.into() };
+    let request =
+        GetLeaderRequest { path: "boss".into(), consistency: Consistency::Latest.into(), require_quorum: false };
     assert_eq!(elections.get_leader(request).await.unwrap().into_inner().leader.unwrap().value, b"two");
 }
 
@@ -368,7 +376,7 @@ async fn e1_a_watch_resumes_at_another_agent() {
     bind("service/a").await;
     bind("other/x").await;
     let watch = async |name: &str, cursor: &str| {
-        let request = WatchNamesRequest { prefix: "service/".into(), cursor: cursor.into() };
+        let request = WatchNamesRequest { prefix: "service/".into(), cursor: cursor.into(), require_quorum: false };
         let mut names = NameServiceClient::new(channel(cluster.agent(name)).await);
         names.watch_names(request).await.unwrap().into_inner()
     };

@@ -6,6 +6,7 @@ mod events;
 mod fencing;
 mod grants;
 mod sessions;
+mod silence;
 mod streamed;
 mod values;
 mod watchers;

@@ -42,7 +42,7 @@ async fn next(responses: &mut Streaming<StreamCallsResponse>) -> Result<Answer, 
 
 fn put(path: &str) -> StreamCallsRequest {
     let put = PutValueRequest { path: path.into(), ..<_>::default() };
-    StreamCallsRequest { timeout: None, call: Some(Call::PutValue(put)) }
+    StreamCallsRequest { timeout: None, call: Some(Call::PutValue(put)), require_quorum: false }
 }
 
 fn claim(path: &str) -> LockClaim {
@@ -75,8 +75,11 @@ async fn a_call_ends_at_its_timeout_and_its_session_keeps_the_place() {
     holder.acquire(claim("a")).await.unwrap();
     let acquire = AcquireLockRequest { session: waiter.token().into(), claim: Some(claim("a")), ..<_>::default() };
     let timeout = Duration::from_millis(500).try_into().ok();
-    let mut responses =
-        stream(agent, vec![StreamCallsRequest { timeout, call: Some(Call::AcquireLock(acquire)) }]).await;
+    let mut responses = stream(
+        agent,
+        vec![StreamCallsRequest { timeout, call: Some(Call::AcquireLock(acquire)), require_quorum: false }],
+    )
+    .await;
     assert_eq!(next(&mut responses).await.unwrap_err().code(), Code::DeadlineExceeded);
     wait_until("the session is in the queue", async || client.lock("a").await.unwrap().waiting == 1).await;
 }

@@ -12,7 +12,7 @@ use tokio::{
 
 /// Begins every HTTP/2 connection; an empty SETTINGS frame follows.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-/// Asks an agent for a channel, as its peers do.
+/// Asks an agent for a channel, as peers of 0.2.0 and 0.3.0 do.
 const OPEN_CHANNEL: &[u8] = b"\0\0\0\x02\x0a\0";
 /// Begins a TLS handshake, of which it leaves most to come.
 const CLIENT_HELLO: &[u8] = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
@@ -111,8 +111,7 @@ async fn loris(cluster: &Cluster, opening: &[u8]) {
     let calm = Calm::before(cluster).await;
     let n1 = cluster.agent("n1");
     let mut all = Vec::new();
-    for (port, address) in ports(n1) {
-        let opening = if port == "peers" && opening == PREFACE { OPEN_CHANNEL } else { opening };
+    for (_, address) in ports(n1) {
         for how in [Slow::Mute, Slow::Opening, Slow::Dripping] {
             all.extend((0..20).map(|_| (address.clone(), how, opening)));
         }

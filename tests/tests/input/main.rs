@@ -9,5 +9,6 @@ mod coordination;
 mod database;
 mod files;
 mod hosts;
+mod log;
 mod peers;
 mod store;

@@ -1,46 +1,35 @@
 //! Bad peers: whatever comes in on the port for peers, the agent names it, drops it and goes on, and nobody else notices.
 
-use futures_util::{SinkExt, StreamExt, stream::SplitStream};
-use quorate_proto::{
-    codec::PeerCodec,
-    peer::v1::{
-        self as pb, FailureReason, RefuseReason, client_request::Act, frame::Kind, payload,
-        peer_message::Kind as Message,
-    },
+use futures_util::StreamExt;
+use quorate_proto::peer::v1::{
+    self as pb, RefuseReason, client_request::Act, frame::Kind, payload, peer_service_client::PeerServiceClient,
 };
 use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, services::PATIENT, wait_for};
-use tokio::{net::TcpStream, sync::mpsc, time::timeout};
-use tokio_util::codec::Framed;
+use tokio::{sync::mpsc, time::timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Code, Streaming, transport::Channel};
 
 /// The protocol between agents.
 const VERSION: u32 = 2;
 
+fn connect(agent: &Agent) -> PeerServiceClient<Channel> {
+    PeerServiceClient::new(Channel::from_shared(format!("http://{}", agent.spec().peers[0].1)).unwrap().connect_lazy())
+}
+
 /// A peer in the hands of the test, which called an agent.
 struct Caller {
-    say: mpsc::Sender<Message>,
-    answers: SplitStream<Framed<TcpStream, PeerCodec>>,
+    say: mpsc::Sender<pb::Frame>,
+    answers: Streaming<pb::ChannelResponse>,
+    /// The rest of the last response.
+    frames: std::vec::IntoIter<pb::Frame>,
 }
 
 impl Caller {
     async fn call(agent: &Agent) -> Result<Self, String> {
-        let tcp = TcpStream::connect(&agent.spec().peers[0].1).await.map_err(|why| why.to_string())?;
-        let (mut writer, answers) = Framed::new(tcp, PeerCodec).split();
-        let (say, mut words) = mpsc::channel::<Message>(64);
-        // It ends when the agent no longer listens.
-        tokio::spawn(async move {
-            while let Some(kind) = words.recv().await {
-                if writer.send(pb::PeerMessage { kind: Some(kind) }).await.is_err() {
-                    return;
-                }
-            }
-            let _ = writer.close().await;
-        });
-        let mut caller = Self { say, answers };
-        let _ = caller.say.send(Message::Open(pb::OpenChannel {})).await;
-        match caller.message().await? {
-            Message::Opened(_) => Ok(caller),
-            other => Err(format!("{other:?}")),
-        }
+        let (say, frames) = mpsc::channel(64);
+        let request = |frame| pb::ChannelRequest { frames: vec![frame], error: String::new() };
+        let answers = connect(agent).channel(ReceiverStream::new(frames).map(request)).await;
+        Ok(Self { say, answers: answers.map_err(|why| why.to_string())?.into_inner(), frames: <_>::default() })
     }
 
     /// A connection that the agent takes for a peer's.
@@ -54,21 +43,17 @@ impl Caller {
 
     async fn say(&self, kind: Kind) {
         // An agent that has hung up is seen by its answer.
-        let _ = self.say.send(Message::Frame(pb::Frame { kind: Some(kind) })).await;
+        let _ = self.say.send(pb::Frame { kind: Some(kind) }).await;
     }
 
-    /// The next message, or how the connection ended.
-    async fn message(&mut self) -> Result<Message, String> {
-        let next = timeout(LIMIT, self.answers.next()).await.expect("an answer in time");
-        let message = next.ok_or("the agent ended the call")?.map_err(|why| why.to_string())?;
-        message.kind.ok_or_else(|| "an empty message".to_owned())
-    }
-
+    /// The next frame, or how the call ended.
     async fn answer(&mut self) -> Result<Kind, String> {
-        match self.message().await? {
-            Message::Frame(frame) => frame.kind.ok_or_else(|| "an empty frame".to_owned()),
-            Message::Failure(failure) => Err(failure.text),
-            other => Err(format!("{other:?}")),
+        loop {
+            if let Some(frame) = self.frames.next() {
+                return frame.kind.ok_or_else(|| "an empty frame".to_owned());
+            }
+            let next = timeout(LIMIT, self.answers.next()).await.expect("an answer in time");
+            self.frames = next.ok_or("the agent ended the call")?.map_err(|why| why.to_string())?.frames.into_iter();
         }
     }
 
@@ -121,26 +106,22 @@ async fn refusal(agent: &Agent, hello: pb::Hello) -> pb::Refuse {
 async fn an_end_is_reported_only_by_whom_it_concerns() {
     let cluster = Plan::new(1).quorate().form().await;
     cluster.quorum_all().await;
-    let address = &cluster.agent("n1").spec().peers[0].1;
     let session = Some(pb::SessionId { epoch: 1, number: 1 });
     let ended = pb::HolderEnded { path: "db".to_owned(), token: Some(pb::Token { epoch: 1, counter: 1 }) };
     let (secret, id) = (vec![7; 16], String::new());
     let request = |act| pb::ClientRequest { session, secret: secret.clone(), id: id.clone(), act, permission: None };
     let pathless = pb::HolderEnded { path: String::new(), ..ended.clone() };
     let bad = [
-        (None, FailureReason::Unreadable),
-        (Some(request(None)), FailureReason::Unreadable),
-        (Some(request(Some(Act::Close(pb::CloseSession {})))), FailureReason::Unreadable),
-        (Some(request(Some(Act::HolderEnded(pathless)))), FailureReason::Unreadable),
-        (Some(request(Some(Act::HolderEnded(ended)))), FailureReason::NotHeld),
+        (None, Code::InvalidArgument),
+        (Some(request(None)), Code::InvalidArgument),
+        (Some(request(Some(Act::Close(pb::CloseSession {})))), Code::InvalidArgument),
+        (Some(request(Some(Act::HolderEnded(pathless)))), Code::InvalidArgument),
+        (Some(request(Some(Act::HolderEnded(ended)))), Code::FailedPrecondition),
     ];
-    for (request, reason) in bad {
-        let mut agent = Framed::new(TcpStream::connect(address).await.unwrap(), PeerCodec);
-        let report = Message::EndHolder(pb::EndHolderRequest { request: request.clone() });
-        agent.send(pb::PeerMessage { kind: Some(report) }).await.unwrap();
-        let told = timeout(LIMIT, agent.next()).await.expect("an answer in time").unwrap().unwrap();
-        let Some(Message::Failure(failure)) = told.kind else { panic!("{request:?}: {told:?}") };
-        assert_eq!(failure.reason(), reason, "{request:?}: {failure:?}");
+    for (request, code) in bad {
+        let report = pb::EndHolderRequest { request: request.clone() };
+        let status = connect(cluster.agent("n1")).end_holder(report).await.unwrap_err();
+        assert_eq!(status.code(), code, "{request:?}: {status:?}");
     }
 }
 
@@ -178,11 +159,10 @@ async fn frames_that_cannot_be_read_are_named() {
     nameless.identity.as_mut().unwrap().name = "No Name".to_owned();
     let many = pb::Hello { endpoints: vec![pb::Endpoint::default(); 10_001], ..hello(n1, "x1") };
     for (frame, words) in [
-        (Message::Open(pb::OpenChannel {}), "frame is missing"),
-        (Message::Frame(pb::Frame { kind: None }), "frame.kind is missing"),
-        (Message::Frame(pb::Frame { kind: Some(Kind::Hello(nameless)) }), "is not a valid name"),
-        (Message::Frame(pb::Frame { kind: Some(Kind::Hello(many)) }), "endpoints has 10001 entries, more than 10000"),
-        (Message::Frame(pb::Frame { kind: Some(Kind::Close(pb::Close { reason: 99 })) }), "close.reason is 99"),
+        (pb::Frame { kind: None }, "frame.kind is missing"),
+        (pb::Frame { kind: Some(Kind::Hello(nameless)) }, "is not a valid name"),
+        (pb::Frame { kind: Some(Kind::Hello(many)) }, "endpoints has 10001 entries, more than 10000"),
+        (pb::Frame { kind: Some(Kind::Close(pb::Close { reason: 99 })) }, "close.reason is 99"),
     ] {
         let mut caller = Caller::call(n1).await.unwrap();
         caller.say.send(frame).await.unwrap();
@@ -324,13 +304,17 @@ async fn a_called_peer_of_another_version_is_refused() {
 mod fake {
     use std::sync::{Arc, Mutex};
 
-    use futures_util::{SinkExt, StreamExt};
-    use quorate_proto::{
-        codec::PeerCodec,
-        peer::v1::{self as pb, frame::Kind, peer_message::Kind as Message},
+    use futures_util::{StreamExt, stream::BoxStream};
+    use quorate_proto::peer::v1::{
+        self as pb,
+        frame::Kind,
+        peer_service_server::{PeerService, PeerServiceServer},
     };
-    use tokio::net::{TcpListener, TcpStream};
-    use tokio_util::codec::Framed;
+    use tokio::net::TcpListener;
+    use tokio_stream::wrappers::TcpListenerStream;
+    use tonic::{Request, Response, Status, Streaming, transport::Server};
+
+    type Answer<T> = Result<Response<T>, Status>;
 
     #[derive(Clone)]
     pub struct Answering {
@@ -344,28 +328,41 @@ mod fake {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = listener.local_addr().unwrap().to_string();
             let fake = Self { address, welcome: Arc::default(), heard: Arc::default() };
-            let answering = fake.clone();
-            tokio::spawn(async move {
-                while let Ok((tcp, _)) = listener.accept().await {
-                    tokio::spawn(answering.clone().answer(tcp));
-                }
-            });
+            let service = PeerServiceServer::new(fake.clone());
+            tokio::spawn(Server::builder().serve_with_incoming(service, TcpListenerStream::new(listener)));
             fake
         }
+    }
 
-        async fn answer(self, tcp: TcpStream) {
-            let mut caller = Framed::new(tcp, PeerCodec);
-            let welcome = Kind::Welcome(self.welcome.lock().unwrap().clone());
-            let frame = Message::Frame(pb::Frame { kind: Some(welcome) });
-            for kind in [Message::Opened(pb::ChannelOpened {}), frame] {
-                // A caller that has hung up is called no more.
-                let _ = caller.send(pb::PeerMessage { kind: Some(kind) }).await;
-            }
-            while let Some(Ok(message)) = caller.next().await {
-                if let Some(Message::Frame(pb::Frame { kind: Some(Kind::Refuse(refuse)) })) = message.kind {
-                    self.heard.lock().unwrap().push(refuse);
+    #[tonic::async_trait]
+    impl PeerService for Answering {
+        type ChannelStream = BoxStream<'static, Result<pb::ChannelResponse, Status>>;
+        type TunnelStream = BoxStream<'static, Result<pb::TunnelResponse, Status>>;
+
+        async fn channel(&self, request: Request<Streaming<pb::ChannelRequest>>) -> Answer<Self::ChannelStream> {
+            let welcome = pb::Frame { kind: Some(Kind::Welcome(self.welcome.lock().unwrap().clone())) };
+            let (heard, mut first) = (self.heard.clone(), Some(welcome));
+            let responses = request.into_inner().map(move |request| {
+                for frame in request?.frames {
+                    if let Some(Kind::Refuse(refuse)) = frame.kind {
+                        heard.lock().unwrap().push(refuse);
+                    }
                 }
-            }
+                Ok(pb::ChannelResponse { frames: first.take().into_iter().collect() })
+            });
+            Ok(Response::new(responses.boxed()))
+        }
+
+        async fn end_holder(&self, _: Request<pb::EndHolderRequest>) -> Answer<pb::EndHolderResponse> {
+            Err(Status::unimplemented("EndHolder"))
+        }
+
+        async fn admit(&self, _: Request<pb::AdmitRequest>) -> Answer<pb::AdmitResponse> {
+            Err(Status::unimplemented("Admit"))
+        }
+
+        async fn tunnel(&self, _: Request<Streaming<pb::TunnelRequest>>) -> Answer<Self::TunnelStream> {
+            Err(Status::unimplemented("Tunnel"))
         }
     }
 }

@@ -68,6 +68,21 @@ async fn reflection_lists_the_services() {
     }
 }
 
+/// grpcurl prints the details of an error only if reflection knows their type.
+#[tokio::test]
+async fn reflection_knows_the_details_of_errors() {
+    use tonic_reflection::pb::v1::{
+        ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
+        server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
+    };
+    let cluster = Cluster::form(1).await;
+    let message_request = Some(MessageRequest::FileContainingSymbol("google.rpc.ErrorInfo".into()));
+    let request = once(ServerReflectionRequest { host: String::new(), message_request });
+    let answers = ServerReflectionClient::new(cluster.agent("n1").channel()).server_reflection_info(request).await;
+    let answer = answers.unwrap().into_inner().message().await.unwrap().unwrap().message_response;
+    assert!(matches!(answer, Some(MessageResponse::FileDescriptorResponse(_))), "{answer:?}");
+}
+
 async fn health(agent: &Agent, service: &str) -> Result<ServingStatus, Status> {
     let request = HealthCheckRequest { service: service.to_owned() };
     Ok(HealthClient::new(channel(agent).await).check(request).await?.into_inner().status())
@@ -107,7 +122,7 @@ async fn errors_carry_a_documented_reason() {
     check_refusal(members.get_node(node("Not A Name")).await, Code::InvalidArgument, "BAD_REQUEST");
     let readmit = ReadmitNodeRequest { node_name: "n9".to_owned() };
     check_refusal(members.readmit_node(readmit).await, Code::FailedPrecondition, "EVICTION_STATE");
-    let evict = EvictNodeRequest { node_name: "n9".to_owned(), reason: "x".repeat(257) };
+    let evict = EvictNodeRequest { node_name: "n9".to_owned(), reason: "x".repeat(257), end_quorum: false };
     check_refusal(members.evict_node(evict).await, Code::InvalidArgument, "BAD_REQUEST");
     let list = ListNodesRequest { page_size: 1001, page_token: String::new() };
     check_refusal(members.list_nodes(list).await, Code::InvalidArgument, "BAD_REQUEST");

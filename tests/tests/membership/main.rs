@@ -4,6 +4,7 @@
 
 use std::{fs, io::ErrorKind, path::Path};
 
+mod addresses;
 mod crash;
 mod evict;
 mod form;

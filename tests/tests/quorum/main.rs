@@ -4,6 +4,7 @@
 
 mod answers;
 mod database;
+mod departures;
 mod disk;
 mod operations;
 mod slow;

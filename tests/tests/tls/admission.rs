@@ -5,17 +5,17 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use futures_util::{SinkExt, StreamExt};
-use quorate_agent::{admission::invitation, tls::issued, transport::ask_admission};
+use futures_util::stream::pending;
+use hyper_util::rt::TokioIo;
+use quorate_agent::{admission::invitation, dns::Dns, tls::issued, transport::ask_admission};
 use quorate_proto::{
-    codec::PeerCodec,
-    peer::v1::{OpenChannel, PeerMessage, peer_message::Kind},
+    peer::v1::{EndHolderRequest, peer_service_client::PeerServiceClient},
     store::v1::{AdmissionRefusal, admission_request::Kind as Asked},
 };
 use quorate_tests::{Cluster, Output, wait_until, wrong_clock};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_util::codec::Framed;
+use tonic::{Code, transport::Endpoint};
 
 use crate::invited::{HOUR, admit, authority_key, expiry, founded, generation_is, holders_are, invite, join, of_three};
 
@@ -90,14 +90,19 @@ async fn a9_a_node_without_an_invitation_gets_nothing() {
 
     let (address, tls) = (&cluster.agent("n1").spec().peers[0].1, issued::dialling(None, |_, _| Ok(())));
     for asked in [Asked::AuthorityKey(1), Asked::Read(true), Asked::Invite(Default::default())] {
-        assert_eq!(ask_admission(address, tls.clone(), asked).await.unwrap().0.refusal(), AdmissionRefusal::BadRequest);
+        assert_eq!(
+            ask_admission(address, &Dns::default(), tls.clone(), asked).await.unwrap().0.refusal(),
+            AdmissionRefusal::BadRequest
+        );
     }
     let tcp = TcpStream::connect(address).await.unwrap();
-    let stream = TlsConnector::from(tls).connect("n1".try_into().unwrap(), tcp).await.unwrap();
-    let mut messages = Framed::new(stream, PeerCodec);
-    messages.send(PeerMessage { kind: Some(Kind::Open(OpenChannel {})) }).await.unwrap();
-    let answer = messages.next().await.unwrap().unwrap().kind;
-    assert!(matches!(answer, Some(Kind::Failure(_))), "{answer:?}");
+    let mut stream = Some(TlsConnector::from(tls).connect("n1".try_into().unwrap(), tcp).await.unwrap());
+    let once = tower::service_fn(move |_| std::future::ready(stream.take().map(TokioIo::new).ok_or("it has ended")));
+    let channel = Endpoint::from_static("http://n1").connect_with_connector(once).await.unwrap();
+    let mut peer = PeerServiceClient::new(channel);
+    assert_eq!(peer.channel(pending()).await.unwrap_err().code(), Code::Unauthenticated);
+    assert_eq!(peer.tunnel(pending()).await.unwrap_err().code(), Code::Unauthenticated);
+    assert_eq!(peer.end_holder(EndHolderRequest::default()).await.unwrap_err().code(), Code::Unauthenticated);
 
     cluster.agent("n2").logged(&["this node has no certificate", "quorate node invite n2"]).await;
     cluster.agent("n3").logged(&["it speaks TLS, this side speaks plain text"]).await;

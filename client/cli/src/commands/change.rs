@@ -16,8 +16,8 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     let name = clean(&node);
     let loss = lost_quorum(&app, &node, Departure::Leaves).await?;
     let question = format!("{name} will leave the cluster, and its agent will stop.");
-    confirm_also(&question, loss, args.yes, args.end_quorum)?;
-    let answer = app.client.leave().await?;
+    let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;
+    let answer = app.client.leave_with(v1::LeaveRequest { end_quorum }).await.map_err(refusal)?;
     let confirmed = Some(answer.confirmed);
     let header = answer.header.as_ref().map(Header::from);
     let change = Change { action: "leave", node_name: node, header, confirmed };
@@ -30,8 +30,9 @@ pub async fn evict(mut app: App, args: EvictArgs) -> Result<(), Failure> {
     let name = clean(&args.node);
     let loss = lost_quorum(&app, &args.node, Departure::IsCutOff).await?;
     let question = format!("{name} will be removed from the cluster and refused until it is readmitted.");
-    confirm_also(&question, loss, args.yes, args.end_quorum)?;
-    let answer = app.client.evict(&args.node, &args.reason).await?;
+    let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;
+    let request = v1::EvictNodeRequest { node_name: args.node.clone(), reason: args.reason, end_quorum };
+    let answer = app.client.evict_with(request).await.map_err(refusal)?;
     let header = answer.header.as_ref().map(Header::from);
     let change = Change { action: "evict", node_name: args.node, header, confirmed: None };
     report(&mut app, &change, &format!("{name} is evicted; a view without {name} follows"))
@@ -55,7 +56,7 @@ enum Departure {
     IsCutOff,
 }
 
-/// What is lost when the nodes that stay have quorum now and not without `node`; none when they keep it.
+/// Returns the warning for the question if the nodes that stay have quorum now and not without `node`. The cluster decides later.
 async fn lost_quorum(app: &App, node: &str, departure: Departure) -> Result<Option<String>, Failure> {
     let gone = vec![node.to_owned()];
     let request = match departure {
@@ -81,12 +82,22 @@ async fn lost_quorum(app: &App, node: &str, departure: Departure) -> Result<Opti
     Ok(stays.then_some(loss))
 }
 
-/// Asks; `--yes` alone does not answer for the loss of quorum.
-fn confirm_also(question: &str, loss: Option<String>, yes: bool, end_quorum: bool) -> Result<(), Failure> {
+/// Asks, and returns whether the user accepts the loss of quorum. `--yes` alone does not answer for that.
+fn confirm_also(question: &str, loss: Option<String>, yes: bool, end_quorum: bool) -> Result<bool, Failure> {
     match loss {
         Some(loss) if yes && !end_quorum => Err(Failure::EndsQuorum(loss)),
-        Some(loss) => confirm(&format!("{question} {loss}"), yes),
-        None => confirm(question, yes),
+        Some(loss) => confirm(&format!("{question} {loss}"), yes).map(|()| true),
+        None => confirm(question, yes).map(|()| end_quorum),
+    }
+}
+
+/// Turns the cluster's refusal to end quorum into the failure that names the flag.
+fn refusal(error: Error) -> Failure {
+    match error.reason() {
+        Some(Reason::ClusterState) => {
+            Failure::EndsQuorum("The remaining nodes will lose quorum: another node has gone meanwhile.".to_owned())
+        }
+        _ => error.into(),
     }
 }
 

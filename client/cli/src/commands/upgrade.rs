@@ -92,7 +92,7 @@ pub async fn run(mut app: App, args: UpgradeArgs, global: Global) -> Result<(), 
     for (done, step) in plan.restarts().enumerate() {
         let begun = Instant::now();
         let name = &step.node_name;
-        let version = restart(&app, step, (&baseline, above.as_ref()), args.wait).await.map_err(|why| {
+        let version = restart(&app, step, (&baseline, above.as_ref()), &args).await.map_err(|why| {
             Failure::Stopped(format!(
                 "the upgrade stopped at {name}, after {done} of {restarts} agents: {why}. {name} may still be in maintenance. \
                  Look at `quorate status` and at its log, then run this command again"
@@ -140,9 +140,9 @@ async fn restart(
     app: &App,
     step: &Step,
     (baseline, above): (&Baseline, Option<&Client>),
-    limit: Duration,
+    args: &UpgradeArgs,
 ) -> Result<String, Failure> {
-    let name = step.node_name.as_str();
+    let (name, limit) = (step.node_name.as_str(), args.wait);
     let healthy = async || baseline.shortfall(&look(app).await.map_err(|why| why.to_string())?).map_or(Ok(()), Err);
     until(app, limit, healthy).await?;
     // A maintenance that an operator began stays as it is.
@@ -151,12 +151,19 @@ async fn restart(
     let scope = ScopeArgs { node: name.to_owned(), service: String::new() };
     if is_own {
         say(app, &format!("{name} goes into maintenance"));
-        let answer = despite_conflicts(limit, async || app.client.maintain(maintenance(name)).await).await?;
+        let answer = despite(Reason::Conflict, limit, async || app.client.maintain(maintenance(name)).await).await?;
         follow(app, FollowArgs { wait: Some(Some(limit)) }, Goal::unattended(answer.revision, &scope)).await?;
     }
     say(app, &format!("{name} restarts"));
-    match app.client.restart_agent(name, &step.boot_id).await {
-        Err(why) if matches!(why.reason(), Some(Reason::ClusterState | Reason::AccessDenied)) => return Err(why.into()),
+    let request = v1::RestartAgentRequest {
+        node_name: name.to_owned(),
+        boot_id: step.boot_id.clone(),
+        end_quorum: args.end_quorum,
+    };
+    match despite(Reason::NotServed, limit, async || app.client.restart_agent_with(request.clone()).await).await {
+        Err(why) if matches!(why.reason(), Some(Reason::ClusterState | Reason::AccessDenied | Reason::NotServed)) => {
+            return Err(why.into());
+        }
         // After any other error the restart may have begun.
         _ => {}
     }
@@ -193,7 +200,7 @@ async fn restart(
 /// primary away for some seconds, and restarts in a row must not add up.
 async fn working_level_above(app: &App, global: Global) -> Result<Option<Client>, Failure> {
     let Some(level) = app.client.levels().await?.into_iter().nth(1) else { return Ok(None) };
-    let above = App::new(&Global { at: Some(level), ..global })?.client;
+    let above = App::without_warnings(&Global { at: Some(level), ..global })?.client;
     Ok(above.recovery().await.is_ok().then_some(above))
 }
 
@@ -204,16 +211,16 @@ fn maintenance(node: &str) -> v1::Maintenance {
 async fn end_maintenance(app: &App, node: &str, limit: Duration) -> Result<(), Failure> {
     say(app, &format!("the maintenance of {node} ends"));
     let end = async || app.client.end_maintenance(v1::Maintenance { reason: String::new(), ..maintenance(node) }).await;
-    let answer = despite_conflicts(limit, end).await?;
+    let answer = despite(Reason::Conflict, limit, end).await?;
     follow(app, FollowArgs { wait: Some(Some(limit)) }, Goal::after(answer.revision, Up::Nothing)).await.map(drop)
 }
 
-/// Repeats a change while it conflicts with another. An agent of 0.2.0 also says so while it catches up after a restart.
-async fn despite_conflicts<T>(limit: Duration, change: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+/// Repeats a change while it fails for this reason. An agent of 0.2.0 also reports a conflict while it catches up after a restart.
+async fn despite<T>(reason: Reason, limit: Duration, change: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     let begun = Instant::now();
     loop {
         match change().await {
-            Err(why) if why.reason() == Some(&Reason::Conflict) && begun.elapsed() < limit => sleep(PAUSE).await,
+            Err(why) if why.reason() == Some(&reason) && begun.elapsed() < limit => sleep(PAUSE).await,
             result => return result,
         }
     }

@@ -34,6 +34,7 @@ pub struct Header {
     epoch: u64,
     revision: u64,
     filtered: bool,
+    stale: bool,
 }
 
 impl From<&v1::ResponseHeader> for Header {
@@ -45,6 +46,7 @@ impl From<&v1::ResponseHeader> for Header {
             epoch: header.epoch,
             revision: header.revision,
             filtered: header.filtered,
+            stale: header.stale,
         }
     }
 }

@@ -16,6 +16,7 @@ pub fn header(name: &str) -> v1::ResponseHeader {
         view_id: Some(view_id(12)),
         epoch: 0,
         revision: 0,
+        stale: false,
     }
 }
 

@@ -36,8 +36,7 @@ use crate::{
     driver::{Handle, Reign},
     metrics::Metrics,
     problems::{Problems, Subject},
-    tls::PeerTls,
-    transport::{Passage, Tunnel, open_tunnel},
+    transport::{ByteStream, Connector, Tunnel, open_tunnel},
 };
 
 /// Pause before the seat is taken again after it failed.
@@ -50,8 +49,8 @@ pub struct Below {
     pub name: NodeName,
     /// The way to its driver.
     pub handle: Handle,
-    /// Who is trusted there.
-    pub tls: Option<PeerTls>,
+    /// Opens connections to the other agents there.
+    pub connector: Connector,
     /// Where clients are served.
     pub serving: Runtime,
     /// Where consensus runs.
@@ -140,8 +139,8 @@ impl Above {
     }
 
     /// A way to the agent that leads the cluster below.
-    async fn tunnel(&self, network: Option<&Network>) -> io::Result<Passage> {
-        let Below { handle, tls, .. } = &self.0.below;
+    async fn tunnel(&self, network: Option<&Network>) -> io::Result<ByteStream> {
+        let Below { handle, connector, .. } = &self.0.below;
         let gone = |_| io::Error::from(io::ErrorKind::NotConnected);
         let leader = handle.quorum().await.map_err(gone)?.grant.map(|grant| grant.primary.name);
         let node = match leader {
@@ -156,7 +155,7 @@ impl Above {
             node.into_iter().flat_map(|node| node.endpoints).map(|(_, address)| address).collect();
         let mut failed = io::Error::new(io::ErrorKind::NotConnected, "the cluster has no quorum");
         for address in addresses {
-            match open_tunnel(&address, tls.as_ref(), asked.clone()).await {
+            match open_tunnel(&address, connector, asked.clone()).await {
                 Ok(stream) => return Ok(stream),
                 Err(why) => failed = why,
             }

@@ -30,10 +30,12 @@ use crate::{
     clock::wall,
     config::Config,
     consensus::Council,
+    dns::Dns,
     driver::{Ended, Handle, HandleError, Keep, Reign, Site},
     level::{Beginning, Level, VERSION},
     problems::{Problems, Subject},
     tls::{Known, PeerTls},
+    transport::Connector,
     transport::Entrance,
 };
 
@@ -108,6 +110,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let known = Known::load(&config.data_dir);
     let tls = PeerTls::configured(&config.tls, &config.node_name, &config.data_dir, &known);
     let tls = tls.map_err(|why| format!("above.{why}"))?;
+    let connector = Connector { tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers) };
     let caretaker = Caretaker {
         peer: tls.clone(),
         api: None,
@@ -135,7 +138,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
             first_bytes: FIRST_FRAME,
             turned_away: metrics.turned_away("peers"),
         },
-        tls: tls.clone(),
+        connector: connector.clone(),
         metrics: metrics.clone(),
         problems: problems.clone(),
     };
@@ -150,7 +153,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     tracing::info!(cluster = config.cluster, site = %config.node_name, "this agent represents its cluster");
     let next = config.above.as_deref().map(|next| {
         let (name, handle) = (config.node_name.clone(), level.handle.clone());
-        let here = Below { name, handle, tls, metrics, problems, ..below.clone() };
+        let here = Below { name, handle, connector, metrics, problems, ..below.clone() };
         Above::start(next.clone(), here, level.tunnels, &ended)
     });
     let calls = level_calls(&level.context, next.as_ref().map(|next| (next.names(), next.calls())));

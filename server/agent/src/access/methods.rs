@@ -23,6 +23,8 @@ pub struct Method {
     pub right: v1::Right,
     /// Whether its response is a stream.
     pub streams: bool,
+    /// Whether its request has the field `require_quorum`.
+    pub may_require_quorum: bool,
 }
 
 impl Method {
@@ -82,18 +84,26 @@ impl Method {
 
 fn in_schema() -> impl Iterator<Item = Method> {
     let files = FileSet::decode(FILE_DESCRIPTOR_SET).unwrap_or_default().files;
-    let services = files.into_iter().filter(|file| file.package == "quorate.v1").flat_map(|file| file.services);
-    services.flat_map(|Service { name, methods }| {
-        let method = move |rpc: Rpc| Method {
+    let (services, messages): (Vec<_>, Vec<_>) = files
+        .into_iter()
+        .filter(|file| file.package == "quorate.v1")
+        .map(|file| (file.services, file.messages))
+        .unzip();
+    let has_field = |message: &Shape| message.fields.iter().any(|field| field.name == "require_quorum");
+    let with_field = messages.into_iter().flatten().filter(has_field);
+    let with_field: Vec<String> = with_field.map(|message| format!(".quorate.v1.{}", message.name)).collect();
+    services.into_iter().flatten().flat_map(move |Service { name, methods }| {
+        let method = |rpc: Rpc| Method {
             name: format!("{name}/{}", rpc.name),
             right: rpc.options.unwrap_or_default().right(),
             streams: rpc.streams,
+            may_require_quorum: with_field.contains(&rpc.request),
         };
-        methods.into_iter().map(method)
+        methods.into_iter().map(method).collect::<Vec<_>>()
     })
 }
 
-/// The parts of `google.protobuf.FileDescriptorSet` that lead to the option. The types of prost drop extensions.
+/// The parts of `google.protobuf.FileDescriptorSet` that describe a method. The types of prost drop extensions.
 #[derive(Message)]
 struct FileSet {
     #[prost(message, repeated, tag = "1")]
@@ -104,8 +114,24 @@ struct FileSet {
 struct File {
     #[prost(string, tag = "2")]
     package: String,
+    #[prost(message, repeated, tag = "4")]
+    messages: Vec<Shape>,
     #[prost(message, repeated, tag = "6")]
     services: Vec<Service>,
+}
+
+#[derive(Message)]
+struct Shape {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(message, repeated, tag = "2")]
+    fields: Vec<Field>,
+}
+
+#[derive(Message)]
+struct Field {
+    #[prost(string, tag = "1")]
+    name: String,
 }
 
 #[derive(Message)]
@@ -120,6 +146,8 @@ struct Service {
 struct Rpc {
     #[prost(string, tag = "1")]
     name: String,
+    #[prost(string, tag = "2")]
+    request: String,
     #[prost(message, optional, tag = "4")]
     options: Option<Options>,
     #[prost(bool, tag = "6")]

@@ -8,7 +8,7 @@ use quorate_proto::store::v1::{NewAuthority, Registry, admission_request::Kind a
 use tokio::time::{Instant, sleep};
 
 use super::{Issuer, ask, refusal, registry, x509};
-use crate::{api::Context, driver::Handle, problems::Subject, tls::PeerTls, transport::ask_admission};
+use crate::{api::Context, dns::Dns, driver::Handle, problems::Subject, tls::PeerTls, transport::ask_admission};
 
 /// Time between two rounds, and between two rounds after a failure.
 const EVERY: Duration = Duration::from_secs(1);
@@ -21,8 +21,8 @@ const QUIET: Duration = Duration::from_secs(10);
 const PROBLEM: &str = "authority";
 
 /// Runs a round after each change of quorum or the registry, and at intervals.
-pub(super) async fn run(issuer: &Issuer, context: &Context, tls: &PeerTls) {
-    let custody = Custody { issuer, handle: &context.handle, tls };
+pub(super) async fn run(issuer: &Issuer, context: &Context, tls: &PeerTls, dns: &Dns) {
+    let custody = Custody { issuer, handle: &context.handle, tls, dns };
     let (mut quorum, mut logged) = (context.handle.watch_quorum(), issuer.logged.clone());
     let mut failing: Option<Instant> = None;
     while let Ok(status) = context.handle.quorum().await {
@@ -47,6 +47,7 @@ struct Custody<'a> {
     issuer: &'a Issuer,
     handle: &'a Handle,
     tls: &'a PeerTls,
+    dns: &'a Dns,
 }
 
 impl Custody<'_> {
@@ -109,7 +110,12 @@ impl Custody<'_> {
         let holders = self.handle.nodes_named(holders.filter(|name| *name != self.issuer.me).collect()).await.ok()?;
         let mut calls = FuturesUnordered::new();
         for (_, address) in holders.iter().flat_map(|holder| &holder.endpoints) {
-            calls.push(ask_admission(address.as_str(), tls.clone(), Asked::AuthorityKey(registry.generation)));
+            calls.push(ask_admission(
+                address.as_str(),
+                self.dns,
+                tls.clone(),
+                Asked::AuthorityKey(registry.generation),
+            ));
         }
         while let Some(called) = calls.next().await {
             if let Ok((answer, _)) = called

@@ -41,7 +41,8 @@ pub use self::{
     x509::{hex, sha256},
 };
 use crate::{
-    api::Context, config::Config, consensus::Council, error::AgentError, tls::PeerTls, transport::AdmissionCall,
+    api::Context, config::Config, consensus::Council, dns::Dns, error::AgentError, tls::PeerTls,
+    transport::AdmissionCall,
 };
 
 /// Admission on a node whose driver does not run yet.
@@ -49,6 +50,7 @@ use crate::{
 pub struct Prepared {
     issuer: Arc<Issuer>,
     tls: PeerTls,
+    dns: Dns,
 }
 
 /// Gives the node a key if it has none, and lets it answer as the leader. Returns none unless certificates come from the
@@ -71,7 +73,7 @@ pub fn prepare(
     credentials.ensure_key()?;
     credentials.set_evictions(&durable.evictions);
     let issuer = council.admit_with(|consensus| Issuer::new(config, consensus, credentials.clone()));
-    Ok(Some(Prepared { issuer, tls: tls.clone() }))
+    Ok(Some(Prepared { issuer, tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers) }))
 }
 
 impl Prepared {
@@ -83,11 +85,11 @@ impl Prepared {
         runtime: &Runtime,
         cancel: &CancellationToken,
     ) {
-        let (Self { issuer, tls }, context) = (self, Arc::clone(context));
+        let (Self { issuer, tls, dns }, context) = (self, Arc::clone(context));
         runtime.spawn(cancel.clone().run_until_cancelled_owned(async move {
             tokio::join!(
                 renewal::run(&issuer, &context),
-                custody::run(&issuer, &context, &tls),
+                custody::run(&issuer, &context, &tls, &dns),
                 port::serve(&issuer, &context.handle, calls),
             )
         }));

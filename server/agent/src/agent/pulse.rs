@@ -5,14 +5,13 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::status::ViewState;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use super::{disk::Disk, folder::SET_ASIDE};
 use crate::{
-    api::{AllowedHosts, Calls},
-    driver::{Departure, Handle, HandleError},
+    api::{self, AllowedHosts, Calls},
+    driver::{Handle, HandleError},
     http,
     metrics::{Metrics, SAMPLE_EVERY},
     problems::{Problems, Subject},
@@ -93,22 +92,7 @@ pub(super) fn sources(
         let silent = alive.silence();
         if silent < DEAD_AFTER { Ok(()) } else { Err(format!("the driver has not answered for {silent:.1?}")) }
     };
-    let ready = move || {
-        if *handle.watch_departure().borrow() != Departure::Staying {
-            return Err("the node is leaving the cluster".to_owned());
-        }
-        let now = handle.view();
-        let is_alone = now.view.as_ref().is_none_or(|view| view.members.len() < 2);
-        let refused = problems.list().into_iter().find(|problem| problem.subject == Subject::Refused);
-        if let Some(refused) = refused.filter(|_| is_alone) {
-            return Err(refused.text);
-        }
-        match now.state {
-            ViewState::Installed | ViewState::Stable => Ok(()),
-            ViewState::Forming => Err("the node has had no view since it started".to_owned()),
-            ViewState::Transition => Err("the node is between two views".to_owned()),
-        }
-    };
+    let ready = move || api::readiness(&handle, &problems);
     let (live, ready) = (Arc::new(live), Arc::new(ready));
     http::Sources { allowed, metrics: Arc::new(move || metrics.encode()), live, ready, page }
 }

@@ -6,6 +6,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use quorate_core::{
+    REMEMBERED,
     status::{Standing, ViewState},
     types::{Address, NodeName},
 };
@@ -14,9 +15,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{discovery::Sink, driver::Handle, store::peers};
 
-/// What the core knows it by.
-const SOURCE: &str = "remembered";
-
 /// Tells what was remembered until this node is in a view with others, and remembers who is in it from then on.
 pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink, cancel: CancellationToken) {
     cancel.run_until_cancelled(remember(folder, me, handle, sink)).await;
@@ -24,7 +22,7 @@ pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sin
 
 async fn remember(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
     let mut known = peers::load(&folder);
-    if !known.is_empty() && sink.send((SOURCE.into(), known.iter().cloned().collect())).await.is_err() {
+    if !known.is_empty() && sink.send((REMEMBERED.into(), known.iter().cloned().collect())).await.is_err() {
         return;
     }
     let mut views = handle.watch_view();
@@ -36,7 +34,7 @@ async fn remember(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
         };
         if state == ViewState::Stable && members > 1 {
             // Whoever is lost from now on, the core looks for by itself.
-            if std::mem::take(&mut told) && sink.send((SOURCE.into(), Vec::new())).await.is_err() {
+            if std::mem::take(&mut told) && sink.send((REMEMBERED.into(), Vec::new())).await.is_err() {
                 return;
             }
             let Ok(nodes) = handle.nodes().await else { return };

@@ -19,6 +19,7 @@ use super::{
     permits::PermitLayer,
     services::services,
     shared::{context::Context, deadline::DeadlineLayer, error::ApiError},
+    staleness::StalenessLayer,
 };
 
 /// Answers calls of the API.
@@ -103,6 +104,7 @@ pub fn level_calls(context: &Arc<Context>, above: Option<(Vec<String>, Calls)>) 
     let at = AtLayer::new(&context.about.cluster, above);
     BoxCloneSyncService::new(
         ServiceBuilder::new()
+            .layer(StalenessLayer(Arc::clone(context)))
             .layer(PermitLayer(Arc::clone(context)))
             .layer(at)
             .layer(DeadlineLayer)

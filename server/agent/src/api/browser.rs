@@ -14,13 +14,14 @@ use super::{
     permits::PermitLayer,
     services::services,
     shared::context::Context,
+    staleness::StalenessLayer,
 };
 use crate::access::{Method, PageVisitor};
 
 /// The agent's own services, as far as the page may call them.
 pub fn page_calls(context: &Arc<Context>, intake: IntakeLayer, at: AtLayer) -> Calls {
-    let layers = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(intake).layer(PermitLayer(context.clone()));
-    let all = layers.layer(at).service(services(context));
+    let layers = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(intake).layer(StalenessLayer(context.clone()));
+    let all = layers.layer(PermitLayer(context.clone())).layer(at).service(services(context));
     BoxCloneSyncService::new(service_fn(move |mut request: Request<Body>| {
         let all = all.clone();
         async move {

@@ -1,5 +1,6 @@
-//! The standard health service: each service serves from the start until the agent stops; the agent as a whole (the
-//! empty name) serves once a view has been stable. Both end when the node leaves.
+//! The standard health service. The agent as a whole (the empty name) serves while the node is ready, as with `/readyz` (C5).
+//! The services that report on the node itself serve from the start. The others do not while a formed cluster has left the node
+//! behind (C3). Nothing serves once the node leaves.
 
 use std::sync::Arc;
 
@@ -7,7 +8,9 @@ use futures_util::{
     StreamExt,
     stream::{BoxStream, once, pending},
 };
-use quorate_core::status::ViewState;
+use quorate_core::NotReady;
+use quorate_proto::v1::{admin_service_server, membership_service_server, quorum_service_server};
+use tokio::time::{Duration, timeout};
 use tonic::{Code, Request, Response, Status};
 use tonic_health::{
     ServingStatus,
@@ -19,7 +22,32 @@ use tonic_health::{
 };
 
 use super::{services::SERVICES, shared::context::Context};
-use crate::driver::Departure;
+use crate::{
+    driver::{Departure, Handle},
+    problems::{Problems, Subject},
+};
+
+/// The services that are of use without quorum.
+const LOCAL: [&str; 3] =
+    [admin_service_server::SERVICE_NAME, membership_service_server::SERVICE_NAME, quorum_service_server::SERVICE_NAME];
+/// Time between two looks at the problems of the agent, whose changes wake nobody.
+const POLL: Duration = Duration::from_secs(1);
+
+/// Checks that the node is ready.
+///
+/// # Errors
+/// The reason as text.
+pub fn readiness(handle: &Handle, problems: &Problems) -> Result<(), String> {
+    if *handle.watch_departure().borrow() != Departure::Staying {
+        return Err(NotReady::Leaving.to_string());
+    }
+    let is_alone = handle.view().view.is_none_or(|view| view.members.len() < 2);
+    let refused = || problems.list().into_iter().find(|problem| problem.subject == Subject::Refused);
+    match is_alone.then(refused).flatten() {
+        Some(refused) => Err(refused.text),
+        None => handle.readiness().not_ready.map_or(Ok(()), |why| Err(why.to_string())),
+    }
+}
 
 /// The library's service, but that watching an unknown name is no error: the protocol wants SERVICE_UNKNOWN, and a stream
 /// that goes on.
@@ -59,21 +87,38 @@ pub(super) async fn service() -> (HealthServer<Checks>, HealthReporter) {
 
 /// Keeps the reported status up to date until the agent stops.
 pub(super) async fn report(reporter: HealthReporter, context: Arc<Context>) {
-    let set = async |name: &str, status| reporter.set_service_status(name, status).await;
-    let mut view = context.handle.watch_view();
-    let mut departure = context.handle.watch_departure();
-    let served = async {
-        if view.wait_for(|now| now.state == ViewState::Stable).await.is_ok() {
-            set("", ServingStatus::Serving).await;
+    let set = async |name: &str, serves| {
+        reporter
+            .set_service_status(name, if serves { ServingStatus::Serving } else { ServingStatus::NotServing })
+            .await;
+    };
+    let (mut changes, mut departure) = (context.handle.watch_readiness(), context.handle.watch_departure());
+    let follow = async {
+        // Watchers get every status that is set, so only changes are.
+        let (mut was_ready, mut had_data) = (false, true);
+        loop {
+            let is_stale = changes.borrow_and_update().stale.is_some();
+            let is_ready = readiness(&context.handle, &context.problems).is_ok();
+            let has_data = !is_stale || context.handle.cluster().is_none();
+            if std::mem::replace(&mut was_ready, is_ready) != is_ready {
+                set("", is_ready).await;
+            }
+            if std::mem::replace(&mut had_data, has_data) != has_data {
+                for service in SERVICES.into_iter().filter(|service| !LOCAL.contains(service)) {
+                    set(service, has_data).await;
+                }
+            }
+            if let Ok(Err(_)) = timeout(POLL, changes.changed()).await {
+                return;
+            }
         }
-        std::future::pending::<()>().await;
     };
     tokio::select! {
-        () = served => {}
+        () = follow => {}
         _ = departure.wait_for(|now| *now != Departure::Staying) => {}
         () = context.stopping.cancelled() => {}
     }
     for service in SERVICES.into_iter().chain([""]) {
-        set(service, ServingStatus::NotServing).await;
+        set(service, false).await;
     }
 }

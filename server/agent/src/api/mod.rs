@@ -26,6 +26,7 @@ mod recovery;
 mod services;
 mod session;
 mod shared;
+mod staleness;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -41,6 +42,7 @@ use tonic_web::GrpcWebLayer;
 pub use allowed_hosts::AllowedHosts;
 pub use at::{AtLayer, Calls, level_calls};
 pub use browser::page_calls;
+pub use health::readiness;
 pub use hierarchy::REPORTS;
 pub use intake::IntakeLayer;
 pub use shared::{
@@ -100,6 +102,8 @@ pub async fn serve(
         let services = SERVICES.into_iter().chain([HEALTH]);
         let builder = tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
+            // With the types of error details, generic clients print reasons as text.
+            .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
         services.fold(builder, tonic_reflection::server::Builder::with_service_name)
     };
@@ -116,6 +120,7 @@ pub async fn serve(
         .layer(GrpcWebLayer::new())
         .layer(passage.intake)
         .layer(DeadlineLayer)
+        .layer(staleness::StalenessLayer(Arc::clone(&context)))
         .layer(permits::PermitLayer(Arc::clone(&context)))
         .layer(passage.at)
         .add_routes(services(&context))

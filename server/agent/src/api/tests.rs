@@ -4,7 +4,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use quorate_core::status::Standing;
+use quorate_core::{Readiness, status::Standing};
 use quorate_proto::v1::{
     self, EventKind, GetNodeRequest, GetViewRequest, ListEventsRequest, ListNodesRequest, SnapshotReason, ViewState,
     WatchEventsRequest, WatchEventsResponse, WatchMembershipRequest, WatchMembershipResponse,
@@ -38,6 +38,7 @@ use crate::{
 };
 
 const LIMIT: Duration = Duration::from_secs(20);
+const READY: Readiness = Readiness { stale: None, not_ready: None };
 
 /// An API of node `n1`.
 struct Api {
@@ -418,7 +419,7 @@ async fn streams_end_with_stopping_and_calls_with_their_answer() {
     let mut watch = api.watch("").await;
     told(&mut watch, 1).await;
     let mut client = api.membership();
-    let left = client.leave(v1::LeaveRequest {}).await.unwrap().into_inner();
+    let left = client.leave(v1::LeaveRequest { end_quorum: false }).await.unwrap().into_inner();
     assert!(left.confirmed);
     api.stopping.cancel();
     let status = timeout(LIMIT, watch.message()).await.unwrap().unwrap_err();
@@ -468,7 +469,7 @@ async fn a_node_is_found_or_not() {
 async fn evictions_are_checked_and_answered() {
     let api = api().await;
     let evict = async |node_name: &str, reason: &str| {
-        let request = v1::EvictNodeRequest { node_name: node_name.into(), reason: reason.into() };
+        let request = v1::EvictNodeRequest { node_name: node_name.into(), reason: reason.into(), end_quorum: false };
         api.membership().evict_node(request).await
     };
     assert!(evict("n2", "broken").await.is_ok());
@@ -527,7 +528,7 @@ async fn the_agent_describes_itself() {
 }
 
 #[tokio::test]
-async fn health_follows_the_view() {
+async fn health_follows_readiness() {
     let api = api().await;
     let check = async |service: &str| {
         let request = HealthCheckRequest { service: service.into() };
@@ -538,8 +539,7 @@ async fn health_follows_the_view() {
     };
     becomes("quorate.v1.MembershipService", ServingStatus::Serving).await;
     assert_eq!(check("").await, ServingStatus::NotServing);
-    api.fake.install(1, &["n1"], &[]);
-    api.fake.stable(1);
+    api.fake.readiness.send_replace(READY);
     becomes("", ServingStatus::Serving).await;
     assert!(api.fake.handle.leave().await.unwrap());
     becomes("", ServingStatus::NotServing).await;
@@ -556,8 +556,7 @@ async fn watching_the_health_of_an_unknown_service_says_so_and_goes_on() {
     assert_eq!(next(&mut unknown).await.status(), ServingStatus::ServiceUnknown);
     let mut whole = client.watch(request("")).await.unwrap().into_inner();
     assert_eq!(next(&mut whole).await.status(), ServingStatus::NotServing);
-    api.fake.install(1, &["n1"], &[]);
-    api.fake.stable(1);
+    api.fake.readiness.send_replace(READY);
     assert_eq!(next(&mut whole).await.status(), ServingStatus::Serving);
     assert!(futures_util::poll!(std::pin::pin!(unknown.message())).is_pending(), "the stream must go on");
 }

@@ -96,6 +96,10 @@ impl AboveDraft {
         // A site is known by the name that its cluster has.
         let name = self.site_name.or_else(|| NodeName::new(&below.cluster).ok().map(Text));
         let AboveLimitsDraft { history, max_nodes } = self.limits;
+        let mut discovery = self.discovery;
+        if discovery.dns_servers.is_empty() {
+            discovery.dns_servers = below.discovery.dns_servers.iter().copied().map(Text).collect();
+        }
         Ok(Draft {
             cluster: self.cluster,
             node_name: name,
@@ -110,7 +114,7 @@ impl AboveDraft {
             access: (&below.access).into(),
             http: HttpDraft { listen: Some(Text(None)), page: Some(Text(false)) },
             network: self.network,
-            discovery: self.discovery,
+            discovery,
             tls: TlsDraft { peer: self.tls.peer, ..TlsDraft::default() },
             quorum: self.quorum,
             labels: self.labels,

@@ -209,7 +209,7 @@ pub struct TimingArgs {
     #[arg(long, env = "QUORATE_PRIORITY", value_name = "SWITCH")]
     pub priority: Option<String>,
     /// Poll instead of sleeping between requests that follow each other closely, which takes up to one idle processor: on or
-    /// off [default: on]
+    /// off [default: off]
     #[arg(long, env = "QUORATE_BUSY_POLL", value_name = "SWITCH")]
     pub busy_poll: Option<String>,
 }

@@ -297,7 +297,7 @@ fn timing(draft: &TimingDraft, level: u32) -> TimingConfig {
         damping_max: or(&draft.damping_max, default.damping_max),
         redial_max: or(&draft.redial_max, default.redial_max),
         priority: draft.priority.as_ref().is_none_or(|&Text(on)| on),
-        busy_poll: draft.busy_poll.as_ref().is_none_or(|&Text(on)| on),
+        busy_poll: draft.busy_poll.as_ref().is_some_and(|&Text(on)| on),
     }
 }
 

@@ -296,7 +296,7 @@ fn every_flag_reaches_its_key() {
         "--damping-max=20s",
         "--redial-max=21s",
         "--priority=off",
-        "--busy-poll=off",
+        "--busy-poll=on",
         "--history=22",
         "--max-nodes=23",
         "--max-watchers=24",
@@ -390,7 +390,7 @@ damping_min = "19s"
 damping_max = "20s"
 redial_max = "21s"
 priority = "off"
-busy_poll = "off"
+busy_poll = "on"
 
 [limits]
 history = 22

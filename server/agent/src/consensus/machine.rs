@@ -6,7 +6,7 @@ use prost::Message;
 use quorate_consensus::Machine;
 use quorate_core::{
     database::{Applied, Database, EPOCHS_SKIPPED, RecordKind, Rules},
-    types::{Features, NodeName, WallTime},
+    types::{Epoch, Features, NodeName, WallTime},
 };
 use quorate_proto::store::v1::{self as pb, change::Kind};
 
@@ -24,6 +24,8 @@ pub struct Keeper {
     restore: pb::PartialRestore,
     /// What operators decided, for those who must not wait for the disk; not kept.
     rules: watch::Sender<Rules>,
+    /// The last epoch in the database, for the same readers.
+    epoch: watch::Sender<Epoch>,
     /// Durable values, in a file of their own.
     values: Option<Store>,
     /// Node keys and invitations. Snapshots have them, backups do not.
@@ -55,6 +57,12 @@ impl Keeper {
         self.rules.subscribe()
     }
 
+    /// Returns the last epoch in the database, as it changes.
+    #[must_use]
+    pub fn watch_epoch(&self) -> watch::Receiver<Epoch> {
+        self.epoch.subscribe()
+    }
+
     /// The registry of node keys, as it changes.
     #[must_use]
     pub fn watch_registry(&self) -> watch::Receiver<Arc<pb::Registry>> {
@@ -64,6 +72,7 @@ impl Keeper {
     fn tell_rules(&mut self) {
         self.registry.revoke(&self.database.rules.evictions);
         self.rules.send_replace(self.database.rules.clone());
+        self.epoch.send_replace(self.database.epoch);
     }
 
     /// The cluster is formed anew from this copy, which may lack what others had (Q2).
@@ -82,7 +91,9 @@ impl Keeper {
         let is_grant = matches!(message.kind, Some(Kind::Grant(_)));
         let author = message.author.take().map(access::author);
         let applied = self.database.apply_by(records::change(message)?, author);
-        if !is_grant {
+        if is_grant {
+            self.epoch.send_replace(self.database.epoch);
+        } else {
             self.tell_rules();
         }
         Ok(applied)

@@ -20,7 +20,7 @@ use quorate_consensus::{Consensus, DiskUse, Error, Event, NodeId, OpenError, Opt
 use quorate_core::{
     database::{Database, Rules},
     quorum::consensus::{Fact, Order, State as CoreState},
-    types::{Identity, NodeName, Voter},
+    types::{Epoch, Identity, NodeName, Voter},
 };
 use quorate_values::{Store, Usage};
 use quorate_volume::Files;
@@ -67,6 +67,9 @@ pub struct Council {
     served: (mpsc::Sender<Served>, mpsc::Receiver<Served>),
     /// What operators decided, as it changes.
     rules: watch::Receiver<Rules>,
+    epoch: watch::Receiver<Epoch>,
+    /// Whether the disk under the database fails.
+    is_failing: bool,
     /// What comes after the news of that.
     held_back: Option<Fact>,
     problems: Problems,
@@ -141,6 +144,7 @@ impl Council {
         let (leader, runtime, served) = (Leader::new(consensus.clone()), runtime.clone(), mpsc::channel(OUTCOMES));
         let (values, mut rules) = consensus.read(|keeper| (keeper.values().cloned(), keeper.watch_rules()));
         rules.mark_changed();
+        let epoch = consensus.read(Keeper::watch_epoch);
         let values = values.map(|store| Local::new(&consensus, store, rules.clone()));
         Self {
             consensus,
@@ -151,6 +155,8 @@ impl Council {
             runtime,
             served,
             rules,
+            epoch,
+            is_failing: false,
             held_back: None,
             problems,
             values,
@@ -168,6 +174,12 @@ impl Council {
     #[must_use]
     pub fn watch_rules(&self) -> watch::Receiver<Rules> {
         self.rules.clone()
+    }
+
+    /// Returns the last epoch in this node's copy of the database; none while its disk fails.
+    #[must_use]
+    pub fn applied_epoch(&self) -> Option<Epoch> {
+        (!self.is_failing).then(|| *self.epoch.borrow())
     }
 
     /// Has this issuer answer requests about admission.
@@ -251,10 +263,12 @@ impl Council {
                         "the cluster database fails: {why}; until the database can be written, this node does not vote on changes"
                     );
                     self.problems.begin(Subject::Database, "", text);
+                    self.is_failing = true;
                     Happened::Nothing
                 }
                 Event::Mended => {
                     self.problems.end(Subject::Database, "");
+                    self.is_failing = false;
                     Happened::Nothing
                 }
             },

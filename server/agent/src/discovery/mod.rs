@@ -5,7 +5,6 @@
 //! handshake. A source that fails keeps its last good finding, says so once, and goes on trying.
 
 mod announcement;
-mod dns;
 mod multicast;
 mod seed;
 mod table;
@@ -19,8 +18,8 @@ use std::sync::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use self::{announcement::Announcement, watch::Sink};
-use self::{dns::Dns, seed::Seed, watch::Watch};
-use crate::{config::DiscoveryConfig, problems::Problems};
+use self::{seed::Seed, watch::Watch};
+use crate::{config::DiscoveryConfig, dns::Dns, problems::Problems};
 
 /// The sources at work.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use quorate_consensus::DiskUse;
 use quorate_core::{
-    Node,
+    DepartureKind, DepartureVerdict, Node,
     coordination::{News, Reply, State, Update, What},
     recovery::Recovery,
     settings::Limits,
@@ -113,6 +113,12 @@ impl<'a> Access<'a> {
     #[must_use]
     pub fn keeps_database(&self) -> bool {
         self.node.keeps_database()
+    }
+
+    /// Returns the effect on quorum if this member went now.
+    #[must_use]
+    pub fn judge_departure(&self, name: &NodeName, kind: DepartureKind) -> DepartureVerdict {
+        self.node.judge_departure(self.now, name, kind)
     }
 
     /// The time.

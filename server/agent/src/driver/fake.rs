@@ -5,7 +5,7 @@
 use std::sync::{Arc, Mutex};
 
 use quorate_core::{
-    Outcome, Publication,
+    Outcome, Publication, Readiness,
     status::{NodeStatus, Standing, ViewState, ViewStatus},
     types::{
         Boot, Cause, CauseKind, Duration, History, Identity, Incarnation, Member, NodeId, NodeName, ViewId, ViewRecord,
@@ -28,6 +28,7 @@ pub(crate) struct Fake {
     view: watch::Sender<ViewStatus>,
     /// Kept: who waits for a copy of the log waits on.
     _committed: watch::Sender<Committed>,
+    pub(crate) readiness: watch::Sender<Readiness>,
     pub(crate) handle: Handle,
 }
 
@@ -90,6 +91,7 @@ impl Fake {
         let (view, watch_view) = watch::channel(now.clone());
         let (departure, watch_departure) = watch::channel(Departure::Staying);
         let (_, watch_quorum) = watch::channel(QuorumNews::default());
+        let (readiness, watch_readiness) = watch::channel(Readiness::default());
         let (_, watch_cluster) = watch::channel(None);
         let (committed, watch_committed) = watch::channel(Committed::default());
         let state = Arc::new(Mutex::new(State {
@@ -104,11 +106,13 @@ impl Fake {
             state,
             view,
             _committed: committed,
+            readiness,
             handle: Handle {
                 requests: ask,
                 view: watch_view,
                 departure: watch_departure,
                 quorum: watch_quorum,
+                readiness: watch_readiness,
                 cluster: watch_cluster,
                 committed: watch_committed,
                 leading: watch::channel(None).1,

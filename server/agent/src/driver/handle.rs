@@ -11,7 +11,7 @@ use std::{
 
 use prost::Message;
 use quorate_core::{
-    Outcome,
+    Outcome, Readiness,
     access::AccessState,
     coordination::Patience,
     database::{Database, Rules},
@@ -170,6 +170,7 @@ pub struct Handle {
     pub(super) view: watch::Receiver<ViewStatus>,
     pub(super) departure: watch::Receiver<Departure>,
     pub(super) quorum: watch::Receiver<QuorumNews>,
+    pub(super) readiness: watch::Receiver<Readiness>,
     pub(super) cluster: watch::Receiver<Option<ClusterUid>>,
     pub(super) committed: watch::Receiver<Committed>,
     pub(super) leading: watch::Receiver<Option<Leading>>,
@@ -461,6 +462,18 @@ impl Handle {
     #[must_use]
     pub fn watch_quorum(&self) -> watch::Receiver<QuorumNews> {
         self.quorum.clone()
+    }
+
+    /// Returns whether the data of this node is current, and whether the node is ready.
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        *self.readiness.borrow()
+    }
+
+    /// The same, as it changes.
+    #[must_use]
+    pub fn watch_readiness(&self) -> watch::Receiver<Readiness> {
+        self.readiness.clone()
     }
 
     /// The epoch in force; 0 without quorum.

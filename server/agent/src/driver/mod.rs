@@ -36,7 +36,7 @@ use std::{
 };
 
 use quorate_core::{
-    Command, Effect, Event, Node, Outcome, Publication, Timer,
+    Command, Effect, Event, Node, Outcome, Publication, Readiness, Timer,
     coordination::Update,
     recovery::MAX_PARTICIPANTS,
     status::{ChannelState, NodeStatus, ViewStatus},
@@ -175,6 +175,7 @@ pub struct Driver<T> {
     view: watch::Sender<ViewStatus>,
     departure: watch::Sender<Departure>,
     quorum: watch::Sender<QuorumNews>,
+    readiness: watch::Sender<Readiness>,
     cluster: watch::Sender<Option<ClusterUid>>,
     metrics: Metrics,
     busy_poll: bool,
@@ -188,6 +189,7 @@ impl<T: Connections> Driver<T> {
         let (view, watch_view) = watch::channel(parts.node.view());
         let (departure, watch_departure) = watch::channel(Departure::Staying);
         let (quorum, watch_quorum) = watch::channel(QuorumNews::default());
+        let (readiness, watch_readiness) = watch::channel(Readiness::default());
         let (cluster, watch_cluster) = watch::channel(parts.node.cluster());
         let (committed, watch_committed) = watch::channel(Committed::default());
         let (leading, watch_leading) = watch::channel(None);
@@ -225,6 +227,7 @@ impl<T: Connections> Driver<T> {
             view,
             departure,
             quorum,
+            readiness,
             cluster,
             metrics: parts.metrics,
             busy_poll: parts.busy_poll,
@@ -234,6 +237,7 @@ impl<T: Connections> Driver<T> {
             view: watch_view,
             departure: watch_departure,
             quorum: watch_quorum,
+            readiness: watch_readiness,
             cluster: watch_cluster,
             committed: watch_committed,
             leading: watch_leading,
@@ -357,6 +361,9 @@ impl<T: Connections> Driver<T> {
         let mut effects = std::mem::take(&mut self.effects);
         let now = self.clock.now();
         self.node.handle(now, event, &mut effects);
+        // Before the effects, so that a caller who is told of a change also sees this one.
+        let readiness = self.node.readiness(now, self.council.applied_epoch());
+        self.readiness.send_if_modified(|known| std::mem::replace(known, readiness) != readiness);
         self.keep.pass(now, &self.node, &mut effects);
         self.void_orders();
         for effect in effects.drain(..) {

@@ -36,6 +36,10 @@ impl Notes {
     /// Writes a note.
     pub(super) fn write(&self, note: &Note) {
         match note {
+            Note::Stranger { peer, remote } => {
+                let is_news = self.told.is_news_each(remote.as_str(), peer.as_str());
+                warn_if!(is_news, %peer, %remote, "an unknown node has the address of a lost member: it joins only through its own seeds");
+            }
             Note::ChannelUp { peer, path } => info!(peer = %peer.name, path, "channel up"),
             Note::ChannelDown { peer, path, loss, hold } => {
                 info!(peer = %peer.name, path, %loss, ?hold, "channel down")

@@ -15,7 +15,7 @@ use crate::api::{AllowedHosts, Calls};
 const TEXT: &str = "text/plain; charset=utf-8";
 const METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const INDEX: &str = "Quorate node agent\n\n/         in a browser: the cluster, live\n/metrics  metrics for Prometheus\n\
-                     /livez    200 while the agent works\n/readyz   200 while the agent can serve clients\n";
+                     /livez    200 while the agent works\n/readyz   200 while the agent has quorum and current data\n";
 
 /// The files of the page. `make page` builds them from sdk-bindings/typescript/page.
 const PAGE: [(&str, &str, &str); 3] = [

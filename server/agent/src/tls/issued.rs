@@ -27,7 +27,7 @@ pub(super) fn accepting(
         .expect("the provider has TLS 1.3")
         .with_client_cert_verifier(Arc::new(Verifier(Box::new(check))))
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
-    super::settle(&mut config, &[]);
+    super::settle(&mut config, &[super::H2]);
     Arc::new(config)
 }
 
@@ -45,6 +45,7 @@ pub fn dialling(
         Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
         None => builder.with_no_client_auth(),
     };
+    config.alpn_protocols = vec![super::H2.to_vec()];
     (config.resumption, config.enable_sni) = (Resumption::disabled(), false);
     Arc::new(config)
 }

@@ -58,6 +58,9 @@ impl Own {
     }
 }
 
+/// Name of HTTP/2 in the TLS handshake (ALPN).
+const H2: &[u8] = b"h2";
+
 /// TLS for clients of the API.
 #[derive(Clone, Debug)]
 pub struct ApiTls(Renewed<ApiEnd>);
@@ -118,13 +121,14 @@ fn ends(pair: &Pair, ca: &Path, node: &NodeName, known: &Known) -> Result<Ends, 
         .map_err(|why| unusable(ca, &why))?
         .with_client_cert_verifier(verifier.clone())
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified.clone())));
-    settle(&mut accepting, &[]);
+    settle(&mut accepting, &[H2]);
     let mut dialling = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(|why| unusable(ca, &why))?
         .dangerous()
         .with_custom_certificate_verifier(verifier)
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
+    dialling.alpn_protocols = vec![H2.to_vec()];
     dialling.resumption = Resumption::disabled();
     // Whoever answers is not known by name yet.
     dialling.enable_sni = false;
@@ -175,7 +179,7 @@ fn api(pair: &Pair, client_ca: Option<&Path>, runs: bool) -> Result<ApiEnd, File
     };
     let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
     // HTTP/1.1 for browsers: gRPC-Web.
-    settle(&mut config, &[b"h2", b"http/1.1"]);
+    settle(&mut config, &[H2, b"http/1.1"]);
     Ok(ApiEnd { accepting: Arc::new(config), names, own })
 }
 

@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_proto::{
-    peer::v1::peer_message::Kind,
+    peer::v1::AdmitRequest,
     store::v1::{AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, admission_request::Kind as Asked},
 };
 use rustls::ClientConfig;
@@ -13,11 +13,13 @@ use tokio::{
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
+use tonic::Status;
 
 use super::{
-    call::{CallError, attempt},
+    connector::{CallError, Client, Target, attempt},
     socket::SocketInfo,
 };
+use crate::dns::Dns;
 
 /// How long a call may take.
 const LIMIT: Duration = Duration::from_secs(5);
@@ -41,18 +43,34 @@ pub struct AdmissionCall {
 /// [`CallError`].
 pub async fn ask_admission(
     address: &str,
+    dns: &Dns,
     tls: Arc<ClientConfig>,
     asked: Asked,
 ) -> Result<(AdmissionAnswer, IpAddr), CallError> {
-    let first = Kind::AdmissionRequest(AdmissionRequest { kind: Some(asked), author: None }.encode_to_vec());
-    let called = timeout(LIMIT, attempt(address, Some(tls), first, &CancellationToken::new())).await;
-    let called = called.map_err(|_| CallError::NoAnswer)??;
-    let Kind::AdmissionAnswer(bytes) = called.answer else { return Err(CallError::NoAnswer) };
-    Ok((AdmissionAnswer::decode(bytes.as_slice()).map_err(|_| CallError::NoAnswer)?, called.own))
+    let request = AdmissionRequest { kind: Some(asked), author: None }.encode_to_vec();
+    let cut = CancellationToken::new();
+    let _close = cut.clone().drop_guard();
+    let call = async {
+        let dialled = attempt(dns, Target::new(address, &cut), Some(tls)).await?;
+        let response = match dialled.client {
+            Client::Grpc(mut client) => client.admit(AdmitRequest { request }).await.map(|it| it.into_inner().answer),
+            Client::Legacy(client) => client.admit(request).await,
+        };
+        let answer = response.ok().and_then(|bytes| AdmissionAnswer::decode(bytes.as_slice()).ok());
+        Ok((answer.ok_or(CallError::NoAnswer)?, dialled.own))
+    };
+    timeout(LIMIT, call).await.map_err(|_| CallError::NoAnswer)?
 }
 
-/// Passes a request on, and returns the answer.
-pub(super) async fn answer(calls: &mpsc::Sender<AdmissionCall>, request: &[u8], info: &SocketInfo) -> Kind {
+/// Passes a request on, and returns the encoded answer.
+pub(super) async fn answer(
+    calls: &mpsc::Sender<AdmissionCall>,
+    request: &[u8],
+    info: &SocketInfo,
+) -> Result<Vec<u8>, Status> {
+    if !info.is_tls {
+        return Err(Status::unauthenticated("requests about admission need TLS"));
+    }
     let answered = async {
         let request = AdmissionRequest::decode(request).map_err(|_| Refusal::BadRequest)?;
         let (answer, answered) = oneshot::channel();
@@ -62,5 +80,5 @@ pub(super) async fn answer(calls: &mpsc::Sender<AdmissionCall>, request: &[u8], 
         answered.await.map_err(|_| Refusal::Unavailable)
     };
     let refused = |refusal: Refusal| AdmissionAnswer { refusal: refusal.into(), ..AdmissionAnswer::default() };
-    Kind::AdmissionAnswer(answered.await.unwrap_or_else(refused).encode_to_vec())
+    Ok(answered.await.unwrap_or_else(refused).encode_to_vec())
 }

@@ -7,14 +7,17 @@ use std::{
     io,
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 
 use quorate_tls::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::Connected;
 
-use super::socket::{Socket, SocketInfo};
+use super::{
+    ping,
+    socket::{Socket, SocketInfo},
+};
 
 /// A write of fewer bytes may wait for more.
 const FEW_BYTES: usize = 1024;
@@ -26,6 +29,9 @@ pub struct Connection {
     info: SocketInfo,
     /// Whether nothing was read since the last write.
     has_written: bool,
+    has_read: bool,
+    /// The part of a ping that is not written yet.
+    ping: &'static [u8],
 }
 
 impl Connection {
@@ -33,7 +39,17 @@ impl Connection {
         let names = stream.peer_names().map(Arc::from);
         let certificate = stream.peer_certificate().cloned().map(Arc::new);
         let info = SocketInfo { names, certificate, is_tls: stream.is_tls(), ..stream.get_ref().info().clone() };
-        Self { stream, info, has_written: false }
+        Self { stream, info, has_written: false, has_read: false, ping: &[] }
+    }
+
+    fn poll_ping(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.ping.is_empty() {
+            match ready!(Pin::new(&mut self.stream).poll_write(cx, self.ping))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => self.ping = &self.ping[written..],
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 
     /// The stream, and who is at its other end.
@@ -52,7 +68,14 @@ impl Connected for Connection {
 
 impl AsyncRead for Connection {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let before = buf.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
+        if buf.filled().len() > before {
+            if !std::mem::replace(&mut self.has_read, true) {
+                self.info.pinger.on_first_bytes(&buf.filled()[before..]);
+            }
+            self.info.pinger.on_bytes();
+        }
         self.has_written &= read.is_pending();
         read
     }
@@ -61,6 +84,7 @@ impl AsyncRead for Connection {
 /// Without vectored writes, HTTP/2 gathers messages of up to 1 KiB; with them, it writes each one of 256 bytes or more on its own.
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        ready!(self.poll_ping(cx))?;
         if std::mem::take(&mut self.has_written) && buf.len() < FEW_BYTES {
             cx.waker().wake_by_ref();
             return Poll::Pending;
@@ -70,7 +94,12 @@ impl AsyncWrite for Connection {
         written
     }
 
+    /// HTTP/2 flushes whenever its task runs, and only between two frames. So this is the place for a ping.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.info.pinger.take_due(cx.waker()) && self.ping.is_empty() {
+            self.ping = ping::FRAME;
+        }
+        ready!(self.poll_ping(cx))?;
         Pin::new(&mut self.stream).poll_flush(cx)
     }
 

@@ -2,16 +2,16 @@
 
 use std::{io, sync::Arc};
 
-use quorate_core::{
-    types::{Address, ConnId, Loss},
-    wire::Frame,
-};
-use quorate_proto::peer::v1::{OpenChannel, peer_message::Kind};
-use tokio::{sync::mpsc, time::timeout};
+use futures_util::{StreamExt, TryFutureExt, TryStreamExt};
+use quorate_core::types::{Address, ConnId, Loss};
+use quorate_proto::peer::v1::ChannelRequest;
+use tokio::time::timeout;
 
 use super::{
-    call::{CallError, call},
-    line::{FarEnd, Open, Reader, Writer},
+    connector::{CallError, Client, Target},
+    http2::Requests,
+    line::{FarEnd, Open, batches},
+    queue::{Batches, LastMessage},
     shared::{Control, Shared, What},
 };
 
@@ -19,34 +19,28 @@ use super::{
 pub(super) struct Dial {
     pub(super) conn: ConnId,
     pub(super) address: Address,
-    /// For the last word to a peer that is not trusted.
-    pub(super) answers: mpsc::WeakSender<Frame>,
+    pub(super) last: LastMessage,
     pub(super) control: Control,
 }
 
 /// Dials and serves the connection until it ends.
-pub(super) async fn run(shared: Arc<Shared>, dial: Dial, queue: mpsc::Receiver<Frame>) {
-    let control = &dial.control;
-    let opening = timeout(shared.open_timeout, open(&shared, &dial));
+pub(super) async fn run(shared: Arc<Shared>, dial: Dial, outbound: Batches) {
+    let Dial { conn, address, last, control } = dial;
+    let _close = control.cut.clone().drop_guard();
+    let opening = timeout(shared.open_timeout, open(&shared, &address, &control, outbound));
     let opened = tokio::select! {
         biased;
-        () = control.closing.cancelled() => return control.cut.cancel(),
+        () = control.closing.cancelled() => return,
         opened = opening => opened.unwrap_or(Err(CallError::NoAnswer)),
     };
     match opened {
-        Ok((reader, writer, far)) => {
-            let Dial { conn, answers, control, .. } = dial;
+        Ok((inbound, far)) => {
             if shared.tell(conn, What::Connected).await.is_ok() {
-                shared.carry(Open { conn, reader, writer, queue, answers, control, far }).await;
+                shared.carry(Open { conn, inbound, last, control, far }).await;
             }
-            return;
         }
-        Err(failure) => {
-            let loss = told(&shared, &dial.address, failure);
-            let _ = shared.tell(dial.conn, What::DialFailed(loss)).await;
-        }
+        Err(failure) => drop(shared.tell(conn, What::DialFailed(told(&shared, &address, failure))).await),
     }
-    control.cut.cancel();
 }
 
 /// Keeps in mind who is not trusted; what the node is told is how the connection was lost.
@@ -64,11 +58,26 @@ fn told(shared: &Shared, address: &Address, failure: CallError) -> Loss {
     loss
 }
 
-/// Connects, and asks for a channel.
-async fn open(shared: &Shared, dial: &Dial) -> Result<(Reader, Writer, FarEnd), CallError> {
-    let first = Kind::Open(OpenChannel {});
-    let called = call(dial.address.as_str(), shared.tls.as_ref(), first, &dial.control.cut).await?;
-    let Kind::Opened(_) = called.answer else { return Err(CallError::NoAnswer) };
-    let far = FarEnd { remote: dial.address.to_string(), names: called.names.map(Arc::from), admission: None };
-    Ok((called.reader, called.writer, far))
+/// Connects, and opens a channel.
+async fn open(
+    shared: &Shared,
+    address: &Address,
+    control: &Control,
+    outbound: Batches,
+) -> Result<(Batches, FarEnd), CallError> {
+    let dialled = shared.connector.connect(Target::new(address.as_str(), &control.cut)).await?;
+    let inbound = match dialled.client {
+        Client::Grpc(mut client) => {
+            let requests = outbound.map(|batch| match batch {
+                Ok(frames) => ChannelRequest { frames, error: String::new() },
+                Err(error) => ChannelRequest { frames: Vec::new(), error },
+            });
+            let requests = Requests(requests.boxed());
+            // The first frame does not wait for the headers of the response.
+            let responses = async move { client.channel(requests).await.map(tonic::Response::into_inner) };
+            batches(responses.try_flatten_stream().map_ok(|response| response.frames))
+        }
+        Client::Legacy(client) => client.channel(outbound).await.map_err(|_| CallError::NoAnswer)?,
+    };
+    Ok((inbound, FarEnd { remote: address.to_string(), names: dialled.names.map(Arc::from), admission: None }))
 }

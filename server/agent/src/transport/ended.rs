@@ -7,17 +7,19 @@ use quorate_core::{
     types::Address,
     wire::{Act, Denial},
 };
-use quorate_proto::peer::v1::{
-    self as pb, EndHolderRequest, EndHolderResponse, Failure, FailureReason, peer_message::Kind,
-};
+use quorate_proto::peer::v1::{self as pb, EndHolderRequest, EndHolderResponse};
 use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
+use tonic::{Code, Status};
 
-use super::{call::call, shared::EndedHolder};
-use crate::{tls::PeerTls, wire};
+use super::{
+    connector::{Client, Connector, Target},
+    shared::EndedHolder,
+};
+use crate::wire;
 
 /// Reports an end to the agent at this address. Once that has answered, the lock is free, or the service did not hold it.
 ///
@@ -25,28 +27,30 @@ use crate::{tls::PeerTls, wire};
 /// In words, when the agent has not answered: another one may.
 pub async fn tell_ended(
     address: &Address,
-    tls: Option<&PeerTls>,
+    connector: &Connector,
     request: &[u8],
     limit: Duration,
 ) -> Result<(), String> {
-    match timeout(limit, report(address, tls, request)).await {
+    match timeout(limit, report(address, connector, request)).await {
         Ok(told) => told.map_err(|why| format!("{address}: {why}")),
         Err(_) => Err(format!("{address} does not answer")),
     }
 }
 
-async fn report(address: &Address, tls: Option<&PeerTls>, request: &[u8]) -> Result<(), String> {
-    let words = |why: &dyn std::fmt::Display| why.to_string();
-    let request = pb::ClientRequest::decode(request).map_err(|why| words(&why))?;
-    let asked = Kind::EndHolder(EndHolderRequest { request: Some(request) });
-    match call(address.as_str(), tls, asked, &CancellationToken::new()).await.map_err(|why| words(&why))?.answer {
-        Kind::HolderEnded(_) => Ok(()),
-        Kind::Failure(failure) => match failure.reason() {
-            // Somebody else may hold the lock by now.
-            FailureReason::NotHeld => Ok(()),
-            _ => Err(failure.text),
-        },
-        _ => Err("it gave no answer".to_owned()),
+async fn report(address: &Address, connector: &Connector, request: &[u8]) -> Result<(), String> {
+    let request =
+        EndHolderRequest { request: Some(pb::ClientRequest::decode(request).map_err(|why| why.to_string())?) };
+    let cut = CancellationToken::new();
+    let _close = cut.clone().drop_guard();
+    let dialled = connector.connect(Target::new(address.as_str(), &cut)).await.map_err(|why| why.to_string())?;
+    let response = match dialled.client {
+        Client::Grpc(mut client) => client.end_holder(request).await.map(drop),
+        Client::Legacy(client) => client.end_holder(request).await,
+    };
+    match response {
+        // Somebody else may hold the lock by now.
+        Err(status) if status.code() != Code::FailedPrecondition => Err(status.message().to_owned()),
+        _ => Ok(()),
     }
 }
 
@@ -54,21 +58,17 @@ async fn report(address: &Address, tls: Option<&PeerTls>, request: &[u8]) -> Res
 pub(super) async fn end_holder(
     ended: &mpsc::Sender<EndedHolder>,
     from: EndHolderRequest,
-) -> Result<EndHolderResponse, Failure> {
-    let failure = |reason: FailureReason, text: String| Failure { reason: reason.into(), text };
-    let unreadable = |why: &dyn std::fmt::Display| failure(FailureReason::Unreadable, why.to_string());
-    let request = wire::decode_request(from.request).map_err(|why| unreadable(&why))?;
+) -> Result<EndHolderResponse, Status> {
+    let request = wire::decode_request(from.request).map_err(|why| Status::invalid_argument(why.to_string()))?;
     if !matches!(request.act, Act::HolderEnded { .. }) {
-        return Err(unreadable(&"the request must say that a holder has ended"));
+        return Err(Status::invalid_argument("the request must say that a holder has ended"));
     }
     let (answer, answered) = oneshot::channel();
-    let stopping = || failure(FailureReason::Unavailable, "the agent stops".to_owned());
+    let stopping = || Status::unavailable("the agent stops");
     ended.send(EndedHolder { request, answer }).await.map_err(|_| stopping())?;
     match answered.await.map_err(|_| stopping())? {
         Ok(()) => Ok(EndHolderResponse {}),
-        Err(Denial::Uncertain) => {
-            Err(failure(FailureReason::Unavailable, "it is not known what became of it".to_owned()))
-        }
-        Err(denial) => Err(failure(FailureReason::NotHeld, format!("{denial:?}"))),
+        Err(Denial::Uncertain) => Err(Status::unavailable("it is not known what became of it")),
+        Err(denial) => Err(Status::failed_precondition(format!("{denial:?}"))),
     }
 }

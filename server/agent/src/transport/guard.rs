@@ -22,7 +22,7 @@ use crate::{config::PeerMode, tls::PeerTls};
 
 /// First byte of a TLS connection: a record of a handshake.
 const HANDSHAKE: u8 = 0x16;
-/// How HTTP/2 begins. A message of a peer begins with a zero, the highest byte of its length.
+/// How HTTP/2 begins. A message of an agent of 0.3.0 begins with a zero, the highest byte of its length.
 const HTTP2: &[u8] = b"PRI";
 /// How long whoever is turned away may take to read why.
 const FAREWELL: Duration = Duration::from_secs(1);
@@ -39,19 +39,6 @@ macro_rules! bad_request {
 const HTTP1_SPEAKS_TLS: &[u8] = bad_request!("this port speaks only TLS");
 /// The answer to TLS at a port for plain text. A TLS client cannot read it, but its log may show it.
 const SPEAKS_PLAIN: &[u8] = bad_request!("this port speaks no TLS");
-/// The answer to HTTP/2 at a port for agents: empty SETTINGS, then GOAWAY with HTTP_1_1_REQUIRED and a text.
-const HTTP2_FOR_AGENTS: &[u8] = b"\0\0\0\x04\0\0\0\0\0\
-    \0\0\x3a\x07\0\0\0\0\0\
-    \0\0\0\0\0\0\0\x0dthis port is for other agents, not for API clients";
-/// The answer to HTTP/1 there.
-const HTTP1_FOR_AGENTS: &[u8] = bad_request!("this port is for other agents, not for API clients");
-
-/// What to answer at a port for agents when a connection begins with `head`; none if that is not HTTP. HTTP begins with
-/// the name of a method in capitals. As the length of a message, these bytes would be more than any agent sends.
-pub(super) fn answer_to_http(head: &[u8]) -> Option<&'static [u8]> {
-    let is_text = head.first_chunk::<4>()?.iter().all(|byte| byte.is_ascii_uppercase() || *byte == b' ');
-    is_text.then(|| if head.starts_with(HTTP2) { HTTP2_FOR_AGENTS } else { HTTP1_FOR_AGENTS })
-}
 
 type Config = dyn Fn() -> Option<Arc<ServerConfig>> + Send + Sync;
 

@@ -1,44 +1,26 @@
-//! One connection: its two ends, and the tasks that read and write it.
+//! One open channel, at either end: passes the frames that arrive on to the driver, and ends the connection.
 
-use std::{io, pin::pin, sync::Arc, time::Duration};
+use std::{future::pending, pin::pin, sync::Arc, time::Duration};
 
-use bytes::BytesMut;
-use futures_util::StreamExt;
+use futures_util::{Stream, StreamExt, future::ready};
 use quorate_core::{
     types::{ConnId, Loss},
     wire::{Frame, Refusal},
 };
-use quorate_proto::{
-    codec::{PeerCodec, ReadError},
-    peer::v1::{Failure, FailureReason, PeerMessage, peer_message::Kind},
-};
-use quorate_tls::{Fault, Stream};
-use tokio::{
-    io::{AsyncWriteExt, ReadHalf, WriteHalf},
-    sync::{mpsc, oneshot},
-    time::timeout,
-};
-use tokio_util::{
-    codec::{Encoder, FramedRead},
-    sync::CancellationToken,
-};
+use quorate_proto::peer::v1 as pb;
+use quorate_tls::Fault;
+use tokio::time::timeout;
+use tonic::{Code, Status};
 
 use super::{
     entrance::Admission,
+    queue::{Batches, LastMessage},
     shared::{Arrival, Control, Shared, What},
-    socket::Socket,
 };
-use crate::{
-    logging::warn_if,
-    wire::{self, WireError},
-};
+use crate::{logging::warn_if, wire};
 
-/// Bytes of frames that are sent together, about.
-const BATCH: usize = 64 * 1024;
 /// How long a connection that was closed on purpose may take to let its last frames out.
 pub(super) const GRACE: Duration = Duration::from_secs(1);
-/// Most frames that wait for one connection.
-pub(super) const QUEUE: usize = 4096;
 
 /// The other end of a connection.
 #[derive(Debug)]
@@ -51,29 +33,15 @@ pub(super) struct FarEnd {
     pub(super) admission: Option<Admission>,
 }
 
-/// The two halves of a connection.
-pub(super) type Reader = FramedRead<ReadHalf<Stream<Socket>>, PeerCodec>;
-pub(super) type Writer = WriteHalf<Stream<Socket>>;
-
-/// Splits a connection.
-pub(super) fn halves(stream: Stream<Socket>) -> (Reader, Writer) {
-    let (reader, writer) = tokio::io::split(stream);
-    (FramedRead::new(reader, PeerCodec), writer)
-}
-
 /// The driver has ended.
 #[derive(Debug)]
 pub(super) struct Stopped;
 
-/// An open channel over a connection, at either end.
+/// An open channel.
 pub(super) struct Open {
     pub(super) conn: ConnId,
-    pub(super) reader: Reader,
-    pub(super) writer: Writer,
-    /// The frames to send.
-    pub(super) queue: mpsc::Receiver<Frame>,
-    /// For the last word to a peer that is not trusted.
-    pub(super) answers: mpsc::WeakSender<Frame>,
+    pub(super) inbound: Batches,
+    pub(super) last: LastMessage,
     pub(super) control: Control,
     pub(super) far: FarEnd,
 }
@@ -84,7 +52,7 @@ enum Ended {
     Ours,
     /// The other end closed it, or it broke.
     Theirs,
-    /// What came in cannot be read, or the other end could not read what it got.
+    /// A frame cannot be read, at this end or at the other one.
     Unreadable(String),
     /// The other end is not the node that its certificate is for.
     Untrusted(Fault),
@@ -92,145 +60,88 @@ enum Ended {
     Stopped,
 }
 
+/// Returns the batches of a gRPC stream. They end without an error when the connection breaks.
+pub(super) fn batches(messages: impl Stream<Item = Result<Vec<pb::Frame>, Status>> + Send + 'static) -> Batches {
+    let is_unreadable = |code| matches!(code, Code::InvalidArgument | Code::OutOfRange | Code::Unimplemented);
+    let read = messages.take_while(move |next| ready(next.as_ref().err().is_none_or(|why| is_unreadable(why.code()))));
+    read.map(|next| next.map_err(|why| describe(&why))).fuse().boxed()
+}
+
+fn describe(status: &Status) -> String {
+    if status.message().is_empty() { status.code().to_string() } else { status.message().to_owned() }
+}
+
 impl Shared {
     pub(super) async fn tell(&self, conn: ConnId, what: What) -> Result<(), Stopped> {
         self.arrivals.send(Arrival { conn, what }).await.map_err(|_| Stopped)
     }
 
-    /// Carries frames both ways until the connection ends, and says why it did.
-    pub(super) async fn carry(self: &Arc<Self>, open: Open) {
-        let Open { conn, mut reader, writer, queue, answers, control, far } = open;
-        let (last_word, last) = oneshot::channel();
-        let writing = tokio::spawn(write(Arc::clone(self), writer, queue, last, control.cut.clone()));
-        let told = match self.read(conn, &mut reader, &control, &far).await {
-            Ended::Ours => Ok(()),
-            Ended::Theirs => {
-                drop(last_word);
-                self.tell(conn, What::Closed(Loss::Reset)).await
-            }
+    /// Passes frames on until the channel ends, says why it did, and closes the connection.
+    pub(super) async fn carry(&self, open: Open) {
+        let Open { conn, mut inbound, last, control, far } = open;
+        let _close = control.cut.clone().drop_guard();
+        let (loss, is_readable) = match self.read(conn, &mut inbound, &control, &far).await {
+            Ended::Ours => (None, true),
+            Ended::Theirs => return drop(self.tell(conn, What::Closed(Loss::Reset)).await),
+            Ended::Stopped => return,
             Ended::Unreadable(why) => {
                 self.unreadable(conn, &far, &why);
-                // Not heard where the connection is broken already.
-                let _ = last_word.send(why);
-                self.tell(conn, What::Closed(Loss::Reset)).await
+                last.error(why);
+                (Some(Loss::Reset), false)
             }
             Ended::Untrusted(fault) => {
-                refuse(&answers, &fault);
-                self.tell(conn, What::Closed(Loss::Rejected)).await
+                last.frame(Frame::Refuse { reason: Refusal::BadHello, text: fault.to_string(), newest: None });
+                (Some(Loss::Rejected), true)
             }
-            Ended::Stopped => Err(Stopped),
         };
-        if told.is_ok() {
-            let written = async { drop(writing.await) };
-            part(written, reader, &control.cut).await;
+        if let Some(loss) = loss {
+            // A driver that has ended needs no report.
+            let _ = self.tell(conn, What::Closed(loss)).await;
         }
-        control.cut.cancel();
+        // The other end closes the connection when it has read everything. To close it first could take the last frames back.
+        let closed = async {
+            while is_readable && let Some(Ok(_)) = inbound.next().await {}
+            if !is_readable {
+                pending::<()>().await;
+            }
+        };
+        control.cut.run_until_cancelled(timeout(GRACE, closed)).await;
     }
 
-    /// Passes frames on until the connection ends. `far` must be who introduces itself.
-    async fn read(&self, conn: ConnId, reader: &mut Reader, control: &Control, far: &FarEnd) -> Ended {
+    /// Passes frames on until the channel ends. `far` must be the node that introduces itself.
+    async fn read(&self, conn: ConnId, inbound: &mut Batches, control: &Control, far: &FarEnd) -> Ended {
         let (mut closing, mut cut) = (pin!(control.closing.cancelled()), pin!(control.cut.cancelled()));
         loop {
             let next = tokio::select! {
                 biased;
                 () = &mut closing => return Ended::Ours,
                 () = &mut cut => return Ended::Theirs,
-                next = reader.next() => next,
+                next = inbound.next() => next,
             };
-            let frame = match next {
-                Some(Ok(PeerMessage { kind: Some(Kind::Frame(frame)) })) => wire::decode(frame),
-                Some(Ok(PeerMessage { kind: Some(Kind::Failure(failure)) })) => return Ended::Unreadable(failure.text),
-                Some(Ok(_)) => Err(WireError::Missing("frame")),
-                Some(Err(ReadError::Unreadable(why))) => return Ended::Unreadable(why),
-                Some(Err(ReadError::Io(_))) | None => return Ended::Theirs,
+            let frames = match next {
+                Some(Ok(frames)) => frames,
+                Some(Err(why)) => return Ended::Unreadable(why),
+                None => return Ended::Theirs,
             };
-            self.traffic.received();
-            match frame {
-                Ok(frame) => {
-                    if let Some(admission) = &far.admission {
-                        admission.admit();
-                    }
-                    if let Some(fault) = self.distrust(&frame, far) {
-                        return Ended::Untrusted(fault);
-                    }
-                    if self.tell(conn, What::Frame(frame)).await.is_err() {
-                        return Ended::Stopped;
-                    }
+            for frame in frames {
+                self.traffic.received();
+                let frame = match wire::decode(frame) {
+                    Ok(frame) => frame,
+                    Err(error) => return Ended::Unreadable(error.to_string()),
+                };
+                if let Some(admission) = &far.admission {
+                    admission.admit();
                 }
-                Err(error) => return Ended::Unreadable(error.to_string()),
+                if let Some(fault) = self.distrust(&frame, far) {
+                    return Ended::Untrusted(fault);
+                }
+                if self.tell(conn, What::Frame(frame)).await.is_err() {
+                    return Ended::Stopped;
+                }
             }
         }
     }
-}
 
-/// Sends the frames of a queue, all that wait at once, until it ends, reading ends, or the connection does.
-async fn write(
-    shared: Arc<Shared>,
-    mut writer: Writer,
-    mut queue: mpsc::Receiver<Frame>,
-    mut last: oneshot::Receiver<String>,
-    cut: CancellationToken,
-) {
-    let writing = async {
-        let mut bytes = BytesMut::new();
-        loop {
-            let mut next = tokio::select! {
-                biased;
-                why = &mut last => {
-                    if let Ok(text) = why {
-                        let failure = Failure { reason: FailureReason::Unreadable.into(), text };
-                        say(&mut writer, Kind::Failure(failure)).await?;
-                    }
-                    break;
-                }
-                frame = queue.recv() => frame,
-            };
-            if next.is_none() {
-                break;
-            }
-            while let Some(frame) = next {
-                shared.traffic.sent();
-                let message = PeerMessage { kind: Some(Kind::Frame(wire::encode(&frame))) };
-                PeerCodec.encode(message, &mut bytes)?;
-                next = if bytes.len() < BATCH { queue.try_recv().ok() } else { None };
-            }
-            writer.write_all_buf(&mut bytes).await?;
-            writer.flush().await?;
-            if bytes.capacity() > 4 * BATCH {
-                bytes = BytesMut::new();
-            }
-        }
-        writer.shutdown().await
-    };
-    // A connection that breaks is seen by who reads it.
-    tokio::select! {
-        _ = writing => {}
-        () = cut.cancelled() => {}
-    }
-}
-
-/// Sends one message.
-pub(super) async fn say(writer: &mut Writer, kind: Kind) -> io::Result<()> {
-    let mut bytes = BytesMut::new();
-    PeerCodec.encode(PeerMessage { kind: Some(kind) }, &mut bytes)?;
-    writer.write_all_buf(&mut bytes).await?;
-    writer.flush().await
-}
-
-/// Waits, for a bounded time, until this end has said everything and the other one has ended its side: closing while it
-/// talks would take the last words back.
-pub(super) async fn part(written: impl Future<Output = ()>, reader: Reader, cut: &CancellationToken) {
-    let parting = async {
-        written.await;
-        let _ = tokio::io::copy(&mut reader.into_inner(), &mut tokio::io::sink()).await;
-    };
-    tokio::select! {
-        _ = timeout(GRACE, parting) => {}
-        () = cut.cancelled() => {}
-    }
-}
-
-impl Shared {
     /// A frame could not be read, at this end or by the other one; the connection ends.
     fn unreadable(&self, conn: ConnId, far: &FarEnd, error: &str) {
         let remote = &far.remote;
@@ -238,7 +149,7 @@ impl Shared {
         warn_if!(is_news, conn = conn.0, %remote, error, "a frame cannot be read: connection closed");
     }
 
-    /// What is wrong with an introduction beside the certificate.
+    /// Checks the name in an introduction against the certificate.
     fn distrust(&self, frame: &Frame, far: &FarEnd) -> Option<Fault> {
         let (Frame::Hello(hello) | Frame::Welcome(hello)) = frame else { return None };
         let said = hello.identity.name.as_str();
@@ -253,12 +164,5 @@ impl Shared {
                 None
             }
         }
-    }
-}
-
-/// Tells the other end why its introduction is not taken. What has no room left is not told.
-fn refuse(queue: &mpsc::WeakSender<Frame>, fault: &Fault) {
-    if let Some(queue) = queue.upgrade() {
-        let _ = queue.try_send(Frame::Refuse { reason: Refusal::BadHello, text: fault.to_string(), newest: None });
     }
 }

@@ -1,33 +1,41 @@
-//! Accepts connections on one network's listener: channels of other agents, reports of ended services, and admission.
+//! Accepts connections on one network's listener, and serves `PeerService` on each.
 
 use std::{pin::pin, sync::Arc};
 
-use futures_util::StreamExt;
-use quorate_core::types::{ConnId, Network};
-use quorate_proto::{
-    codec::ReadError,
-    peer::v1::{ChannelOpened, Failure, FailureReason, PeerMessage, peer_message::Kind},
+use futures_util::{
+    StreamExt,
+    future::{Either, ready},
 };
-use quorate_tls::Fault;
-use tokio::{io::AsyncWriteExt, net::TcpListener, sync::mpsc};
-use tokio_util::sync::CancellationToken;
+use hyper::{Request, body::Incoming};
+use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+use quorate_core::types::Network;
+use quorate_proto::peer::v1::peer_service_server::{PeerServiceServer, SERVICE_NAME};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpListener,
+    time::timeout,
+};
+use tonic::Status;
+use tower::{ServiceExt, service_fn};
 
 use super::{
-    admission,
     connection::Connection,
-    ended,
     entrance::Entrance,
-    guard::{Guard, answer_to_http},
+    guard::Guard,
+    http2::{self, MAX_MESSAGE},
     incoming::incoming,
-    line::{FarEnd, Open, QUEUE, Reader, Writer, halves, part, say},
-    shared::{Control, Line, Shared, What},
-    socket::SocketInfo,
-    tunnel,
+    legacy,
+    line::GRACE,
+    service::Service,
+    shared::Shared,
 };
+
+/// The message for a client that takes this port for that of the API.
+const NOT_THE_API: &str = "this port is for other agents, not for API clients";
 
 /// Serves one listener until `shared.stop` is cancelled.
 pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpListener, entrance: Entrance) {
-    let guard = match shared.tls.clone() {
+    let guard = match shared.connector.tls.clone() {
         Some(tls) => Guard::peers(tls, shared.refusals.clone()),
         None => Guard::plain(shared.refusals.clone()),
     };
@@ -36,81 +44,43 @@ pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpLi
         tokio::select! {
             () = shared.stop.cancelled() => return,
             Some(Ok(connection)) = connections.next() => {
-                shared.tasks.spawn(answer(Arc::clone(&shared), network.clone(), connection));
+                tokio::spawn(serve_connection(Arc::clone(&shared), network.clone(), connection));
             }
         }
     }
 }
 
-/// Does what the other end asks for with its first message.
-async fn answer(shared: Arc<Shared>, network: Network, connection: Connection) {
+/// Serves one connection in the protocol that its first bytes reveal.
+async fn serve_connection(shared: Arc<Shared>, network: Network, connection: Connection) {
     let (stream, info) = connection.into_parts();
-    let (mut reader, mut writer) = halves(stream);
-    let first = tokio::select! {
-        () = shared.stop.cancelled() => return,
-        first = reader.next() => first,
-    };
-    let answer = match first {
-        Some(Ok(PeerMessage { kind: Some(Kind::AdmissionRequest(request)) })) if info.is_tls => {
-            admission::answer(&shared.admission, &request, &info).await
-        }
-        // The handshake lets a caller without a certificate pass, but only so that it can join.
-        Some(Ok(_)) if info.is_tls && info.names.is_none() => {
-            shared.refusals.turned_away(info.remote.ip(), &Fault::NoCertificate);
-            unreadable("a caller without a certificate can only join".to_owned())
-        }
-        Some(Ok(PeerMessage { kind: Some(Kind::Open(_)) })) => {
-            if say(&mut writer, Kind::Opened(ChannelOpened {})).await.is_ok() {
-                channel(&shared, network, info, reader, writer).await;
-            }
-            return;
-        }
-        Some(Ok(PeerMessage { kind: Some(Kind::EndHolder(request)) })) => {
-            info.admission.admit();
-            ended::end_holder(&shared.ended, request).await.map_or_else(Kind::Failure, Kind::HolderEnded)
-        }
-        Some(Ok(PeerMessage { kind: Some(Kind::OpenTunnel(asked)) })) => {
-            info.admission.admit();
-            return tunnel::answer(&shared.tunnel, asked, reader, writer).await;
-        }
-        Some(Ok(_)) => unreadable("the first message must open a channel".to_owned()),
-        Some(Err(ReadError::Unreadable(text))) => match answer_to_http(reader.read_buffer()) {
-            Some(answer) => {
-                let _ = writer.write_all(answer).await;
-                return part(async { drop(writer.shutdown().await) }, reader, &info.cut).await;
-            }
-            None => unreadable(text),
-        },
-        Some(Err(ReadError::Io(_))) | None => return,
-    };
-    let written = async {
-        if say(&mut writer, answer).await.is_ok() {
-            let _ = writer.shutdown().await;
-        }
-    };
-    part(written, reader, &info.cut).await;
-}
-
-fn unreadable(text: String) -> Kind {
-    Kind::Failure(Failure { reason: FailureReason::Unreadable.into(), text })
-}
-
-/// Carries the frames of a channel that a peer opened.
-async fn channel(shared: &Arc<Shared>, network: Network, info: SocketInfo, reader: Reader, writer: Writer) {
-    let (answers, queue) = mpsc::channel(QUEUE);
-    let control = Control { closing: CancellationToken::new(), cut: info.cut };
-    let far = FarEnd { remote: info.remote.ip().to_string(), names: info.names, admission: Some(info.admission) };
-    let weak = answers.downgrade();
-    let line = Line { queue: answers, control: control.clone() };
-    let conn = shared.next_accepted();
-    if shared.tell(conn, What::Accepted { network, remote: info.remote.to_string(), line }).await.is_ok() {
-        shared.carry(Open { conn, reader, writer, queue, answers: weak, control, far }).await;
+    stream.get_ref().limit_unsent(http2::UNSENT);
+    let (mut reader, mut writer) = tokio::io::split(stream);
+    let mut head = [0; 4];
+    if reader.read_exact(&mut head).await.is_err() {
+        return;
     }
-}
-
-impl Shared {
-    /// Numbers of accepted connections are odd.
-    fn next_accepted(&self) -> ConnId {
-        ConnId(self.accepted.fetch_add(2, std::sync::atomic::Ordering::Relaxed))
+    let mut reader = std::io::Cursor::new(head).chain(reader);
+    let service = Service { shared, network, info };
+    if head == *b"PRI " {
+        let server = PeerServiceServer::new(service).max_decoding_message_size(MAX_MESSAGE);
+        let calls = service_fn(move |request: Request<Incoming>| match request.uri().path().split('/').nth(1) {
+            Some(SERVICE_NAME) => Either::Left(server.clone().oneshot(request)),
+            _ => Either::Right(ready(Ok(Status::unimplemented(NOT_THE_API).into_http()))),
+        });
+        let stream = TokioIo::new(tokio::io::join(reader, writer));
+        // The reader of a channel reports that its connection broke.
+        drop(http2::server().serve_connection(stream, TowerToHyperService::new(calls)).await);
+    } else if head.iter().all(|byte| byte.is_ascii_uppercase() || *byte == b' ') {
+        // HTTP/1 begins with the name of a method.
+        let answer =
+            format!("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n{NOT_THE_API}\n");
+        let answering = async {
+            writer.write_all(answer.as_bytes()).await?;
+            writer.shutdown().await?;
+            tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
+        };
+        drop(timeout(GRACE, answering).await);
+    } else {
+        legacy::serve(service, Box::new(tokio::io::join(reader, writer))).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Connections to peers: a dumb shell around TCP and TLS.
+//! Connections to peers: `PeerService` over gRPC, at both ends.
 //!
 //! Owns sockets and queues, and turns `Dial`, `Send` and `Close` into IO and IO into the core's events. It does not
 //! interpret frames, with one exception: with TLS, the name in an introduction must be in the certificate. It remembers no
@@ -12,16 +12,21 @@
 //! What a closed connection still has to say is dropped, so no frame is delivered after its end.
 
 mod admission;
-mod call;
 mod connection;
+mod connector;
 mod dialler;
 mod ended;
 mod entrance;
 mod guard;
+mod http2;
 mod incoming;
+mod legacy;
 mod line;
 mod listener;
+mod ping;
+mod queue;
 mod refusals;
+mod service;
 mod shared;
 mod socket;
 #[cfg(test)]
@@ -41,26 +46,24 @@ use quorate_core::{
     types::{Address, ConnId, Loss, Network},
     wire::{Eviction, Frame},
 };
-use tokio::{
-    net::TcpListener,
-    sync::mpsc::{self, error::TrySendError},
-    time::timeout,
-};
+use tokio::{net::TcpListener, sync::mpsc, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use admission::{AdmissionCall, ask_admission};
-pub use call::CallError;
+pub use connector::{CallError, Connector};
 use dialler::Dial;
 pub use ended::tell_ended;
 pub use entrance::{Admission, Entrance, TurnedAway};
 pub use guard::Guard;
 pub use incoming::{Listening, incoming};
-use line::{GRACE, QUEUE};
+use line::GRACE;
+pub use ping::Pinger;
+use queue::Queue;
 pub use refusals::Refusals;
 use shared::{Arrival, Control, Line, Shared, What};
 pub use shared::{EndedHolder, Traffic};
 pub use socket::{Local, Socket, SocketInfo};
-pub use tunnel::{Passage, Tunnel, open_tunnel};
+pub use tunnel::{ByteStream, Duplex, Tunnel, open_tunnel};
 
 use crate::{logging::Throttle, tls::PeerTls};
 
@@ -108,14 +111,14 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Serves the listeners, each with such an entrance. A dialled connection must be open within `open_timeout`. With
-    /// `tls` its mode says what is spoken; without it, plain text.
+    /// Serves the listeners, each with such an entrance. A dialled connection must be open within `open_timeout`. The
+    /// TLS of `connector` applies to both ends.
     #[must_use]
     pub fn start(
         listeners: Vec<(Network, TcpListener)>,
         open_timeout: Duration,
         entrance: &Entrance,
-        tls: Option<PeerTls>,
+        connector: Connector,
     ) -> Self {
         let (arrivals, inbox) = mpsc::channel(INBOX);
         let (ended, reported) = mpsc::channel(ENDED);
@@ -129,7 +132,7 @@ impl Transport {
             stop: CancellationToken::new(),
             cut: CancellationToken::new(),
             traffic: Arc::default(),
-            tls,
+            connector,
             refusals: Refusals::new("peer", entrance.turned_away.untrusted.clone()),
             unreadable: Throttle::default(),
             ended,
@@ -200,7 +203,7 @@ impl Transport {
 
 impl Connections for Transport {
     fn set_evictions(&mut self, evictions: &[Eviction]) {
-        if let Some(credentials) = self.shared.tls.as_ref().and_then(PeerTls::credentials) {
+        if let Some(credentials) = self.shared.connector.tls.as_ref().and_then(PeerTls::credentials) {
             credentials.set_evictions(evictions);
         }
     }
@@ -210,18 +213,17 @@ impl Connections for Transport {
     }
 
     fn dial(&mut self, conn: ConnId, address: Address) {
-        let (queue, frames) = mpsc::channel(QUEUE);
+        let (queue, last, frames) = Queue::new(self.traffic());
         let control = Control { closing: CancellationToken::new(), cut: self.shared.cut.child_token() };
         let shared = Arc::clone(&self.shared);
-        let dial = Dial { conn, address, answers: queue.downgrade(), control: control.clone() };
+        let dial = Dial { conn, address, last, control: control.clone() };
         self.lines.insert(conn, Line { queue, control });
         self.shared.tasks.spawn(dialler::run(shared, dial, frames));
     }
 
     fn send(&mut self, conn: ConnId, frame: Frame) {
         let Some(line) = self.lines.get(&conn) else { return };
-        // A queue that is closed belongs to a connection that has ended; its reader says so.
-        if let Err(TrySendError::Full(_)) = line.queue.try_send(frame) {
+        if line.queue.push(frame).is_err() {
             line.control.cut.cancel();
             self.lines.remove(&conn);
             self.overflowed.push_back(conn);

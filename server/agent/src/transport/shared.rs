@@ -15,8 +15,8 @@ use quorate_core::{
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::{admission::AdmissionCall, refusals::Refusals, tunnel::Tunnel};
-use crate::{logging::Throttle, tls::PeerTls};
+use super::{admission::AdmissionCall, connector::Connector, queue::Queue, refusals::Refusals, tunnel::Tunnel};
+use crate::logging::Throttle;
 
 /// How many frames went out and came in.
 #[derive(Debug, Default)]
@@ -51,7 +51,7 @@ pub(super) struct Shared {
     pub(super) stop: CancellationToken,
     pub(super) cut: CancellationToken,
     pub(super) traffic: Arc<Traffic>,
-    pub(super) tls: Option<PeerTls>,
+    pub(super) connector: Connector,
     pub(super) refusals: Refusals,
     /// Of whom it was told that its frames cannot be read.
     pub(super) unreadable: Throttle,
@@ -75,7 +75,7 @@ pub struct EndedHolder {
 /// The transport's end of a connection. Dropping the queue ends the outgoing stream after what is in it.
 #[derive(Debug)]
 pub(super) struct Line {
-    pub(super) queue: mpsc::Sender<Frame>,
+    pub(super) queue: Queue,
     pub(super) control: Control,
 }
 

@@ -23,7 +23,10 @@ use tokio_util::{
     sync::{CancellationToken, WaitForCancellationFutureOwned},
 };
 
-use super::entrance::{Admission, Probation};
+use super::{
+    entrance::{Admission, Probation},
+    ping::Pinger,
+};
 
 /// How many bytes tell what a connection speaks.
 const HEAD: usize = 3;
@@ -49,6 +52,8 @@ pub struct SocketInfo {
     pub is_tls: bool,
     /// What the connection proves about its client. The first call finds that out.
     pub credentials: Arc<OnceLock<Arc<Credentials>>>,
+    /// Asks a client whether it still runs.
+    pub pinger: Arc<Pinger>,
 }
 
 /// This end of a connection.
@@ -73,7 +78,7 @@ impl SocketInfo {
             Either::Left(tcp) => (tcp.peer_addr()?, Local::Tcp(tcp.local_addr()?)),
             Either::Right(unix) => (([127, 0, 0, 1], 0).into(), Local::Unix { uid: unix.peer_cred()?.uid() }),
         };
-        let (admission, credentials) = <_>::default();
+        let (admission, credentials, pinger) = <_>::default();
         Ok(Self {
             remote,
             local,
@@ -84,6 +89,7 @@ impl SocketInfo {
             certificate: None,
             is_tls: false,
             credentials,
+            pinger,
         })
     }
 }
@@ -128,6 +134,13 @@ impl Socket {
     /// What a service can learn about it.
     pub(super) fn info(&self) -> &SocketInfo {
         &self.info
+    }
+
+    /// Has the kernel take no more bytes while so many are unsent. Where it cannot, its whole send buffer fills.
+    pub(super) fn limit_unsent(&self, bytes: u32) {
+        if let Either::Left(tcp) = &self.carrier {
+            let _ = socket2::SockRef::from(tcp).set_tcp_notsent_lowat(bytes);
+        }
     }
 
     /// The other end.

@@ -4,27 +4,35 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use bytes::BytesMut;
 use futures_util::{FutureExt, StreamExt};
 use quorate_core::{
     Event,
     types::{Address, ConnId, Loss, Network},
-    wire::{Frame, Goodbye, Refusal},
+    wire::{Beat, Frame, Goodbye, Refusal},
 };
 use quorate_proto::{
-    codec::{PeerCodec, ReadError},
-    peer::v1::{self as pb, peer_message::Kind},
+    peer::v1::{self as pb, peer_service_client::PeerServiceClient},
+    v1::{GetViewRequest, membership_service_client::MembershipServiceClient},
 };
+use quorate_tls::{Faults, Stream};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     runtime::Runtime,
+    sync::mpsc,
     time::{Instant, timeout},
 };
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tokio_util::sync::CancellationToken;
+use tonic::transport::Channel;
 
-use tokio_util::codec::{Encoder, Framed};
-
-use super::{Connections, Entrance, Transport};
+use super::{
+    Connections, Connector, Entrance, Transport, legacy,
+    line::batches,
+    queue::{Batches, Queue},
+    socket::Socket,
+};
+use crate::wire;
 
 /// More than any machine needs, so that only a real fault fails a test.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -39,11 +47,11 @@ async fn listening_with(entrance: &Entrance) -> (Transport, SocketAddr) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let network = Network::new("default").unwrap();
-    (Transport::start(vec![(network, listener)], Duration::from_secs(5), entrance, None), address)
+    (Transport::start(vec![(network, listener)], Duration::from_secs(5), entrance, Connector::default()), address)
 }
 
 fn dialling(open_timeout: Duration) -> Transport {
-    Transport::start(Vec::new(), open_timeout, &Entrance::with_room_for(1), None)
+    Transport::start(Vec::new(), open_timeout, &Entrance::with_room_for(1), Connector::default())
 }
 
 fn address(of: SocketAddr) -> Address {
@@ -72,44 +80,51 @@ fn numbered(n: u64) -> Frame {
 
 const DIALLED: ConnId = ConnId(2);
 
-/// A peer in the hands of the test.
-struct Raw(Framed<TcpStream, PeerCodec>);
+#[derive(Clone, Copy, Debug)]
+enum Protocol {
+    Grpc,
+    Legacy,
+}
 
-impl Raw {
-    async fn connect(at: SocketAddr) -> Self {
-        let mut raw = Self::silent(at).await;
-        raw.say(Kind::Open(pb::OpenChannel {})).await;
-        assert!(matches!(raw.answer().await, Some(Kind::Opened(_))));
-        raw
+const PROTOCOLS: [Protocol; 2] = [Protocol::Grpc, Protocol::Legacy];
+
+fn channel(at: SocketAddr) -> Channel {
+    Channel::from_shared(format!("http://{at}")).unwrap().connect_lazy()
+}
+
+/// A peer that the test controls.
+struct Caller {
+    requests: mpsc::UnboundedSender<pb::Frame>,
+    responses: Batches,
+}
+
+impl Caller {
+    /// Opens a channel. For gRPC it uses the generated client with the defaults of tonic.
+    async fn open(at: SocketAddr, protocol: Protocol) -> Self {
+        let (requests, frames) = mpsc::unbounded_channel();
+        let frames = UnboundedReceiverStream::new(frames).map(|frame| vec![frame]);
+        let responses = match protocol {
+            Protocol::Grpc => {
+                let mut client = PeerServiceClient::new(channel(at));
+                let call = client.channel(frames.map(|frames| pb::ChannelRequest { frames, error: String::new() }));
+                batches(call.await.unwrap().into_inner().map(|response| Ok(response?.frames)))
+            }
+            Protocol::Legacy => {
+                let socket = Socket::dialled(TcpStream::connect(at).await.unwrap(), CancellationToken::new()).unwrap();
+                let client = legacy::Client::new(Stream::plain(socket, Faults::default()));
+                client.channel(frames.map(Ok).boxed()).await.unwrap()
+            }
+        };
+        Self { requests, responses }
     }
 
-    /// A connection on which nothing was said.
-    async fn silent(at: SocketAddr) -> Self {
-        Self(Framed::new(TcpStream::connect(at).await.unwrap(), PeerCodec))
+    fn send(&self, kind: pb::frame::Kind) {
+        self.requests.send(pb::Frame { kind: Some(kind) }).unwrap();
     }
 
-    async fn say(&mut self, kind: Kind) {
-        let mut bytes = BytesMut::new();
-        PeerCodec.encode(pb::PeerMessage { kind: Some(kind) }, &mut bytes).unwrap();
-        // An agent that has hung up is seen by its answer.
-        let _ = self.0.get_mut().write_all(&bytes).await;
-    }
-
-    /// The next answer; none at the end of the connection.
-    async fn answer(&mut self) -> Option<Kind> {
-        match timeout(LIMIT, self.0.next()).await.unwrap()? {
-            Ok(message) => message.kind,
-            Err(ReadError::Io(_)) => None,
-            Err(why) => panic!("{why}"),
-        }
-    }
-
-    /// Why the connection was ended, when that was told.
-    async fn failure(&mut self) -> Option<String> {
-        match self.answer().await? {
-            Kind::Failure(failure) => Some(failure.text),
-            other => panic!("{other:?}"),
-        }
+    /// Waits for the end of the channel, and returns the error if there is one.
+    async fn end(&mut self) -> Option<String> {
+        timeout(LIMIT, self.responses.next()).await.unwrap().map(Result::unwrap_err)
     }
 }
 
@@ -305,51 +320,72 @@ async fn garbage_bytes_do_no_harm() {
 
 #[tokio::test]
 async fn a_frame_that_cannot_be_read_is_answered_and_ends_the_connection() {
-    let (mut b, at) = listening(8).await;
-    let mut client = Raw::connect(at).await;
-    client.say(Kind::Frame(pb::Frame { kind: Some(pb::frame::Kind::Close(pb::Close { reason: 99 })) })).await;
-    let why = client.failure().await.unwrap();
-    assert!(why.contains("close.reason is 99"), "{why}");
-    let conn = accepted(&mut b).await;
-    assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
-}
-
-/// The rest of it is not waited for.
-#[tokio::test]
-async fn l1_a_message_over_the_limit_is_refused_at_its_length() {
-    let (_transport, at) = listening(8).await;
-    let mut client = Raw::connect(at).await;
-    client.0.get_mut().write_all(&(17 * 1024 * 1024_u32).to_be_bytes()).await.unwrap();
-    let why = client.failure().await.unwrap();
-    assert!(why.contains("has 17825792 bytes; the limit is 16777216"), "{why}");
+    for protocol in PROTOCOLS {
+        let (mut b, at) = listening(8).await;
+        let mut caller = Caller::open(at, protocol).await;
+        caller.send(pb::frame::Kind::Close(pb::Close { reason: 99 }));
+        let why = caller.end().await.unwrap();
+        assert!(why.contains("close.reason is 99"), "{protocol:?}: {why}");
+        let conn = accepted(&mut b).await;
+        assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
+    }
 }
 
 #[tokio::test]
-async fn an_unreadable_first_message_is_answered_with_the_reason() {
+async fn l1_a_message_over_the_limit_is_refused() {
+    for protocol in PROTOCOLS {
+        let (mut b, at) = listening(8).await;
+        let mut caller = Caller::open(at, protocol).await;
+        caller.send(pb::frame::Kind::Close(pb::Close { reason: 1 }));
+        accepted(&mut b).await;
+        next(&mut b).await;
+        caller.send(pb::frame::Kind::Refuse(pb::Refuse { text: "x".repeat(18 << 20), ..pb::Refuse::default() }));
+        let why = caller.end().await.unwrap();
+        assert!(why.contains("limit"), "{protocol:?}: {why}");
+    }
+}
+
+#[tokio::test]
+async fn an_unreadable_first_message_of_the_legacy_framing_is_answered_with_the_reason() {
     let (_transport, at) = listening(8).await;
     let too_large = (17 * 1024 * 1024_u32).to_be_bytes();
-    let cases =
-        [(&too_large[..], "has 17825792 bytes; the limit is 16777216"), (&[0, 0, 0, 1, 0xff], "invalid varint")];
-    for (message, reason) in cases {
-        let mut client = Raw::silent(at).await;
-        client.0.get_mut().write_all(message).await.unwrap();
-        let why = client.failure().await.unwrap();
-        assert!(why.contains(reason), "{why}");
+    for (message, reason) in [(&too_large[..], "limit of 16777216 bytes"), (&[0, 0, 0, 1, 0xff], "invalid varint")] {
+        let answer = exchange(at, message).await;
+        assert!(answer.contains(reason), "{answer}");
     }
 }
 
-/// Who takes the port for that of the API learns so.
+/// Sends bytes on a new connection, and returns all that comes back.
+async fn exchange(at: SocketAddr, request: &[u8]) -> String {
+    let (mut tcp, mut answer) = (TcpStream::connect(at).await.unwrap(), Vec::new());
+    tcp.write_all(request).await.unwrap();
+    timeout(LIMIT, tcp.read_to_end(&mut answer)).await.unwrap().unwrap();
+    String::from_utf8_lossy(&answer).into_owned()
+}
+
 #[tokio::test]
-async fn http_is_told_that_a_port_is_for_agents() {
+async fn an_api_client_is_told_that_a_port_is_for_agents() {
     let (_transport, at) = listening(8).await;
-    for request in [&b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"[..], b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"] {
-        let mut tcp = TcpStream::connect(at).await.unwrap();
-        tcp.write_all(request).await.unwrap();
-        let mut answer = Vec::new();
-        timeout(LIMIT, tcp.read_to_end(&mut answer)).await.unwrap().unwrap();
-        let answer = String::from_utf8_lossy(&answer);
+    let mut client = MembershipServiceClient::new(channel(at));
+    let grpc = client.get_view(GetViewRequest {}).await.unwrap_err().message().to_owned();
+    for answer in [grpc, exchange(at, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await] {
         assert!(answer.contains("this port is for other agents"), "{answer}");
     }
+}
+
+#[tokio::test]
+async fn a_heartbeat_overtakes_data_and_frames_leave_in_batches() {
+    let (queue, _last, outbound) = Queue::new(<_>::default());
+    let data = |n: usize| Frame::Refuse { reason: Refusal::NameTaken, text: format!("{n:1000}"), newest: None };
+    let (held, period) = <_>::default();
+    let (wanted, distrust, prompt) = <_>::default();
+    let beat = Frame::Beat(Beat { seq: 1, echo: 0, held, wanted, distrust, prompt, period, lease: None, vote: None });
+    (0..200).map(data).chain([beat.clone()]).for_each(|frame| queue.push(frame).unwrap());
+    drop(queue);
+    let sent: Vec<_> = outbound.map(Result::unwrap).collect().await;
+    assert_eq!(sent.len(), 4, "200 kB in batches of 64 KiB");
+    let expected: Vec<_> = [beat].into_iter().chain((0..200).map(data)).map(|frame| wire::encode(&frame)).collect();
+    assert!(sent.concat() == expected, "the heartbeat is first, and the data keeps its order");
 }
 
 #[tokio::test]
@@ -375,36 +411,39 @@ async fn l1_a_connection_that_does_not_say_what_it_wants_is_closed() {
     let impatient = Entrance { patience: Duration::from_millis(200), ..Entrance::with_room_for(8) };
     let (_transport, at) = listening_with(&impatient).await;
     let mute = TcpStream::connect(at).await.unwrap();
-    let opened = Raw::connect(at).await.0.into_inner();
-    tokio::join!(ends(mute), ends(opened));
-    assert_eq!(impatient.turned_away.slow.get(), 2);
+    for protocol in PROTOCOLS {
+        assert_eq!(Caller::open(at, protocol).await.end().await, None);
+    }
+    ends(mute).await;
+    assert_eq!(impatient.turned_away.slow.get(), 3);
 }
 
 #[tokio::test]
 async fn l1_a_first_frame_that_is_too_long_ends_the_connection() {
-    let entrance = Entrance::with_room_for(8);
-    let (_transport, at) = listening_with(&entrance).await;
-    let mut client = Raw::connect(at).await;
-    let endpoint = pb::Endpoint { network: "default".into(), address: "x".repeat(1024) };
-    let hello = pb::Hello { endpoints: vec![endpoint; 1000], ..pb::Hello::default() };
-    client.say(Kind::Frame(pb::Frame { kind: Some(pb::frame::Kind::Hello(hello)) })).await;
-    assert_eq!(client.answer().await, None);
-    assert_eq!(entrance.turned_away.wordy.get(), 1);
+    for protocol in PROTOCOLS {
+        let entrance = Entrance::with_room_for(8);
+        let (_transport, at) = listening_with(&entrance).await;
+        let mut caller = Caller::open(at, protocol).await;
+        let endpoint = pb::Endpoint { network: "default".into(), address: "x".repeat(1024) };
+        caller.send(pb::frame::Kind::Hello(pb::Hello { endpoints: vec![endpoint; 1000], ..pb::Hello::default() }));
+        assert_eq!(caller.end().await, None);
+        assert_eq!(entrance.turned_away.wordy.get(), 1, "{protocol:?}");
+    }
 }
 
 #[tokio::test]
 async fn l1_a_frame_that_would_unpack_to_very_much_is_refused() {
-    let (mut b, at) = listening(8).await;
-    let mut client = Raw::connect(at).await;
-    let close = pb::Frame { kind: Some(pb::frame::Kind::Close(pb::Close { reason: 1 })) };
-    let reports = pb::Reports { reports: vec![pb::Report::default(); 300_000] };
-    let payload = pb::Payload { kind: Some(pb::payload::Kind::Reports(reports)) };
-    let data = pb::LinkData { payload: Some(payload), ..pb::LinkData::default() };
-    client.say(Kind::Frame(close)).await;
-    let conn = accepted(&mut b).await;
-    assert_eq!(next(&mut b).await, Event::Frame { conn, frame: Frame::Close(Goodbye::Idle) });
-    client.say(Kind::Frame(pb::Frame { kind: Some(pb::frame::Kind::LinkData(data)) })).await;
-    let why = client.failure().await.unwrap();
-    assert!(why.contains("parts"), "{why}");
-    assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
+    for protocol in PROTOCOLS {
+        let (mut b, at) = listening(8).await;
+        let mut caller = Caller::open(at, protocol).await;
+        caller.send(pb::frame::Kind::Close(pb::Close { reason: 1 }));
+        let conn = accepted(&mut b).await;
+        assert_eq!(next(&mut b).await, Event::Frame { conn, frame: Frame::Close(Goodbye::Idle) });
+        let reports = pb::Reports { reports: vec![pb::Report::default(); 300_000] };
+        let payload = Some(pb::Payload { kind: Some(pb::payload::Kind::Reports(reports)) });
+        caller.send(pb::frame::Kind::LinkData(pb::LinkData { payload, ..pb::LinkData::default() }));
+        let why = caller.end().await.unwrap();
+        assert!(why.contains("parts"), "{protocol:?}: {why}");
+        assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
+    }
 }

@@ -9,7 +9,6 @@ use quorate_core::{
     types::{Address, Boot, ConnId, Identity, Incarnation, Loss, Network, NodeId, NodeName},
     wire::{Frame, Hello, Refusal},
 };
-use quorate_proto::peer::v1::{OpenChannel, peer_message::Kind};
 use quorate_tls::{Authority, ClientTls, Fault, Faults, Stream, Subject};
 use tempfile::TempDir;
 use tokio::{
@@ -20,7 +19,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
-use super::{Connections, Entrance, Transport, call::call};
+use super::{Connections, Connector, Entrance, Transport, connector::Target};
 use crate::{
     config::{PeerMode, PeerTlsConfig, TlsConfig},
     tls::{Known, PeerTls},
@@ -61,15 +60,19 @@ fn load(files: &PeerTlsConfig, node: &str) -> PeerTls {
     PeerTls::load(files, &NodeName::new(node).unwrap(), &Known::default()).unwrap()
 }
 
+fn connector(tls: Option<PeerTls>) -> Connector {
+    Connector { tls, ..Connector::default() }
+}
+
 async fn listening(tls: Option<PeerTls>) -> (Transport, Address) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = listener.local_addr().unwrap();
     let listeners = vec![(Network::new("default").unwrap(), listener)];
-    (Transport::start(listeners, LIMIT, &Entrance::with_room_for(8), tls), Address::new(&at.to_string()))
+    (Transport::start(listeners, LIMIT, &Entrance::with_room_for(8), connector(tls)), Address::new(&at.to_string()))
 }
 
 fn dialling(tls: Option<PeerTls>) -> Transport {
-    Transport::start(Vec::new(), LIMIT, &Entrance::with_room_for(1), tls)
+    Transport::start(Vec::new(), LIMIT, &Entrance::with_room_for(1), connector(tls))
 }
 
 async fn next(transport: &mut Transport) -> Event {
@@ -236,8 +239,8 @@ async fn each_mode_speaks_what_it_prefers_and_the_other_end_accepts() {
     });
     let spoken = async |from: &Option<PeerTls>, to: &Option<PeerTls>| {
         let (_listener, at) = listening(to.clone()).await;
-        let called = call(at.as_str(), from.as_ref(), Kind::Open(OpenChannel {}), &CancellationToken::new()).await;
-        called.map_or("refused", |called| if called.names.is_some() { "tls" } else { "plain" })
+        let dialled = connector(from.clone()).connect(Target::new(at.as_str(), &CancellationToken::new())).await;
+        dialled.map_or("refused", |dialled| if dialled.names.is_some() { "tls" } else { "plain" })
     };
     let expected = [
         ["plain", "plain", "plain", "refused"],

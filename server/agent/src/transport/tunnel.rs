@@ -1,85 +1,148 @@
-//! A way to the seat of this cluster through the agent that has it, for those who have come to another agent: peers of the seat,
-//! and clients.
+//! A connection to the seat of this cluster through the agent that has it, for those who have come to another agent: peers of
+//! the seat, and clients.
 
-use std::{io, time::Duration};
+use std::{io, pin::pin, time::Duration};
 
-use bytes::Bytes;
-use quorate_core::types::Address;
-use quorate_proto::peer::v1::{Failure, FailureReason, OpenTunnel, TunnelOpened, peer_message::Kind};
-use quorate_tls::Stream;
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, Chain, Join, ReadHalf, WriteHalf},
-    sync::{mpsc, oneshot},
-    time::timeout,
+use futures_util::{
+    Stream, StreamExt,
+    future::ready,
+    stream::{BoxStream, once},
 };
-use tokio_util::sync::CancellationToken;
+use quorate_core::types::Address;
+use quorate_proto::peer::v1::{OpenTunnel, TunnelRequest};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt, DuplexStream, WriteHalf},
+    sync::{mpsc, oneshot},
+    time::{sleep, timeout},
+};
+use tokio_util::{io::ReaderStream, sync::CancellationToken};
+use tonic::Status;
 
 use super::{
-    call::{CallError, call},
-    line::{Reader, Writer, say},
-    socket::Socket,
+    connector::{CallError, Client, Connector, Target},
+    http2::Requests,
+    line::GRACE,
 };
-use crate::tls::PeerTls;
 
-/// How long it may take until there is a way.
+/// How long it may take until a tunnel is open.
 const LIMIT: Duration = Duration::from_secs(5);
+/// Most bytes that wait in each direction, and most bytes of a message.
+const BUFFER: usize = 64 * 1024;
 
-/// Somebody asks for a way to the seat.
+/// A request for a tunnel.
 #[derive(Debug)]
 pub struct Tunnel {
     /// Which seat, and on which network the connection came in.
     pub asked: OpenTunnel,
     /// Takes the connection if this agent has the seat. Dropping this says that it does not.
-    pub answer: oneshot::Sender<oneshot::Sender<Passage>>,
+    pub answer: oneshot::Sender<oneshot::Sender<ByteStream>>,
 }
 
-/// A connection whose beginning has been read.
-pub type Passage = Join<Chain<io::Cursor<Bytes>, ReadHalf<Stream<Socket>>>, WriteHalf<Stream<Socket>>>;
+/// Reads and writes bytes.
+pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
-/// Asks the agent at this address for a way to the seat.
-///
-/// # Errors
-/// When it has none, or does not answer.
-pub async fn open_tunnel(address: &Address, tls: Option<&PeerTls>, asked: OpenTunnel) -> io::Result<Passage> {
-    let opening = async {
-        let called = call(address.as_str(), tls, Kind::OpenTunnel(asked), &CancellationToken::new()).await;
-        let called = called.map_err(|why| match why {
-            CallError::Io(why) => why,
-            why => refused(&why.to_string()),
-        })?;
-        match called.answer {
-            Kind::TunnelOpened(_) => Ok(join(called.reader, called.writer)),
-            Kind::Failure(failure) => Err(refused(&failure.text)),
-            _ => Err(refused("it gave no answer")),
-        }
-    };
-    timeout(LIMIT, opening).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
-}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Passes a connection on to whoever has the seat here.
-pub(super) async fn answer(tunnels: &mpsc::Sender<Tunnel>, asked: OpenTunnel, reader: Reader, mut writer: Writer) {
-    let (answer, answered) = oneshot::channel();
-    // Whoever does not take it does not answer either.
-    let _ = tunnels.send(Tunnel { asked, answer }).await;
-    let Ok(taker) = answered.await else {
-        let text = "this agent does not have the seat".to_owned();
-        if say(&mut writer, Kind::Failure(Failure { reason: FailureReason::Unavailable.into(), text })).await.is_ok() {
-            let _ = writer.shutdown().await;
-        }
-        return;
-    };
-    if say(&mut writer, Kind::TunnelOpened(TunnelOpened {})).await.is_ok() {
-        // It may have given up.
-        let _ = taker.send(join(reader, writer));
+impl std::fmt::Debug for dyn Duplex {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Duplex")
     }
 }
 
-/// The whole connection again, with what its other end has said since.
-fn join(reader: Reader, writer: Writer) -> Passage {
-    let said = io::Cursor::new(reader.read_buffer().clone().freeze());
-    tokio::io::join(said.chain(reader.into_inner()), writer)
+/// One end of a connection.
+pub type ByteStream = Box<dyn Duplex>;
+
+/// Opens a tunnel at the agent with this address.
+///
+/// # Errors
+/// When that agent does not have the seat, or does not answer.
+pub async fn open_tunnel(address: &Address, connector: &Connector, open: OpenTunnel) -> io::Result<ByteStream> {
+    let cut = CancellationToken::new();
+    let failed = cut.clone().drop_guard();
+    let refused = |why: &str| io::Error::new(io::ErrorKind::ConnectionRefused, why.to_owned());
+    let opening = async {
+        let target = Target { has_keepalive: true, ..Target::new(address.as_str(), &cut) };
+        let dialled = connector.connect(target).await.map_err(|why| match why {
+            CallError::Io(why) => why,
+            why => refused(&why.to_string()),
+        })?;
+        call(dialled.client, open, cut.clone()).await.map_err(|why| refused(why.message()))
+    };
+    let stream = timeout(LIMIT, opening).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+    failed.disarm();
+    Ok(stream)
 }
 
-fn refused(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionRefused, why.to_owned())
+async fn call(client: Client, open: OpenTunnel, cut: CancellationToken) -> Result<ByteStream, Status> {
+    let mut client = match client {
+        Client::Grpc(client) => client,
+        Client::Legacy(client) => return client.tunnel(open).await,
+    };
+    let (stream, outbound, inbound) = pipe(cut);
+    let first = TunnelRequest { open: Some(open), data: Vec::new() };
+    let requests = once(ready(first)).chain(outbound.map(|data| TunnelRequest { open: None, data }));
+    let responses = client.tunnel(Requests(requests.boxed())).await?.into_inner();
+    inbound.forward(responses.map(|response| response.map(|response| response.data)));
+    Ok(stream)
+}
+
+/// Returns the sender through which the seat takes a connection.
+pub(super) async fn find_seat(
+    tunnels: &mpsc::Sender<Tunnel>,
+    asked: OpenTunnel,
+) -> Result<oneshot::Sender<ByteStream>, Status> {
+    let (answer, answered) = oneshot::channel();
+    // A request that nobody takes is dropped with its sender.
+    let _ = tunnels.send(Tunnel { asked, answer }).await;
+    answered.await.map_err(|_| Status::unavailable("this agent does not have the seat"))
+}
+
+/// Takes the bytes that arrive through a tunnel.
+pub(super) struct Inbound {
+    writer: WriteHalf<DuplexStream>,
+    /// Cancelled when the last bytes in the other direction were taken.
+    sent_all: CancellationToken,
+    cut: CancellationToken,
+}
+
+/// Returns one end of a tunnel, the bytes that are written to it, and the taker of those that are read from it. Soon after one
+/// direction has ended, `cut` is cancelled.
+pub(super) fn pipe(cut: CancellationToken) -> (ByteStream, BoxStream<'static, Vec<u8>>, Inbound) {
+    let (near, far) = tokio::io::duplex(BUFFER);
+    let (reader, writer) = tokio::io::split(far);
+    let sent_all = CancellationToken::new();
+    let guard = sent_all.clone().drop_guard();
+    let outbound = async_stream::stream! {
+        let (_guard, mut pieces) = (guard, ReaderStream::with_capacity(reader, BUFFER));
+        while let Some(Ok(piece)) = pieces.next().await {
+            yield piece.to_vec();
+        }
+    };
+    (Box::new(near), outbound.boxed(), Inbound { writer, sent_all, cut })
+}
+
+impl Inbound {
+    /// Passes these bytes on, in a task of its own.
+    pub(super) fn forward(self, pieces: impl Stream<Item = Result<Vec<u8>, Status>> + Send + 'static) {
+        let Self { mut writer, sent_all, cut } = self;
+        tokio::spawn(async move {
+            let (mut pieces, _close) = (pin!(pieces), cut.drop_guard());
+            let copying = async {
+                while let Some(Ok(piece)) = pieces.next().await
+                    && writer.write_all(&piece).await.is_ok()
+                {}
+            };
+            let one_way_ended = async {
+                sent_all.cancelled().await;
+                sleep(GRACE).await;
+            };
+            tokio::select! {
+                () = copying => {}
+                () = one_way_ended => {}
+            }
+            // This never fails for a pipe in memory.
+            let _ = writer.shutdown().await;
+            sleep(GRACE).await;
+        });
+    }
 }

@@ -11,6 +11,13 @@ use crate::{
 /// An effect of channels.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Effect {
+    /// An unknown node answers at an address that a member once had.
+    Stranger {
+        /// The name that it gave.
+        peer: NodeName,
+        /// The address.
+        remote: Address,
+    },
     /// Open a connection.
     Dial {
         /// Its number.

@@ -1,9 +1,14 @@
 //! The checks of the handshake, the same at both ends.
 
-use alloc::{collections::BTreeMap, format, string::String, sync::Arc};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+    sync::Arc,
+};
 
 use crate::{
-    types::{Boot, ClusterUid, Epoch, Features, Identity, Incarnation, NodeId, NodeName, ViewRecord},
+    types::{Address, Boot, ClusterUid, Epoch, Features, Identity, Incarnation, NodeId, NodeName, ViewRecord},
     wire::{Hello, MAX_VERSION, MIN_VERSION, Refusal},
 };
 
@@ -27,6 +32,10 @@ pub struct Gate {
     pub leaving: bool,
     /// Whether this node has quorum.
     pub granted: bool,
+    /// The dialled addresses that come from the configuration. Any node may answer there.
+    pub seeds: BTreeSet<Address>,
+    /// The nodes to which links are needed.
+    pub wanted: BTreeSet<NodeId>,
     /// The last start of each node that was in a view with this one.
     past: BTreeMap<NodeName, Past>,
     /// The newest known seat of each site, by the site's id.
@@ -46,8 +55,21 @@ impl Gate {
     /// The gate of a node.
     pub fn new(cluster: Arc<str>, me: Identity) -> Self {
         let (evicted, past, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let features_used = Features::default();
-        Self { cluster, me, uid: None, evicted, view: None, features_used, leaving: false, granted: false, past, seats }
+        let (features_used, seeds, wanted) = <_>::default();
+        Self {
+            cluster,
+            me,
+            seeds,
+            wanted,
+            uid: None,
+            evicted,
+            view: None,
+            features_used,
+            leaving: false,
+            granted: false,
+            past,
+            seats,
+        }
     }
 
     /// Another view was installed here.
@@ -70,6 +92,15 @@ impl Gate {
     pub fn newest(&self, hello: &Hello, why: Refusal) -> Option<u64> {
         let known = self.past.get(&hello.identity.name).filter(|_| self.granted && why == Refusal::StaleBoot);
         known.filter(|_| hello.seat.is_none()).map(|past| past.boot.count)
+    }
+
+    /// Whether the node that answers at a dialled address is a stranger. Addresses of lost members are given to other machines,
+    /// and such a machine never asked to join. A node that is to join finds the cluster through its own seeds.
+    pub fn is_stranger(&self, hello: &Hello, address: &Address) -> bool {
+        let peer = &hello.identity;
+        let was_member = self.past.get(&peer.name).is_some_and(|past| past.id == peer.id);
+        let is_of_cluster = hello.uid.is_some() && hello.uid == self.uid;
+        !(is_of_cluster || was_member || self.wanted.contains(&peer.id) || self.seeds.contains(address))
     }
 
     /// A seat was let in.
@@ -191,7 +222,10 @@ mod tests {
 
     use super::Gate;
     use crate::{
-        types::{Boot, Epoch, Features, Identity, Incarnation, Member, NodeId, NodeName, ViewId, ViewRecord},
+        types::{
+            Address, Boot, ClusterUid, Epoch, Features, Identity, Incarnation, Member, NodeId, NodeName, ViewId,
+            ViewRecord,
+        },
         wire::{Hello, MAX_VERSION, MIN_VERSION, Refusal},
     };
 
@@ -240,6 +274,20 @@ mod tests {
         assert_eq!(refusal(&hello(identity("me", 1, 1))), Some(Refusal::Myself));
         assert_eq!(refusal(&hello(identity("me", 9, 1))), Some(Refusal::NameTaken));
         assert_eq!(refusal(&hello(identity("bad", 4, 1))), Some(Refusal::Evicted));
+    }
+
+    #[test]
+    fn a_stranger_is_let_in_only_at_a_configured_address() {
+        let (mut gate, address) = (gate(), Address::new("lost:1"));
+        gate.uid = Some(ClusterUid([1; 16]));
+        let (stranger, namesake) = (hello(identity("new", 3, 1)), hello(identity("peer", 7, 1)));
+        assert!(gate.is_stranger(&stranger, &address) && gate.is_stranger(&namesake, &address));
+        assert!(!gate.is_stranger(&hello(identity("peer", 2, 6)), &address), "a member that has restarted");
+        assert!(!gate.is_stranger(&Hello { uid: gate.uid, ..stranger.clone() }, &address), "a node of this cluster");
+        gate.wanted.insert(namesake.identity.id);
+        assert!(!gate.is_stranger(&namesake, &address), "it has joined through another member");
+        gate.seeds.insert(address.clone());
+        assert!(!gate.is_stranger(&stranger, &address));
     }
 
     #[test]

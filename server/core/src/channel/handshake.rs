@@ -50,7 +50,15 @@ impl Channels {
         }
         let remote = channel.remote.clone();
         match self.admit(now, &hello) {
-            Ok(()) => self.greet(now, id, hello, out),
+            Ok(()) => match remote.filter(|remote| self.gate.is_stranger(&hello, remote)) {
+                // No refusal is sent: nothing is wrong with that node.
+                Some(remote) => {
+                    self.drop_channel(id, out);
+                    self.dialer.on_failed(now, &remote, Duration::ZERO);
+                    out.push(Effect::Stranger { peer: hello.identity.name, remote });
+                }
+                None => self.greet(now, id, hello, out),
+            },
             Err((reason, text)) => {
                 let newest = self.gate.newest(&hello, reason);
                 self.send(id, Frame::Refuse { reason, text: text.clone(), newest }, out);

@@ -19,6 +19,9 @@ use crate::{
 };
 use probes::Probes;
 
+/// The source with the addresses that the members had before this node started.
+pub const REMEMBERED: &str = "remembered";
+
 /// Most addresses taken from one source (L1).
 const SOURCE_LIMIT: usize = 4096;
 /// Most sources (L1).
@@ -114,6 +117,12 @@ impl Discovery {
             targets.extend(lost.addresses.iter().map(|address| (address.clone(), owner.clone())));
         }
         targets
+    }
+
+    /// Whether an address comes from the configuration: a seed, DNS or multicast. With `or_remembered`, the addresses from before
+    /// the start count too.
+    pub fn is_configured(&self, address: &Address, or_remembered: bool) -> bool {
+        self.sources.iter().any(|(source, all)| (or_remembered || source != REMEMBERED) && all.contains(address))
     }
 
     /// The addresses without a known owner that are tried now.

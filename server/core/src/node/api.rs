@@ -375,6 +375,13 @@ pub enum Publication {
 /// A message for the log file.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Note {
+    /// An unknown node answers at an address that a member once had. It is not let in.
+    Stranger {
+        /// The name that it gave.
+        peer: NodeName,
+        /// The address.
+        remote: Address,
+    },
     /// A channel is up.
     ChannelUp {
         /// The peer.

@@ -1,9 +1,13 @@
-//! The departure of this node: other nodes take over its tasks first, so it leaves without disturbing them.
+//! The departure of this node: other nodes take over its tasks first, so it leaves without disturbing them. Also
+//! decides whether the planned departure of a member would end quorum (Q7).
 
-use alloc::vec::Vec;
+use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{Effect, Node};
-use crate::types::{Duration, Instant, NodeName, Now};
+use crate::{
+    quorum::Explanation,
+    types::{Duration, Instant, NodeName, Now},
+};
 
 /// How much longer a node stays whose vote is needed until other voters are in force.
 const LAST_VOTE: Duration = Duration::from_secs(10);
@@ -17,7 +21,52 @@ pub(super) enum Departure {
     Leaving,
 }
 
+/// How a member goes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum DepartureKind {
+    /// It hands over its vote first.
+    Leave,
+    /// Its vote is missing at once.
+    Eviction,
+}
+
+/// The effect of a planned departure on quorum.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum DepartureVerdict {
+    /// There is nothing to lose: the node is no member or leaves already, no other member stays, or quorum is lost already.
+    Harmless,
+    /// The view or the voters are changing.
+    Undecided,
+    /// The remaining nodes keep quorum, unless another node goes at the same time.
+    KeepsQuorum,
+    /// The remaining nodes lose quorum.
+    EndsQuorum(Explanation),
+}
+
 impl Node {
+    /// Returns the effect on quorum if this member went now.
+    #[must_use]
+    pub fn judge_departure(&self, now: Now, name: &NodeName, kind: DepartureKind) -> DepartureVerdict {
+        let (mut failing, mut leaving) = (BTreeSet::new(), self.quorum.resigned().clone());
+        let members = || self.integration.view().0.into_iter().flat_map(|view| &view.members);
+        let staying = || members().map(|member| &member.identity.name).filter(|member| !leaving.contains(*member));
+        let matters = staying().any(|member| member == name) && staying().any(|member| member != name);
+        if !matters || !self.explain_quorum(now, &failing, &leaving).kept {
+            return DepartureVerdict::Harmless;
+        }
+        if !self.is_settled() || self.quorum.voters_change() {
+            return DepartureVerdict::Undecided;
+        }
+        match kind {
+            DepartureKind::Leave => leaving.insert(name.clone()),
+            DepartureKind::Eviction => failing.insert(name.clone()),
+        };
+        match self.explain_quorum(now, &failing, &leaving) {
+            after if after.kept => DepartureVerdict::KeepsQuorum,
+            after => DepartureVerdict::EndsQuorum(after),
+        }
+    }
+
     /// Leaves once nothing depends on this node, or it has tried for long enough.
     pub(super) fn on_leave(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.departure == Departure::Staying {

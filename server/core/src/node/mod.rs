@@ -12,6 +12,7 @@ mod departure;
 mod features;
 mod grant;
 mod networks;
+mod readiness;
 mod recover;
 mod seat;
 mod status;
@@ -29,9 +30,12 @@ use rand_pcg::Pcg32;
 
 use departure::Departure;
 use networks::Sight;
+use readiness::Progress;
 use seat::Saved;
 
 pub use api::{Command, Durable, Effect, Event, Note, Outcome, Publication, Timer};
+pub use departure::{DepartureKind, DepartureVerdict};
+pub use readiness::{NotReady, Readiness, StaleReason};
 
 use crate::{
     channel::{self, ChannelId, Channels},
@@ -67,6 +71,7 @@ pub struct Node {
     kin: BTreeSet<NodeName>,
     wants: BTreeMap<NodeName, Want>,
     departure: Departure,
+    progress: Progress,
     pending: VecDeque<Step>,
     changed: BTreeSet<NodeName>,
     replies: Vec<(u64, u64)>,
@@ -132,6 +137,7 @@ impl Node {
             kin: BTreeSet::new(),
             wants: BTreeMap::new(),
             departure: Departure::Staying,
+            progress: Progress::default(),
             pending: VecDeque::new(),
             changed: BTreeSet::new(),
             replies: Vec::new(),
@@ -375,6 +381,7 @@ impl Node {
             channel::Effect::Refused { peer, remote, reason, text } => {
                 out.push(Effect::Note(Note::Refused { peer, remote, reason, text }));
             }
+            channel::Effect::Stranger { peer, remote } => out.push(Effect::Note(Note::Stranger { peer, remote })),
             channel::Effect::RefusedBy { remote, reason, text } => {
                 out.push(Effect::Note(Note::RefusedBy { remote, reason, text }));
             }

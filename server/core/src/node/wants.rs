@@ -97,6 +97,10 @@ impl Node {
         for (name, want) in &self.wants {
             targets.extend(want.endpoints.iter().map(|(_, address)| (address.clone(), Some(name.clone()))));
         }
+        // Without a cluster uid, nothing tells the former members from strangers.
+        let is_configured = |address: &&Address| self.discovery.is_configured(address, self.quorum.cluster().is_none());
+        self.channels.gate.seeds = targets.keys().filter(is_configured).cloned().collect();
+        self.channels.gate.wanted = self.wants.values().map(|want| want.identity.id).collect();
         self.integration.set_sought(sought);
         self.channel(|channels, out| channels.set_targets(now, &targets, out));
     }

@@ -193,6 +193,27 @@ impl Quorum {
         !wanted.is_empty() && wanted != self.known_voters.list
     }
 
+    /// Whether the voters are changing, or this node is about to become one. A non-voter does not know the operators' choice of
+    /// voters, so it waits only for as long after `since` as the primary needs to ask for its support.
+    #[must_use]
+    pub fn awaits_vote(&self, now: Now, since: Instant, report_of: ReportOf<'_>) -> bool {
+        if self.voters_change() || self.votes() {
+            return self.voters_change();
+        }
+        let is_asked = self.right.grant().is_some_and(|grant| grant.epoch == self.asked);
+        let members = self.view.iter().flat_map(|view| &view.members);
+        let reports: Vec<_> = members.filter_map(|member| report_of(&member.identity.name)).collect();
+        let is_wanted =
+            self.wanted_voters(now, &self.known_voters.list, &reports).iter().any(|voter| voter.id == self.me.id);
+        is_wanted && (is_asked || now.at.since(since) < self.patience())
+    }
+
+    /// Returns the members that have announced their departure.
+    #[must_use]
+    pub fn resigned(&self) -> &BTreeSet<NodeName> {
+        self.election.resigned()
+    }
+
     /// How long a departing node tries to hand over: others vote first, which takes as long as the longest vote, and
     /// then lead.
     #[must_use]

@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
 use super::{
-    Candidate, QuorumStatus,
+    Candidate, Lack, QuorumStatus,
     electorate::{Absence, succeed},
     tally::majority,
 };
@@ -33,6 +33,8 @@ pub enum Advice {
     NotFormed,
     /// These voters are missing already: have one of them come back.
     Absent(Vec<NodeName>),
+    /// These voters are missing, and too many of them have lost their data: only a new cluster helps.
+    ForceNewCluster(Vec<NodeName>),
     /// Two machines: a witness would let one of them fail.
     AddWitness,
     /// No voter may fail: these nodes could vote, too.
@@ -62,6 +64,8 @@ pub fn explain(
     let mut advice = Vec::new();
     if voters.is_empty() {
         advice.push(Advice::NotFormed);
+    } else if let Some(Lack::Minority { missing, for_good: true }) = &status.lack {
+        advice.push(Advice::ForceNewCluster(missing.clone()));
     } else {
         advise(&voters, known, &left, needed, &mut advice);
     }

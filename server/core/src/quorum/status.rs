@@ -26,6 +26,8 @@ pub enum Lack {
     Minority {
         /// Voters that are not, in order of their names.
         missing: Vec<NodeName>,
+        /// Whether so many of them have returned with new data folders that the others can never be a majority.
+        for_good: bool,
     },
     /// A grant is on its way.
     Pending,
@@ -92,6 +94,16 @@ impl Quorum {
         (self.known_voters.index, &self.known_voters.list)
     }
 
+    /// Whether leases rest on two sets of voters.
+    pub fn voters_change(&self) -> bool {
+        self.rests_on().is_some_and(|sets| sets.len() > 1)
+    }
+
+    /// Whether this node is a voter or a witness.
+    pub fn votes(&self) -> bool {
+        self.suffrage != Suffrage::NonVoter
+    }
+
     /// Whether this node votes.
     pub fn suffrage(&self) -> Suffrage {
         self.suffrage
@@ -136,6 +148,10 @@ impl Quorum {
         }
         let missing = in_force.iter().chain(&self.known_voters.list).filter(|voter| !here.contains(&voter.id));
         let missing: BTreeSet<NodeName> = missing.map(|voter| voter.name.clone()).collect();
-        Lack::Minority { missing: missing.into_iter().collect() }
+        let is_replaced = |voter: &&Voter| view.member(&voter.name).is_some() && !here.contains(&voter.id);
+        let replaced = in_force.iter().chain(&self.known_voters.list).filter(is_replaced);
+        let replaced: BTreeSet<_> = replaced.map(|voter| voter.id).collect();
+        let for_good = !is_backed(&configs, |id| !replaced.contains(id));
+        Lack::Minority { missing: missing.into_iter().collect(), for_good }
     }
 }

@@ -63,6 +63,8 @@ fn text(args: &JoinArgs, invitation: &Invitation, own: IpAddr) -> String {
     let [cluster, node, network] = [cluster, node, network].map(|text| Value::from(text.as_str()));
     let clients = init::client_sections((Ipv4Addr::LOCALHOST, API_PORT).into());
     let seeds = Value::from(addresses.clone());
+    let servers: Vec<String> = args.dns_server.iter().map(SocketAddr::to_string).collect();
+    let dns = if servers.is_empty() { String::new() } else { format!("dns_servers = {}\n", Value::from(servers)) };
     let listen = args.peer_listen.unwrap_or(SocketAddr::new(own, PEER_PORT));
     let folder = args.data_dir.as_ref().map(|dir| absolute(dir).unwrap_or_else(|_| dir.clone()));
     let folder = folder.map(|dir| format!("data_dir = {}\n", Value::from(dir.display().to_string())));
@@ -72,7 +74,7 @@ fn text(args: &JoinArgs, invitation: &Invitation, own: IpAddr) -> String {
          # The other agents reach this one here.\n\
          [[network]]\nname = {network}\nlisten = \"{listen}\"\n\n\
          # Where this agent looks for the others.\n\
-         [discovery]\nseeds = {seeds}\n{OWN_AUTHORITY}",
+         [discovery]\nseeds = {seeds}\n{dns}{OWN_AUTHORITY}",
         args.file.display(),
         folder.unwrap_or_default(),
     )

@@ -15,6 +15,7 @@ use super::{
     file, invitation, refusal, sha256, x509,
 };
 use crate::{
+    dns::Dns,
     error::AgentError,
     store::{self, peers},
 };
@@ -46,6 +47,9 @@ pub struct JoinArgs {
     /// For a new file: where to listen for peers [default: the address that reaches the cluster, port 7501]
     #[arg(long, value_name = "ADDR")]
     pub peer_listen: Option<SocketAddr>,
+    /// A DNS server to ask instead of the system's, also for a new file; may be given several times
+    #[arg(long, env = "QUORATE_DNS_SERVER", value_name = "ADDR", value_delimiter = ',')]
+    pub dns_server: Vec<SocketAddr>,
     /// How long to try
     #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub timeout: Duration,
@@ -104,7 +108,8 @@ pub fn run(args: &JoinArgs) -> Result<(), AgentError> {
         file::write(folder, FILE, &stored)?;
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(AgentError::runtime)?;
-    let (answer, own) = runtime.block_on(request::send(&invitation, &stored.joining_key, args.timeout))?;
+    let dns = Dns::new(if args.dns_server.is_empty() { &config.discovery.dns_servers } else { &args.dns_server });
+    let (answer, own) = runtime.block_on(request::send(&invitation, &dns, &stored.joining_key, args.timeout))?;
     certified(&stored.joining_key, answer.chain.clone()).map_err(AgentError::runtime)?;
     (stored.key, stored.chain, stored.registry) = (stored.joining_key.clone(), answer.chain, answer.registry);
     file::write(folder, FILE, &stored)?;

@@ -8,6 +8,7 @@ use tokio::time::{sleep, timeout};
 use super::JoinError;
 use crate::{
     admission::{ask::outcome_of, refusal, trust, x509},
+    dns::Dns,
     error::AgentError,
     tls::issued,
     transport::ask_admission,
@@ -20,6 +21,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// secret is sent only after the member has shown a certificate of the CA in the invitation.
 pub(super) async fn send(
     invitation: &Invitation,
+    dns: &Dns,
     key: &[u8],
     limit: Duration,
 ) -> Result<(AdmissionAnswer, IpAddr), AgentError> {
@@ -32,7 +34,7 @@ pub(super) async fn send(
     let asking = async {
         loop {
             for address in addresses {
-                let called = ask_admission(address, tls.clone(), Kind::Join(request.clone())).await;
+                let called = ask_admission(address, dns, tls.clone(), Kind::Join(request.clone())).await;
                 let why = match called.map(|(answer, own)| (outcome_of(answer), own)) {
                     Ok((Ok(answer), own)) => return Ok((answer, own)),
                     Ok((Err(refusal), _)) if refusal::may_pass(refusal) => refusal::text(refusal, node),

@@ -15,7 +15,7 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status, Streaming};
 
 use self::backup::Restore;
-use super::shared::{context::Context, map, settings};
+use super::shared::{context::Context, departure::accepts_end, map, settings};
 use crate::problems::Problem;
 
 fn problem(problem: Problem) -> AgentProblem {
@@ -73,7 +73,8 @@ impl AdminService for Admin {
         &self,
         request: Request<RestartAgentRequest>,
     ) -> Result<Response<RestartAgentResponse>, Status> {
-        upgrade::restart(&self.0, request.into_inner()).await?;
+        let accepts_end = accepts_end(request.get_ref().end_quorum, request.metadata());
+        upgrade::restart(Arc::clone(&self.0), request.into_inner(), accepts_end).await?;
         Ok(Response::new(RestartAgentResponse { header: self.0.header() }))
     }
 

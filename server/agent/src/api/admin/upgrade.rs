@@ -1,7 +1,12 @@
 //! The programs and features of the members, and restarts.
 
+use std::sync::Arc;
+
 use prost::Message;
-use quorate_core::types::{Features, NodeName};
+use quorate_core::{
+    DepartureKind,
+    types::{Features, NodeName},
+};
 use quorate_proto::{
     store::v1::{ProgramRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked},
     v1::{ClusterFeature, GetUpgradeResponse, NodeProgram, RestartAgentRequest},
@@ -53,13 +58,30 @@ pub(super) async fn get(context: &Context, only: &str) -> Result<GetUpgradeRespo
     Ok(GetUpgradeResponse { header: context.header(), programs, features: all.each().map(feature).collect() })
 }
 
-pub(super) async fn restart(context: &Context, asked: RestartAgentRequest) -> Result<(), ApiError> {
-    let RestartAgentRequest { node_name, boot_id } = asked;
-    let boot_id = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?.to_string();
-    let name = member(context, &node_name)?;
-    let answer = ask_member(&context.handle, &name, |for_node| request(for_node, &boot_id), PATIENCE).await;
-    let program = read(answer).ok_or(ApiError::OutcomeUnknown)?;
-    if program.boot_id != boot_id {
+pub(super) async fn restart(
+    context: Arc<Context>,
+    asked: RestartAgentRequest,
+    accepts_end: bool,
+) -> Result<(), ApiError> {
+    let RestartAgentRequest { node_name, boot_id, .. } = asked;
+    let boot = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?;
+    let name = member(&context, &node_name)?;
+    // A repeated request names a run that is over, and restarts nothing.
+    let view = context.handle.view().view;
+    let is_over = view.and_then(|view| Some(view.member(&name)?.identity.boot.id)) != Some(boot.into_bytes());
+    let turn = context.await_departure(&name, DepartureKind::Leave, accepts_end || is_over).await?;
+    // From here on the restart may begin, even if the caller gives up.
+    let (shared, node) = (Arc::clone(&context), name.clone());
+    let restart = tokio::spawn(async move {
+        let boot_id = boot.to_string();
+        let program = read(ask_member(&shared.handle, &node, |for_node| request(for_node, &boot_id), PATIENCE).await);
+        if program.as_ref().is_none_or(|program| program.boot_id == boot_id && program.problem.is_empty()) {
+            turn.keep_until_gone(&shared, &node);
+        }
+        program
+    });
+    let program = restart.await.ok().flatten().ok_or(ApiError::OutcomeUnknown)?;
+    if program.boot_id != boot.to_string() {
         return Ok(());
     }
     if !program.problem.is_empty() {

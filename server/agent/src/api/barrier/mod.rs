@@ -9,12 +9,14 @@ use quorate_core::{
     wire::{Act, Denial, Departure, Done, Parties, Plan},
 };
 use quorate_proto::v1::{
-    self, AbortBarrierRequest, AbortBarrierResponse, BarrierPlan, Bookmark, DeparturePolicy, EnterBarrierRequest,
-    EnterBarrierResponse, GetBarrierRequest, GetBarrierResponse, GroupParties, LeaveBarrierRequest,
-    LeaveBarrierResponse, ListBarriersRequest, ListBarriersResponse, MemberParties, NoBarrier, WatchBarrierRequest,
-    WatchBarrierResponse, barrier_plan, barrier_service_server::BarrierService, watch_barrier_response::Message,
+    self, AbortBarrierRequest, AbortBarrierResponse, AwaitBarrierRequest, AwaitBarrierResponse, BarrierPassed,
+    BarrierPlan, Bookmark, DeparturePolicy, EnterBarrierRequest, EnterBarrierResponse, GetBarrierRequest,
+    GetBarrierResponse, GroupParties, LeaveBarrierRequest, LeaveBarrierResponse, ListBarriersRequest,
+    ListBarriersResponse, MemberParties, NoBarrier, WatchBarrierRequest, WatchBarrierResponse, await_barrier_response,
+    barrier_plan, barrier_service_server::BarrierService, watch_barrier_response::Message,
 };
-use tonic::{Request, Response, Status};
+use tokio::time::timeout;
+use tonic::{Extensions, Request, Response, Status};
 
 use super::shared::{
     context::{Context, Watcher, filtered},
@@ -23,8 +25,8 @@ use super::shared::{
     implicit::Implicit,
     page::{self, Listing},
     present::{Present, Seen},
-    request::{claimable, client_of, label, path, prefix, proof, readable, request_id, span},
-    watch::{Watch, stream},
+    request::{claimable, label, path, prefix, proof, readable, request_id, span},
+    watch::{QUIET, Watch, stream},
 };
 use crate::{access::Permit, audience::Interest, driver::Access};
 
@@ -79,7 +81,7 @@ fn seen(access: Access<'_>, path: &Path) -> Option<v1::Barrier> {
 }
 
 impl Barriers {
-    async fn enter(&self, request: EnterBarrierRequest, client: Arc<str>) -> Result<EnterBarrierResponse, ApiError> {
+    async fn enter(&self, request: EnterBarrierRequest, from: &Extensions) -> Result<EnterBarrierResponse, ApiError> {
         let node = self.0.about.identity.name.clone();
         let act = Act::Enter {
             path: claimable("path", &request.path)?,
@@ -96,7 +98,7 @@ impl Barriers {
             if matches!(&act, Act::Enter { plan, .. } if needs_session(plan)) {
                 return Err(ApiError::Denied(Denial::NoSession));
             }
-            implicit = Implicit::open(&self.0, TTL, "a call of EnterBarrier".into(), client).await?;
+            implicit = Implicit::open(&self.0, TTL, "a call of EnterBarrier".into(), from).await?;
             implicit.proof()
         } else {
             proof(&request.session)?
@@ -111,14 +113,36 @@ impl Barriers {
 
 #[tonic::async_trait]
 impl BarrierService for Barriers {
+    type AwaitBarrierStream = Pin<Box<dyn Stream<Item = Result<AwaitBarrierResponse, Status>> + Send>>;
     type WatchBarrierStream = Pin<Box<dyn Stream<Item = Result<WatchBarrierResponse, Status>> + Send>>;
 
     async fn enter_barrier(
         &self,
         request: Request<EnterBarrierRequest>,
     ) -> Result<Response<EnterBarrierResponse>, Status> {
-        let client = client_of(request.extensions());
-        Ok(Response::new(self.enter(request.into_inner(), client).await?))
+        let (_, from, request) = request.into_parts();
+        Ok(Response::new(self.enter(request, &from).await?))
+    }
+
+    async fn await_barrier(
+        &self,
+        request: Request<AwaitBarrierRequest>,
+    ) -> Result<Response<Self::AwaitBarrierStream>, Status> {
+        use await_barrier_response::Message;
+        let (_, from, request) = request.into_parts();
+        let enter = request.enter.ok_or_else(|| ApiError::bad_request("enter", "is missing"))?;
+        let (service, permit) = (self.clone(), Permit::current());
+        Ok(Response::new(Box::pin(async_stream::try_stream! {
+            let mut entering = std::pin::pin!(permit.scope(service.enter(enter, &from)));
+            let entered = loop {
+                match timeout(QUIET, &mut entering).await {
+                    Ok(entered) => break entered,
+                    Err(_) => yield AwaitBarrierResponse { header: service.0.header(), message: Some(Message::Bookmark(Bookmark {})) },
+                }
+            };
+            let EnterBarrierResponse { header, generation } = entered?;
+            yield AwaitBarrierResponse { header, message: Some(Message::Passed(BarrierPassed { generation })) };
+        })))
     }
 
     async fn leave_barrier(

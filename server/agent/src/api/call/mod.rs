@@ -42,10 +42,10 @@ impl Caller {
     async fn answer(&self, request: StreamCallsRequest) -> Result<StreamCallsResponse, Status> {
         let limit = request.timeout.map(|timeout| span("timeout", timeout)).transpose()?;
         let call = request.call.ok_or_else(|| ApiError::bad_request("call", "is missing, or unknown to this agent"))?;
-        Ok(StreamCallsResponse { call: Some(within(limit, self.route(call)).await?) })
+        Ok(StreamCallsResponse { call: Some(within(limit, self.route(call, request.require_quorum)).await?) })
     }
 
-    fn route(&self, call: Call) -> BoxFuture<'_, Result<Answer, Status>> {
+    fn route(&self, call: Call, requires_quorum: bool) -> BoxFuture<'_, Result<Answer, Status>> {
         // Only this method asks where a call comes from: it may open a session.
         let from = if matches!(call, Call::EnterBarrier(_)) { self.from.clone() } else { Extensions::new() };
         macro_rules! route {
@@ -55,7 +55,7 @@ impl Caller {
                         let server = $server(Arc::clone(&self.context));
                         let request = Request::from_parts(MetadataMap::new(), from, message);
                         let path = concat!("/quorate.v1.", $service, "/", stringify!($method));
-                        self.permitted(path, server.$function(request)).await.map(Answer::$method)
+                        self.permitted(path, requires_quorum, server.$function(request)).await.map(Answer::$method)
                     }),
                 )*}
             };
@@ -74,11 +74,19 @@ impl Caller {
     }
 
     /// Executes a call under the access rules of this moment, as the method at this path (A1).
-    async fn permitted<T>(&self, path: &str, call: BoxFuture<'_, Result<Response<T>, Status>>) -> Result<T, Status> {
+    async fn permitted<T>(
+        &self,
+        path: &str,
+        requires_quorum: bool,
+        call: BoxFuture<'_, Result<Response<T>, Status>>,
+    ) -> Result<T, Status> {
         let method = Method::at(path).ok_or(ApiError::Internal("a method declares no right"))?;
         let _under_way = scheduling::Call::begin();
-        let permit = Permit::issue(self.context.gate.clone(), method, (&self.headers, &self.from), false).await;
-        permit.map_err(ApiError::from)?.scope(call).await.map(Response::into_inner)
+        let call = async {
+            let permit = Permit::issue(self.context.gate.clone(), method, (&self.headers, &self.from), false).await;
+            permit.map_err(ApiError::from)?.scope(call).await.map(Response::into_inner)
+        };
+        if requires_quorum { self.context.requiring_quorum(method, call).await } else { call.await }
     }
 }
 

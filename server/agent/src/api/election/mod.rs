@@ -75,7 +75,7 @@ impl ElectionService for Elections {
     }
 
     async fn get_leader(&self, request: Request<GetLeaderRequest>) -> Result<Response<GetLeaderResponse>, Status> {
-        let GetLeaderRequest { path: text, consistency } = request.into_inner();
+        let GetLeaderRequest { path: text, consistency, .. } = request.into_inner();
         let election = readable("path", &text)?;
         let found = move |access: Access<'_>| leader(access.state(), &election);
         let (found, at) = self.0.look(is_latest(consistency), found).await?;

@@ -82,7 +82,7 @@ impl EventService for Events {
         &self,
         request: Request<WatchEventsRequest>,
     ) -> Result<Response<Self::WatchEventsStream>, Status> {
-        let WatchEventsRequest { cursor, kinds: asked, path_prefix } = request.into_inner();
+        let WatchEventsRequest { cursor, kinds: asked, path_prefix, .. } = request.into_inner();
         let prefix = prefix("path_prefix", path_prefix)?;
         let watch = EventWatch::open(&self.0, &cursor, kinds(&asked)?, prefix).await?;
         Ok(Response::new(Box::pin(stream(watch))))

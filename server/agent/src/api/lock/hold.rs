@@ -13,7 +13,7 @@ use quorate_core::{
 };
 use quorate_proto::v1::{HoldLockResponse, LockExtended, LockHeld, LockLost, LockQueued, hold_lock_response::Message};
 use tokio::time::sleep;
-use tonic::Status;
+use tonic::{Extensions, Status};
 
 use crate::{
     access::Permit,
@@ -31,6 +31,8 @@ use crate::{
 
 /// Whoever waits for longer is told so; looked for as often.
 const SOON: Duration = Duration::from_millis(100);
+/// Longest silence of the stream. Proxies end a call that is silent for a minute or less.
+const REPEAT: Duration = Duration::from_secs(5);
 /// Most holders that are told.
 const TOLD: usize = 100;
 
@@ -46,6 +48,7 @@ pub struct Hold {
     /// What was asked for, and not answered.
     asked: Option<Call>,
     told_of_queue: bool,
+    requires_quorum: bool,
     held: Option<Held>,
     over: bool,
 }
@@ -69,6 +72,7 @@ impl Hold {
             own: None,
             asked: None,
             told_of_queue,
+            requires_quorum: false,
             held: None,
             over: false,
         }
@@ -83,11 +87,16 @@ impl Hold {
         claim: Claim,
         ttl: Duration,
         label: Arc<str>,
-        client: Arc<str>,
+        from: &Extensions,
     ) -> Result<Self, ApiError> {
-        let own = Implicit::open(context, ttl, label, client).await?;
+        let own = Implicit::open(context, ttl, label, from).await?;
         let (proof, until) = (own.proof(), own.until());
         Ok(Self { own: Some((own, until)), ..Self::of(context, claim, proof) })
+    }
+
+    /// Has the stream end when the agent turns stale, unless that would free a lock on which the client still relies.
+    pub fn requiring_quorum(self, requires_quorum: bool) -> Self {
+        Self { requires_quorum, ..self }
     }
 
     /// Waits until the lock is granted. Nothing is lost when the call is given up and made again.
@@ -133,10 +142,13 @@ impl Hold {
             return Ok(None);
         }
         let Some(held) = &mut self.held else {
-            let queued = queued(Arc::clone(&self.context), self.claim.path.clone(), self.proof.0);
+            let pause = if self.told_of_queue { REPEAT } else { SOON };
+            let queued = queued(Arc::clone(&self.context), self.claim.path.clone(), self.proof.0, pause);
+            let (stale, requires_quorum) = (self.context.until_stale(), self.requires_quorum);
             let held = tokio::select! {
                 held = self.acquire() => held?,
-                (queued, at) = queued, if !self.told_of_queue => {
+                stale = stale, if requires_quorum => return Err(stale),
+                (queued, at) = queued => {
                     self.told_of_queue = true;
                     return Ok(Some(self.say(at, Message::Queued(queued))));
                 }
@@ -149,16 +161,23 @@ impl Hold {
             return Ok(Some(self.say(at, Message::Held(told))));
         };
         let (at, stopping) = (held.at, self.context.stopping.clone());
+        let may_end = self.requires_quorum && self.own.is_none();
         loop {
             let reply = tokio::select! {
                 reply = held.call.next() => reply,
                 left = extended(&mut self.own) => return Ok(Some(match left {
                     Some(left) => self.say(at, Message::Extended(LockExtended { valid_for: duration(left) })),
                     None => {
-                        let text = "this agent could not extend the lock in time: another client may get the lock soon";
+                        let text = "the lock was not extended in time, because this agent has no quorum or the client answered \
+                                    no ping: another client may get the lock soon";
                         self.end(at, End::Expired, text)
                     }
                 })),
+                () = sleep(REPEAT) => {
+                    let valid_for = self.own.as_ref().and_then(|(_, until)| duration(until.left()));
+                    return Ok(Some(self.say(at, Message::Extended(LockExtended { valid_for }))));
+                }
+                stale = self.context.until_stale(), if may_end => return Err(stale),
                 () = stopping.cancelled() => return Err(ApiError::Stopping),
             };
             match reply {
@@ -188,10 +207,10 @@ impl Hold {
     }
 }
 
-/// Waits until it is known here that a session queues for a lock: who has that, and who comes before.
-async fn queued(context: Arc<Context>, path: Path, session: SessionId) -> (LockQueued, At) {
+/// Waits for `pause`, and until it is known here that a session queues for a lock. Returns who has that, and who comes before.
+async fn queued(context: Arc<Context>, path: Path, session: SessionId, mut pause: Duration) -> (LockQueued, At) {
     loop {
-        sleep(SOON).await;
+        sleep(std::mem::replace(&mut pause, SOON)).await;
         let path = path.clone();
         let look = move |access: Access<'_>| {
             let state = access.state()?;

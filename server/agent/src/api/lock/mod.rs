@@ -23,8 +23,9 @@ use super::shared::{
     error::ApiError,
     leader::granted,
     page::first_part,
-    request::{claimable, client_of, is_latest, label, path, proof, readable, request_id, require, span},
+    request::{claimable, is_latest, label, path, proof, readable, request_id, require, span},
 };
+use super::staleness::RequiresQuorum;
 use crate::{access::Permit, driver::Access};
 
 /// How long a lock outlives an agent that dies with the call that holds it, when the client says nothing.
@@ -130,18 +131,17 @@ impl LockService for Locks {
     }
 
     async fn hold_lock(&self, request: Request<HoldLockRequest>) -> Result<Response<Self::HoldLockStream>, Status> {
-        let client = client_of(request.extensions());
-        let HoldLockRequest { session, claim, ttl, label: text } = request.into_inner();
+        let (_, from, HoldLockRequest { session, claim, ttl, label: text, .. }) = request.into_parts();
         let claim = claimed(claim)?;
         require(Need::Path(claim.path.clone(), Reach::Use))?;
         let ttl = ttl.map(|ttl| span("ttl", ttl)).transpose()?.unwrap_or(TTL);
         let text = label("label", &text)?;
         let hold = if session.is_empty() {
-            Hold::implicit(&self.0, claim, ttl, text, client).await?
+            Hold::implicit(&self.0, claim, ttl, text, &from).await?
         } else {
             Hold::of(&self.0, claim, proof(&session)?)
         };
-        Ok(Response::new(Box::pin(hold::stream(hold))))
+        Ok(Response::new(Box::pin(hold::stream(hold.requiring_quorum(from.get::<RequiresQuorum>().is_some())))))
     }
 
     async fn get_lock(&self, request: Request<GetLockRequest>) -> Result<Response<GetLockResponse>, Status> {

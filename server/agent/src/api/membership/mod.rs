@@ -7,7 +7,7 @@ use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::{
-    Outcome,
+    DepartureKind, Outcome,
     status::{NodeStatus, Standing},
     types::NodeName,
 };
@@ -22,6 +22,7 @@ use self::watch::{MembershipWatch, figures_interval};
 use super::shared::{
     context::Context,
     deadline::in_time,
+    departure::accepts_end,
     error::ApiError,
     map,
     page::{self, Listing},
@@ -77,14 +78,23 @@ impl Membership {
         })
     }
 
-    async fn evict(&self, request: EvictNodeRequest) -> Result<EvictNodeResponse, ApiError> {
+    async fn evict(&self, request: EvictNodeRequest, accepts_end: bool) -> Result<EvictNodeResponse, ApiError> {
         let name = node_name("node_name", &request.node_name)?;
         if request.reason.len() > MAX_REASON {
             let problem = format!("has {} bytes; at most {MAX_REASON} are allowed", request.reason.len());
             return Err(ApiError::bad_request("reason", problem));
         }
-        let outcome = self.0.handle.evict(name.clone(), request.reason).await?;
-        check(outcome, &name, "is evicted already")?;
+        // The core refuses to evict the node itself.
+        let is_myself = name == self.0.about.identity.name;
+        let turn = self.0.await_departure(&name, DepartureKind::Eviction, accepts_end || is_myself).await?;
+        // From here on the eviction takes effect, even if the caller gives up.
+        let (context, evicted) = (Arc::clone(&self.0), name.clone());
+        let eviction = tokio::spawn(async move {
+            check(context.handle.evict(evicted.clone(), request.reason).await?, &evicted, "is evicted already")?;
+            turn.keep_until_gone(&context, &evicted);
+            Ok::<_, ApiError>(())
+        });
+        eviction.await.map_err(|_| ApiError::Stopping)??;
         self.0.audit(format!("eviction of {name} requested"));
         Ok(EvictNodeResponse { header: self.0.header() })
     }
@@ -141,17 +151,22 @@ impl MembershipService for Membership {
         Ok(Response::new(Box::pin(stream(watch))))
     }
 
-    async fn leave(&self, _: Request<LeaveRequest>) -> Result<Response<LeaveResponse>, Status> {
-        self.0.audit(format!("departure of {} requested", self.0.about.identity.name));
+    async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<LeaveResponse>, Status> {
+        let (me, accepts_end) =
+            (&self.0.about.identity.name, accepts_end(request.get_ref().end_quorum, request.metadata()));
+        let turn = self.0.await_departure(me, DepartureKind::Leave, accepts_end).await?;
+        self.0.audit(format!("departure of {me} requested"));
         if self.0.handle.epoch() > 0 {
             in_time(LAST_RECORD, self.0.gate.audit.recorded()).await;
         }
+        turn.keep_until_gone(&self.0, me);
         let confirmed = self.0.handle.leave().await.map_err(ApiError::from)?;
         Ok(Response::new(LeaveResponse { header: self.0.header(), confirmed }))
     }
 
     async fn evict_node(&self, request: Request<EvictNodeRequest>) -> Result<Response<EvictNodeResponse>, Status> {
-        Ok(Response::new(self.evict(request.into_inner()).await?))
+        let accepts_end = accepts_end(request.get_ref().end_quorum, request.metadata());
+        Ok(Response::new(self.evict(request.into_inner(), accepts_end).await?))
     }
 
     async fn readmit_node(

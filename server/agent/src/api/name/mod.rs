@@ -112,7 +112,7 @@ impl NameService for Names {
     }
 
     async fn get_name(&self, request: Request<GetNameRequest>) -> Result<Response<GetNameResponse>, Status> {
-        let GetNameRequest { path: text, consistency } = request.into_inner();
+        let GetNameRequest { path: text, consistency, .. } = request.into_inner();
         let wanted = readable("path", &text)?;
         let found = move |access: Access<'_>| {
             let name = access.state().and_then(|state| state.name(wanted.as_str()));
@@ -150,7 +150,7 @@ impl NameService for Names {
         &self,
         request: Request<WatchNamesRequest>,
     ) -> Result<Response<Self::WatchNamesStream>, Status> {
-        let WatchNamesRequest { prefix: text, cursor } = request.into_inner();
+        let WatchNamesRequest { prefix: text, cursor, .. } = request.into_inner();
         let watch = NameWatch::open(&self.0, prefix("prefix", text)?, &cursor).await?;
         Ok(Response::new(Box::pin(stream(watch))))
     }

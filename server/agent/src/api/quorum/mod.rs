@@ -24,7 +24,7 @@ use super::shared::{
     context::{Context, Watcher},
     error::ApiError,
     map,
-    quorum::quorum,
+    quorum::{lost_for_good, quorum},
     request::node_name,
     watch::{self as stream, QUIET, Watch},
 };
@@ -173,6 +173,7 @@ fn advise(advice: &Advice) -> String {
     match advice {
         Advice::NotFormed => "there are no voters: the cluster was never formed".into(),
         Advice::Absent(names) => format!("voters missing now: {}; bring them back", list(names)),
+        Advice::ForceNewCluster(missing) => lost_for_good(missing),
         Advice::AddWitness => {
             "with two machines, quorum depends on one of them: add a third voter, such as a witness".into()
         }

@@ -166,7 +166,7 @@ impl SessionService for Sessions {
         &self,
         request: Request<ListSessionsRequest>,
     ) -> Result<Response<ListSessionsResponse>, Status> {
-        let ListSessionsRequest { page_size, page_token } = request.into_inner();
+        let ListSessionsRequest { page_size, page_token, .. } = request.into_inner();
         let (size, listing) = (page::size(page_size, PAGE)?, Listing::of("sessions", ""));
         let after = listing.text(&page_token)?;
         let after =

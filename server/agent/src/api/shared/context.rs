@@ -146,6 +146,7 @@ impl Context {
             epoch: self.handle.epoch(),
             revision: 0,
             filtered: false,
+            stale: self.handle.readiness().stale.is_some(),
         })
     }
 

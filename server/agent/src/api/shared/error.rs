@@ -2,9 +2,10 @@
 
 use std::collections::HashMap;
 
-use quorate_core::types::Features;
 use quorate_core::{
+    StaleReason,
     coordination::AbortReason,
+    types::Features,
     wire::{Denial, Mode, NameKind},
 };
 use quorate_proto::{ERROR_DOMAIN, v1::ErrorReason};
@@ -147,6 +148,27 @@ pub enum ApiError {
         /// The reason.
         why: String,
     },
+    /// The call requires quorum, and the data of this agent may be out of date. Nothing was changed.
+    #[error("this agent {0}, so its data may be out of date: ask another agent")]
+    Stale(StaleReason),
+    /// The departure of a member would end the quorum of the others. Nothing was changed.
+    #[error(
+        "without {name} the remaining nodes would lose quorum: {left} of {voters} voters remain, {needed} are needed; \
+         end_quorum accepts that"
+    )]
+    EndsQuorum {
+        /// The member.
+        name: String,
+        /// The number of voters that would remain.
+        left: usize,
+        /// The number of all voters.
+        voters: usize,
+        /// The number of voters that quorum needs.
+        needed: usize,
+    },
+    /// The cluster has not decided in time whether a member may go. Nothing was changed.
+    #[error("another node is still leaving, or the cluster is changing: retry, or skip this check with end_quorum")]
+    DepartureUndecided,
     /// A fault of the agent itself.
     #[error("{0}")]
     Internal(&'static str),
@@ -282,14 +304,17 @@ impl ApiError {
             Self::EvictionState { .. } => (Code::FailedPrecondition, ErrorReason::EvictionState),
             Self::QuorumLost | Self::NoSeat => (Code::Unavailable, ErrorReason::QuorumLost),
             Self::OutcomeUnknown => (Code::Unavailable, ErrorReason::OutcomeUnknown),
-            Self::ClusterState { .. } | Self::TooOld { .. } | Self::CannotRestart { .. } => {
+            Self::Stale(_) => (Code::Unavailable, ErrorReason::Stale),
+            Self::ClusterState { .. } | Self::EndsQuorum { .. } | Self::TooOld { .. } | Self::CannotRestart { .. } => {
                 (Code::FailedPrecondition, ErrorReason::ClusterState)
             }
             Self::BadBackup(_) => (Code::InvalidArgument, ErrorReason::BadBackup),
             Self::Conflict(_) => (Code::Aborted, ErrorReason::Conflict),
             Self::Access(AccessError::Denied { .. }) => (Code::PermissionDenied, ErrorReason::AccessDenied),
             Self::Access(AccessError::Key(_)) => (Code::Unauthenticated, ErrorReason::BadKey),
-            Self::NotServed | Self::Access(AccessError::NoRules) => (Code::Unavailable, ErrorReason::NotServed),
+            Self::NotServed | Self::DepartureUndecided | Self::Access(AccessError::NoRules) => {
+                (Code::Unavailable, ErrorReason::NotServed)
+            }
             Self::Denied(denial) => kind_of(denial),
             Self::ValueChanged { .. } => (Code::Aborted, ErrorReason::ValueChanged),
             Self::ServiceInvalid(_) => (Code::InvalidArgument, ErrorReason::ServiceInvalid),
@@ -324,6 +349,7 @@ impl ApiError {
             Self::TooOld { name, features } => {
                 vec![("state", "too_old".to_owned()), ("node_name", name.clone()), ("feature", features.to_string())]
             }
+            Self::EndsQuorum { name, .. } => vec![("state", "ends_quorum".to_owned()), ("node_name", name.clone())],
             Self::CannotRestart { name, .. } => {
                 vec![("state", "cannot_restart".to_owned()), ("node_name", name.clone())]
             }

@@ -1,5 +1,5 @@
-//! Calls without a session: the call is the session. The agent opens one, keeps it alive for as long as the call lasts, and
-//! closes it when the call ends, however it does.
+//! Calls without a session: the call is the session. The agent opens one, keeps it alive for as long as the call lasts and
+//! the client answers pings, and closes it when the call ends, however it does.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,9 +9,19 @@ use quorate_core::{
 };
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
+use tonic::Extensions;
 
-use super::{context::Context, error::ApiError, leader::opening, request::Proof};
-use crate::{access::Permit, clock::Clock};
+use super::{
+    context::Context,
+    error::ApiError,
+    leader::opening,
+    request::{Proof, client_of},
+};
+use crate::{
+    access::Permit,
+    clock::Clock,
+    transport::{Pinger, SocketInfo},
+};
 
 /// A session that lasts as long as this.
 #[derive(Debug)]
@@ -55,26 +65,27 @@ impl Until {
 }
 
 impl Implicit {
-    /// Opens a session for a call of `client`.
+    /// Opens a session for a call with these extensions.
     ///
     /// # Errors
-    /// What says that none can be opened.
+    /// Those of [`Context::coordinate`].
     pub async fn open(
         context: &Arc<Context>,
         ttl: Duration,
         label: Arc<str>,
-        client: Arc<str>,
+        from: &Extensions,
     ) -> Result<Self, ApiError> {
         let clock = Arc::new(Clock::start());
         let begun = clock.now().at;
-        let act = Act::Open(opening(context, ttl, label, "".into(), client));
+        let act = Act::Open(opening(context, ttl, label, "".into(), client_of(from)));
         let (done, _) = context.coordinate(None, None, act).await?;
         let Done::Opened { session, secret, ttl } = done else {
             return Err(ApiError::Internal("unexpected response to OpenSession"));
         };
         let (extend, end) = watch::channel(begun + ttl);
         let (stop, until) = (CancellationToken::new(), Until { clock: Arc::clone(&clock), end });
-        let lease = Lease { context: Arc::clone(context), proof: (session, secret), ttl, clock, extend };
+        let client = from.get::<SocketInfo>().map(|socket| Arc::clone(&socket.pinger)).unwrap_or_default();
+        let lease = Lease { context: Arc::clone(context), proof: (session, secret), ttl, clock, extend, client };
         tokio::spawn(lease.keep(Permit::current(), stop.clone()));
         Ok(Self { proof: (session, secret), until, _end: stop.drop_guard() })
     }
@@ -99,16 +110,17 @@ struct Lease {
     ttl: Duration,
     clock: Arc<Clock>,
     extend: watch::Sender<Instant>,
+    client: Arc<Pinger>,
 }
 
 impl Lease {
     /// Keeps it alive until `stop`, then closes it.
     async fn keep(self, permit: Permit, stop: CancellationToken) {
-        let Self { context, proof, ttl, clock, extend } = self;
+        let Self { context, proof, ttl, clock, extend, client } = self;
         loop {
             tokio::select! {
                 () = stop.cancelled() => break,
-                () = sleep(ttl / 3) => {}
+                () = async { sleep(ttl / 3).await; client.ping().await } => {}
             }
             // The session of a removed account runs out. Closing it would free a lock on which the client still relies (A7).
             if permit.require_session(proof.1).is_err() {

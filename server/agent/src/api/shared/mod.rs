@@ -6,6 +6,7 @@ pub mod coordination;
 pub mod cursor;
 pub mod database;
 pub mod deadline;
+pub mod departure;
 pub mod error;
 pub mod events;
 mod features;

@@ -40,7 +40,7 @@ fn without(why: Option<&Lack>) -> v1::Quorum {
     let Some(why) = why else { return v1::Quorum::default() };
     let (reason, text) = lack(why);
     let missing_voters = match why {
-        Lack::Minority { missing } => missing.iter().map(NodeName::to_string).collect(),
+        Lack::Minority { missing, .. } => missing.iter().map(NodeName::to_string).collect(),
         _ => Vec::new(),
     };
     v1::Quorum { reason: reason.into(), text, missing_voters, ..v1::Quorum::default() }
@@ -57,10 +57,22 @@ fn lack(lack: &Lack) -> (QuorumReason, String) {
             (QuorumReason::NotFormed, text)
         }
         Lack::Transition => (QuorumReason::Transition, "the members are agreeing on a new view".into()),
-        Lack::Minority { missing } => {
+        Lack::Minority { missing, for_good: true } => (QuorumReason::Minority, lost_for_good(missing)),
+        Lack::Minority { missing, for_good: false } => {
             let names: Vec<_> = missing.iter().map(NodeName::as_str).collect();
             (QuorumReason::Minority, format!("too few voters are in the view; missing: {}", names.join(", ")))
         }
         Lack::Pending | Lack::Renewing => (QuorumReason::Pending, "waiting for the voters to grant quorum".into()),
     }
+}
+
+/// Returns the advice for a cluster whose missing voters can never make a majority again.
+#[must_use]
+pub fn lost_for_good(missing: &[NodeName]) -> String {
+    let names: Vec<_> = missing.iter().map(NodeName::as_str).collect();
+    format!(
+        "voters missing: {}; too many have returned with new data folders, which have no vote: put the old folders back, or run \
+         `quorate force-new-cluster` at a voter that has its data",
+        names.join(", ")
+    )
 }

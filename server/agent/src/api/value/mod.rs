@@ -156,7 +156,7 @@ impl ValueService for Values {
     type WatchValuesStream = Pin<Box<dyn Stream<Item = Result<WatchValuesResponse, Status>> + Send>>;
 
     async fn get_value(&self, request: Request<GetValueRequest>) -> Result<Response<GetValueResponse>, Status> {
-        let GetValueRequest { path: text, consistency } = request.into_inner();
+        let GetValueRequest { path: text, consistency, .. } = request.into_inner();
         readable("path", &text)?;
         check_own(&text)?;
         let read = ReadValues { path: text, ..ReadValues::default() };
@@ -216,7 +216,7 @@ impl ValueService for Values {
         &self,
         request: Request<WatchValuesRequest>,
     ) -> Result<Response<Self::WatchValuesStream>, Status> {
-        let WatchValuesRequest { prefix: text, cursor } = request.into_inner();
+        let WatchValuesRequest { prefix: text, cursor, .. } = request.into_inner();
         check_own(&text)?;
         let watch = ValueWatch::open(&self.0, prefix("prefix", text)?, &cursor)?;
         Ok(Response::new(Box::pin(stream(watch))))

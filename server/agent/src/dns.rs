@@ -4,7 +4,10 @@
 //! cannot look up, go to the DNS servers of `resolv.conf`. When servers are configured, all names go to them. Nothing is
 //! cached and `resolv.conf` is read each time, so that a change is seen at the next look-up.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+};
 
 use hickory_resolver::{
     Resolver, TokioResolver,
@@ -13,24 +16,42 @@ use hickory_resolver::{
     proto::rr::{RData, rdata::SRV},
 };
 use quorate_core::types::Address;
+use tokio::net::TcpStream;
 
 /// Service names may lead to at most this many hosts.
 const MAX_TARGETS: usize = 64;
 
 /// Looks names up.
-#[derive(Clone, Debug)]
-pub(super) struct Dns {
+#[derive(Clone, Debug, Default)]
+pub struct Dns {
     servers: Vec<SocketAddr>,
 }
 
 impl Dns {
     /// Asks these servers, or the system when there are none.
-    pub(super) fn new(servers: &[SocketAddr]) -> Self {
+    #[must_use]
+    pub fn new(servers: &[SocketAddr]) -> Self {
         Self { servers: servers.to_vec() }
     }
 
+    /// Connects to `host:port`. Tries the addresses of the host one after the other.
+    ///
+    /// # Errors
+    /// The error of the look-up, or that of the last address.
+    pub async fn connect(&self, address: &str) -> io::Result<TcpStream> {
+        if self.servers.is_empty() || address.parse::<SocketAddr>().is_ok() {
+            return TcpStream::connect(address).await;
+        }
+        let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)));
+        let (host, port) =
+            parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no port"))?;
+        let found = self.resolver().map_err(io::Error::other)?.lookup_ip(host).await.map_err(io::Error::other)?;
+        let addresses: Vec<SocketAddr> = found.iter().map(|ip| SocketAddr::new(ip, port)).collect();
+        TcpStream::connect(addresses.as_slice()).await
+    }
+
     /// The addresses of a host.
-    pub(super) async fn host(&self, host: &str, port: u16) -> Result<Vec<Address>, String> {
+    pub(crate) async fn host(&self, host: &str, port: u16) -> Result<Vec<Address>, String> {
         if self.servers.is_empty() {
             let found = tokio::net::lookup_host((host, port)).await.map_err(|why| why.to_string())?;
             return Ok(found.map(|address| written(address.ip(), port)).collect());
@@ -40,7 +61,7 @@ impl Dns {
     }
 
     /// The addresses of all hosts that offer a service. Hosts without one are left out, unless none has any.
-    pub(super) async fn service(&self, name: &str) -> Result<Vec<Address>, String> {
+    pub(crate) async fn service(&self, name: &str) -> Result<Vec<Address>, String> {
         let answer = self.resolver()?.srv_lookup(name).await.map_err(|why| why.to_string())?;
         let targets = answer.answers().iter().filter_map(|record| match &record.data {
             RData::SRV(target) if target.port != 0 && !target.target.is_root() => Some(target),

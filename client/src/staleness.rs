@@ -1,0 +1,106 @@
+//! Moves a call or a watch away from an agent that is cut off or has not joined.
+//!
+//! A client with several endpoints asks each agent to refuse while its data is stale. After such a refusal it looks for a current
+//! agent. If there is none, it falls back to the stale one, and looks again while that stays stale.
+
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use quorate_proto::v1;
+use tokio::time::timeout;
+
+use crate::error::Cause;
+use crate::pool::Pool;
+use crate::reason::Reason;
+
+/// Longest search for a current agent, and least time between two searches.
+pub(crate) const SEARCH: Duration = Duration::from_secs(1);
+
+/// Whether the attempts of one call, or of one outage of a watch, require quorum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Requirement {
+    /// The client has one endpoint, and takes stale data.
+    Never,
+    /// The options forbid stale data. The number is that of the searches that are left.
+    Always(usize),
+    /// The attempts require quorum for as long as there may be a current agent. The number is that of the searches that are left.
+    Preferred(usize),
+    /// No current agent was found.
+    Waived,
+}
+
+impl Requirement {
+    pub(crate) fn new(pool: &Pool) -> Self {
+        match (pool.options().require_quorum, pool.len()) {
+            (true, endpoints) => Self::Always(endpoints),
+            (false, 1) => Self::Never,
+            (false, endpoints) => Self::Preferred(endpoints),
+        }
+    }
+
+    pub(crate) fn is_required(self) -> bool {
+        matches!(self, Self::Always(_) | Self::Preferred(_))
+    }
+
+    /// Takes a failure at an endpoint. Returns the endpoint to try at once; none if the failure is to be handled as any other.
+    pub(crate) async fn after(&mut self, pool: &Pool, index: usize, cause: &Cause, limit: Duration) -> Option<usize> {
+        let (Self::Always(searches) | Self::Preferred(searches)) = self else { return None };
+        if cause.reason() != Some(&Reason::Stale) {
+            return None;
+        }
+        if let Some(left) = searches.checked_sub(1) {
+            *searches = left;
+            if let Some(current) = pool.find_current(index, limit).await {
+                return Some(current);
+            }
+        }
+        matches!(self, Self::Preferred(_)).then(|| {
+            *self = Self::Waived;
+            index
+        })
+    }
+}
+
+impl Pool {
+    /// Asks all endpoints but one at the same time. Returns the first that has quorum and current data, and prefers it from now on.
+    pub(crate) async fn find_current(&self, except: usize, limit: Duration) -> Option<usize> {
+        let ask = |index| async move {
+            let attempt = self.attempt(index, Some(limit));
+            let response = attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await.ok()?;
+            let v1::GetQuorumResponse { header, quorum } = response.into_inner();
+            (quorum?.granted && !header?.stale).then_some(index)
+        };
+        let mut answers: FuturesUnordered<_> = (0..self.len()).filter(|index| *index != except).map(ask).collect();
+        let first = async {
+            loop {
+                if let Some(index) = answers.next().await? {
+                    return Some(index);
+                }
+            }
+        };
+        timeout(limit, first).await.ok().flatten().inspect(|index| self.prefer(*index))
+    }
+}
+
+/// The function of [`ClientOptions::on_stale`](crate::ClientOptions::on_stale).
+#[derive(Clone)]
+pub(crate) struct StaleHandler(pub(crate) Arc<dyn Fn(&str) + Send + Sync>);
+
+impl StaleHandler {
+    /// Calls it. A panic in it is logged, and the call goes on.
+    pub(crate) fn call(&self, endpoint: &str) {
+        if catch_unwind(AssertUnwindSafe(|| (self.0)(endpoint))).is_err() {
+            tracing::error!("the handler for stale data panicked");
+        }
+    }
+}
+
+impl fmt::Debug for StaleHandler {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("StaleHandler")
+    }
+}

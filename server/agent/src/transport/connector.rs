@@ -1,0 +1,177 @@
+//! The beginning of every dialled connection: the look-up of the name, TCP, TLS or plain text as the mode says, and HTTP/2.
+
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
+
+use hyper::Uri;
+use hyper_util::rt::TokioIo;
+use quorate_proto::peer::v1::peer_service_client::PeerServiceClient;
+use quorate_tls::{Fault, Faults, Stream};
+use rustls::{ClientConfig, pki_types::ServerName};
+use tokio::sync::oneshot;
+use tokio_rustls::TlsConnector;
+use tokio_util::{io::InspectReader, sync::CancellationToken};
+
+use super::{
+    http2::{self, MAX_MESSAGE, Sender},
+    legacy,
+    socket::Socket,
+};
+use crate::{config::PeerMode, dns::Dns, tls::PeerTls};
+
+/// How many of its first bytes tell which protocol the other end speaks.
+const HEAD: usize = legacy::ANSWER_TO_HTTP2.len();
+/// Type of the frame with which an HTTP/2 server begins.
+const SETTINGS: u8 = 4;
+
+/// Opens connections to other agents.
+#[derive(Clone, Debug, Default)]
+pub struct Connector {
+    /// TLS between agents; none for plain text.
+    pub tls: Option<PeerTls>,
+    /// Looks up host names.
+    pub dns: Dns,
+}
+
+/// The other end of a dialled connection, ready for one call.
+pub(super) enum Client {
+    Grpc(PeerServiceClient<Sender>),
+    Legacy(legacy::Client),
+}
+
+/// A dialled connection.
+pub(super) struct Dialled {
+    pub(super) client: Client,
+    /// The names in the certificate of the other end; none in plain text.
+    pub(super) names: Option<Vec<String>>,
+    /// The address of this end.
+    pub(super) own: IpAddr,
+}
+
+/// The parameters of one connection.
+#[derive(Clone, Copy)]
+pub(super) struct Target<'a> {
+    pub(super) address: &'a str,
+    /// Closes the connection when it is cancelled.
+    pub(super) cut: &'a CancellationToken,
+    /// Whether pings notice that the other end is gone.
+    pub(super) has_keepalive: bool,
+}
+
+/// Why a call has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum CallError {
+    /// There is no connection.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// One end does not trust the other.
+    #[error(transparent)]
+    Untrusted(Fault),
+    /// The other end is silent, or is no agent.
+    #[error("it gave no answer")]
+    NoAnswer,
+}
+
+impl<'a> Target<'a> {
+    pub(super) fn new(address: &'a str, cut: &'a CancellationToken) -> Self {
+        Self { address, cut, has_keepalive: false }
+    }
+}
+
+impl Connector {
+    /// Connects to an agent. Unless TLS is required, a second attempt follows when the other end speaks only the other
+    /// protocol. A refused certificate never leads to plain text.
+    pub(super) async fn connect(&self, target: Target<'_>) -> Result<Dialled, CallError> {
+        let (preferred, other) = match self.tls.as_ref().map(|tls| (tls.mode(), tls.dialling())) {
+            Some((PeerMode::Require, None)) => return Err(CallError::Untrusted(Fault::NotAdmitted)),
+            None | Some((_, None)) => return attempt(&self.dns, target, None).await,
+            Some((PeerMode::Require, config)) => return attempt(&self.dns, target, config).await,
+            Some((PeerMode::Prefer, config)) => (config, None),
+            Some((PeerMode::Allow, config)) => (None, config),
+        };
+        match attempt(&self.dns, target, preferred).await {
+            Err(CallError::Untrusted(Fault::PlainText | Fault::SpeaksTls)) => attempt(&self.dns, target, other).await,
+            dialled => dialled,
+        }
+    }
+}
+
+/// Connects to an agent with this configuration of TLS, or in plain text. Returns when the agent has begun to speak HTTP/2, or has
+/// said that it cannot.
+pub(super) async fn attempt(
+    dns: &Dns,
+    target: Target<'_>,
+    tls: Option<Arc<ClientConfig>>,
+) -> Result<Dialled, CallError> {
+    let (faults, cut) = (Faults::default(), target.cut.child_token());
+    let failed = cut.clone().drop_guard();
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let (stream, own) = open(dns, target.address, tls.clone(), cut, faults.clone()).await?;
+    let names = stream.peer_names();
+    // Without the scope of an IPv6 address, which a URI cannot have.
+    let remote = SocketAddr::new(stream.get_ref().remote().ip(), stream.get_ref().remote().port());
+    let origin = Uri::try_from(format!("{scheme}://{remote}")).map_err(io::Error::other)?;
+    let (inspect, head) = first_bytes();
+    let handshake = http2::client(target.has_keepalive).handshake(TokioIo::new(InspectReader::new(stream, inspect)));
+    let no_answer = || faults.last().map_or(CallError::NoAnswer, CallError::Untrusted);
+    let (sender, connection) = handshake.await.map_err(|_| no_answer())?;
+    let connection = tokio::spawn(connection);
+    let client = match head.await {
+        Ok(head) if head == legacy::ANSWER_TO_HTTP2 => {
+            let (stream, _) = open(dns, target.address, tls, target.cut.clone(), Faults::default()).await?;
+            // The names are those of this second connection.
+            let names = stream.peer_names();
+            return Ok(Dialled { client: Client::Legacy(legacy::Client::new(stream)), names, own });
+        }
+        // Refusals begin with empty settings.
+        Ok([0, 0, 1..=255, SETTINGS, ..]) => PeerServiceClient::with_origin(Sender(sender), origin),
+        head => {
+            tracing::debug!(address = target.address, ?head, "the other end is no peer");
+            // By its end, the connection has noted the reason of a refusal.
+            drop(connection.await);
+            return Err(no_answer());
+        }
+    };
+    failed.disarm();
+    Ok(Dialled { client: Client::Grpc(client.max_decoding_message_size(MAX_MESSAGE)), names, own })
+}
+
+/// Opens a connection up to the end of the TLS handshake. Also returns the address of this end.
+async fn open(
+    dns: &Dns,
+    address: &str,
+    tls: Option<Arc<ClientConfig>>,
+    cut: CancellationToken,
+    faults: Faults,
+) -> Result<(Stream<Socket>, IpAddr), CallError> {
+    let tcp = dns.connect(address).await?;
+    let own = tcp.local_addr()?.ip();
+    let socket = Socket::dialled(tcp, cut)?;
+    socket.limit_unsent(http2::UNSENT);
+    let stream = match tls {
+        None => Stream::plain(socket, faults),
+        // The name is not checked: which node answers is not known yet.
+        Some(tls) => match TlsConnector::from(tls).connect(ServerName::from(socket.remote().ip()), socket).await {
+            Ok(secured) => Stream::tls(secured, faults),
+            Err(error) => return Err(Fault::of_io(&error).map_or_else(|| error.into(), CallError::Untrusted)),
+        },
+    };
+    Ok((stream, own))
+}
+
+/// Returns a function that takes all bytes of a connection, and a receiver of the first ones.
+fn first_bytes() -> (impl FnMut(&[u8]) + Send, oneshot::Receiver<[u8; HEAD]>) {
+    let (sender, receiver) = oneshot::channel();
+    let (mut sender, mut head) = (Some(sender), Vec::new());
+    let inspect = move |bytes: &[u8]| {
+        head.extend(bytes.iter().take(HEAD - head.len()));
+        if let Some((head, sender)) = head.first_chunk().and_then(|head| Some((*head, sender.take()?))) {
+            // The caller may have given up.
+            let _ = sender.send(head);
+        }
+    };
+    (inspect, receiver)
+}

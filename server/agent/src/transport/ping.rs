@@ -1,0 +1,51 @@
+//! An HTTP/2 ping on demand, to learn within seconds whether one client still runs.
+//!
+//! The kernel of a frozen client acknowledges data, so only a ping tells. hyper pings all connections at one interval, and a short
+//! one would cost too much with thousands of idle clients. So the connection writes this ping itself, and h2 ignores the answer.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering::SeqCst},
+    task::Waker,
+};
+
+use futures_util::task::AtomicWaker;
+use tokio::sync::Notify;
+
+/// A PING frame, with eight bytes that h2 does not use for its own.
+pub(super) const FRAME: &[u8] = b"\0\0\x08\x06\0\0\0\0\0quorate?";
+
+/// The pings of one connection.
+#[derive(Debug, Default)]
+pub struct Pinger {
+    is_http2: AtomicBool,
+    is_due: AtomicBool,
+    connection: AtomicWaker,
+    received: Notify,
+}
+
+impl Pinger {
+    /// Sends a ping, and waits until any bytes arrive. Returns at once for HTTP/1, which has no pings.
+    pub async fn ping(&self) {
+        if self.is_http2.load(SeqCst) {
+            let received = self.received.notified();
+            self.is_due.store(true, SeqCst);
+            self.connection.wake();
+            received.await;
+        }
+    }
+
+    /// Takes the first bytes of the connection.
+    pub(super) fn on_first_bytes(&self, bytes: &[u8]) {
+        self.is_http2.store(bytes.starts_with(b"PRI"), SeqCst);
+    }
+
+    pub(super) fn on_bytes(&self) {
+        self.received.notify_waiters();
+    }
+
+    /// Returns whether a ping is to be sent now, and has `waker` woken for the next one.
+    pub(super) fn take_due(&self, waker: &Waker) -> bool {
+        self.connection.register(waker);
+        self.is_due.swap(false, SeqCst)
+    }
+}

@@ -1,0 +1,106 @@
+//! The frames that wait for one channel. They leave in batches, and heartbeats leave first.
+
+use std::sync::Arc;
+
+use futures_util::{FutureExt, StreamExt, stream::BoxStream};
+use prost::Message;
+use quorate_core::wire::Frame;
+use quorate_proto::peer::v1 as pb;
+use tokio::sync::{
+    mpsc::{self, error::TrySendError},
+    oneshot,
+};
+
+use super::shared::Traffic;
+use crate::wire;
+
+/// A batch ends with the frame that takes it beyond so many bytes.
+const BATCH: usize = 64 * 1024;
+/// Most frames of each priority that wait.
+const CAPACITY: usize = 4096;
+
+/// The frames of one direction of a channel, in batches. An error is the last item: it says why a frame could not be read.
+pub(super) type Batches = BoxStream<'static, Result<Vec<pb::Frame>, String>>;
+
+/// The end of the queue that takes frames. When it is dropped, the batches end after the frames that wait.
+#[derive(Debug)]
+pub(super) struct Queue {
+    urgent: mpsc::Sender<Frame>,
+    ordinary: mpsc::Sender<Frame>,
+}
+
+/// Lets the reader of a channel tell the other end why the channel ends.
+#[derive(Debug)]
+pub(super) struct LastMessage {
+    frames: mpsc::WeakSender<Frame>,
+    error: oneshot::Sender<String>,
+}
+
+/// The queue has no room for another frame.
+#[derive(Debug)]
+pub(super) struct Full;
+
+impl Queue {
+    /// Returns an empty queue, and the stream of its batches.
+    pub(super) fn new(traffic: Arc<Traffic>) -> (Self, LastMessage, Batches) {
+        let ((urgent, mut first), (ordinary, mut second)) = (mpsc::channel(CAPACITY), mpsc::channel(CAPACITY));
+        let (error, failure) = oneshot::channel();
+        let batches = async_stream::stream! {
+            let mut failure = failure.fuse();
+            loop {
+                let mut next = tokio::select! {
+                    biased;
+                    Ok(error) = &mut failure => {
+                        yield Err(error);
+                        return;
+                    }
+                    Some(frame) = first.recv() => Some(frame),
+                    frame = second.recv() => frame.or_else(|| first.try_recv().ok()),
+                };
+                let (mut batch, mut bytes) = (Vec::new(), 0);
+                while let Some(frame) = next {
+                    traffic.sent();
+                    let frame = wire::encode(&frame);
+                    bytes += frame.encoded_len();
+                    batch.push(frame);
+                    next = (bytes < BATCH).then(|| first.try_recv().or_else(|_| second.try_recv()).ok()).flatten();
+                }
+                if batch.is_empty() {
+                    return;
+                }
+                yield Ok(batch);
+            }
+        };
+        let last = LastMessage { frames: ordinary.downgrade(), error };
+        (Self { urgent, ordinary }, last, batches.boxed())
+    }
+
+    /// Adds a frame. A channel that has ended takes any number: its reader reports the end.
+    pub(super) fn push(&self, frame: Frame) -> Result<(), Full> {
+        let queue = if is_urgent(&frame) { &self.urgent } else { &self.ordinary };
+        if let Err(TrySendError::Full(_)) = queue.try_send(frame) { Err(Full) } else { Ok(()) }
+    }
+}
+
+impl LastMessage {
+    /// Sends a frame after those that wait, if there is room.
+    pub(super) fn frame(self, frame: Frame) {
+        if let Some(frames) = self.frames.upgrade() {
+            let _ = frames.try_send(frame);
+        }
+    }
+
+    /// Sends an error instead of the frames that wait, if the connection still works.
+    pub(super) fn error(self, text: String) {
+        let _ = self.error.send(text);
+    }
+}
+
+/// Whether a frame overtakes data: a heartbeat, or the handshake, which must come before the first heartbeat.
+fn is_urgent(frame: &Frame) -> bool {
+    match frame {
+        Frame::Hello(_) | Frame::Welcome(_) | Frame::Beat(_) => true,
+        Frame::Relay { frame, .. } => is_urgent(frame),
+        _ => false,
+    }
+}

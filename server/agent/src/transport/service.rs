@@ -1,0 +1,102 @@
+//! `PeerService` for the caller on one connection.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use futures_util::{StreamExt, stream::BoxStream};
+use quorate_core::types::{ConnId, Network};
+use quorate_proto::peer::v1::{
+    AdmitRequest, AdmitResponse, ChannelRequest, ChannelResponse, EndHolderRequest, EndHolderResponse, TunnelRequest,
+    TunnelResponse, peer_service_server::PeerService,
+};
+use quorate_tls::Fault;
+use tokio_util::sync::CancellationToken;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::{
+    admission, ended,
+    line::{FarEnd, Open, batches},
+    queue::{Batches, Queue},
+    shared::{Control, Line, Shared, What},
+    socket::SocketInfo,
+    tunnel,
+};
+
+/// The service on one connection. Only a channel or a tunnel ends the probation of the connection.
+#[derive(Debug)]
+pub(super) struct Service {
+    pub(super) shared: Arc<Shared>,
+    pub(super) network: Network,
+    pub(super) info: SocketInfo,
+}
+
+impl Service {
+    /// Refuses a caller that speaks TLS without a certificate. The handshake lets it pass, but only so that it can join.
+    pub(super) fn require_certificate(&self) -> Result<(), Status> {
+        if self.info.is_tls && self.info.names.is_none() {
+            self.shared.refusals.turned_away(self.info.remote.ip(), &Fault::NoCertificate);
+            return Err(Status::unauthenticated("a caller without a certificate can only join"));
+        }
+        Ok(())
+    }
+
+    /// Starts a channel that a peer opened. Returns the frames for that peer.
+    pub(super) fn accept_channel(&self, inbound: Batches) -> Batches {
+        let (shared, network, info) = (Arc::clone(&self.shared), self.network.clone(), self.info.clone());
+        let (queue, last, outbound) = Queue::new(Arc::clone(&shared.traffic));
+        let control = Control { closing: CancellationToken::new(), cut: info.cut };
+        let far = FarEnd { remote: info.remote.ip().to_string(), names: info.names, admission: Some(info.admission) };
+        let line = Line { queue, control: control.clone() };
+        // Numbers of accepted connections are odd.
+        let conn = ConnId(shared.accepted.fetch_add(2, Ordering::Relaxed));
+        self.shared.tasks.spawn(async move {
+            if shared.tell(conn, What::Accepted { network, remote: info.remote.to_string(), line }).await.is_ok() {
+                shared.carry(Open { conn, inbound, last, control, far }).await;
+            }
+        });
+        outbound
+    }
+}
+
+#[tonic::async_trait]
+impl PeerService for Service {
+    type ChannelStream = BoxStream<'static, Result<ChannelResponse, Status>>;
+    type TunnelStream = BoxStream<'static, Result<TunnelResponse, Status>>;
+
+    async fn channel(
+        &self,
+        request: Request<Streaming<ChannelRequest>>,
+    ) -> Result<Response<Self::ChannelStream>, Status> {
+        self.require_certificate()?;
+        let inbound = request.into_inner().map(|request| match request? {
+            ChannelRequest { frames, error } if error.is_empty() => Ok(frames),
+            ChannelRequest { error, .. } => Err(Status::invalid_argument(error)),
+        });
+        let outbound = self.accept_channel(batches(inbound));
+        let responses = outbound.map(|batch| Ok(ChannelResponse { frames: batch.map_err(Status::invalid_argument)? }));
+        Ok(Response::new(responses.boxed()))
+    }
+
+    async fn end_holder(&self, request: Request<EndHolderRequest>) -> Result<Response<EndHolderResponse>, Status> {
+        self.require_certificate()?;
+        ended::end_holder(&self.shared.ended, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn admit(&self, request: Request<AdmitRequest>) -> Result<Response<AdmitResponse>, Status> {
+        let answer = admission::answer(&self.shared.admission, &request.into_inner().request, &self.info).await?;
+        Ok(Response::new(AdmitResponse { answer }))
+    }
+
+    async fn tunnel(&self, request: Request<Streaming<TunnelRequest>>) -> Result<Response<Self::TunnelStream>, Status> {
+        self.require_certificate()?;
+        let mut requests = request.into_inner();
+        let open = requests.message().await?.and_then(|first| first.open);
+        let open = open.ok_or_else(|| Status::invalid_argument("the first message must open the tunnel"))?;
+        let seat = tunnel::find_seat(&self.shared.tunnel, open).await?;
+        self.info.admission.admit();
+        let (stream, outbound, inbound) = tunnel::pipe(self.info.cut.clone());
+        inbound.forward(requests.map(|request| request.map(|request| request.data)));
+        // The seat may have ended meanwhile.
+        let _ = seat.send(stream);
+        Ok(Response::new(outbound.map(|data| Ok(TunnelResponse { data })).boxed()))
+    }
+}

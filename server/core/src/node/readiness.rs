@@ -1,0 +1,140 @@
+//! Whether the data of this node is current (C3), and whether the cluster can rely on the node again after its start (C5).
+
+use super::{Departure, Node};
+use crate::{
+    status::ViewState,
+    types::{Duration, Epoch, Instant, NodeName, Now},
+};
+
+/// How long a node may lack quorum or a current copy before its data counts as stale. A change of the grant takes less.
+const GRACE: Duration = Duration::from_millis(500);
+
+/// The reason why the data of a node may be out of date.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum StaleReason {
+    /// The node belongs to no formed cluster.
+    #[error("has not joined a cluster")]
+    NotJoined,
+    /// The node has no quorum.
+    #[error("has no quorum")]
+    NoQuorum,
+    /// The node lacks the present sessions, names and barriers.
+    #[error("has no current copy of the sessions and locks")]
+    Coordination,
+    /// The node votes, and has not applied the present grant, or its disk fails.
+    #[error("has no current copy of the cluster database")]
+    Database,
+}
+
+/// The reason why it is not safe yet to stop another node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum NotReady {
+    /// The node leaves.
+    #[error("the node is leaving the cluster")]
+    Leaving,
+    /// The node has had no view.
+    #[error("the node has had no view since it started")]
+    NoView,
+    /// The data of the node is stale.
+    #[error("the node {0}")]
+    Stale(StaleReason),
+    /// The grant or the voters do not include this start of the node yet.
+    #[error("the node is still joining: the cluster does not count on its vote yet")]
+    Joining,
+}
+
+/// The state of a node as health checks and clients see it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Readiness {
+    /// Why the data of the node may be out of date; none while it is current.
+    pub stale: Option<StaleReason>,
+    /// Why the node is not ready; none while it is. A node whose cluster was never formed is ready, so that the next one starts.
+    pub not_ready: Option<NotReady>,
+}
+
+impl Default for Readiness {
+    fn default() -> Self {
+        Self { stale: Some(StaleReason::NotJoined), not_ready: Some(NotReady::NoView) }
+    }
+}
+
+/// The earlier observations that readiness depends on.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Progress {
+    /// When the data was current last.
+    current_at: Option<Instant>,
+    /// Since when the data has been current under a grant of the present view.
+    settled_since: Option<Instant>,
+    /// Whether this start of the node has been ready in a formed cluster.
+    has_joined: bool,
+}
+
+impl Progress {
+    /// Takes the present lag, and returns it unless the data was current a moment ago.
+    fn stale(&mut self, now: Instant, lag: Option<StaleReason>) -> Option<StaleReason> {
+        if lag.is_none() {
+            self.current_at = Some(now);
+        }
+        lag.filter(|_| self.current_at.is_none_or(|at| now.since(at) >= GRACE))
+    }
+}
+
+impl Node {
+    /// Returns the readiness of the node. Call it after each event. `applied` is the last epoch in this node's copy of the cluster
+    /// database; none while its disk fails.
+    pub fn readiness(&mut self, now: Now, applied: Option<Epoch>) -> Readiness {
+        // A node with a new disk learns from the reports of others that there is a cluster.
+        let is_formed =
+            self.quorum.cluster().is_some() || self.integration.reports().any(|report| report.cluster.is_some());
+        let lag = if is_formed { self.lag(now, applied) } else { self.lag_without_quorum() };
+        let stale = self.progress.stale(now.at, lag);
+        if is_formed && !self.progress.has_joined {
+            self.progress.has_joined = self.has_joined(now, lag.is_none());
+        }
+        let not_ready = match stale {
+            _ if self.departure != Departure::Staying => Some(NotReady::Leaving),
+            _ if self.integration.view().1 == ViewState::Forming => Some(NotReady::NoView),
+            _ if !is_formed => None,
+            Some(reason) => Some(NotReady::Stale(reason)),
+            None => (!self.progress.has_joined).then_some(NotReady::Joining),
+        };
+        Readiness { stale, not_ready }
+    }
+
+    fn lag(&self, now: Now, applied: Option<Epoch>) -> Option<StaleReason> {
+        let Some((epoch, ..)) = self.quorum.granted(now) else {
+            return Some(if self.quorum.cluster().is_some() { StaleReason::NoQuorum } else { StaleReason::NotJoined });
+        };
+        if !self.coordination.is_served() || self.coordination.state().is_none() {
+            return Some(StaleReason::Coordination);
+        }
+        (self.quorum.votes() && applied < Some(epoch)).then_some(StaleReason::Database)
+    }
+
+    /// Nodes that expect no quorum have only their view, which is current unless they are alone in it.
+    fn lag_without_quorum(&self) -> Option<StaleReason> {
+        let has_peers = self.integration.view().0.is_some_and(|view| view.members.len() > 1);
+        (self.settings.profile.bootstrap_expect > 0 || !has_peers).then_some(StaleReason::NotJoined)
+    }
+
+    fn has_joined(&mut self, now: Now, is_current: bool) -> bool {
+        let since = (is_current && self.is_settled()).then(|| self.progress.settled_since.unwrap_or(now.at));
+        self.progress.settled_since = since;
+        let report_of = |name: &NodeName| self.integration.report(name).cloned();
+        since.is_some_and(|since| !self.quorum.awaits_vote(now, since, &report_of))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, GRACE, Instant, Progress, StaleReason::NoQuorum};
+
+    #[test]
+    fn c3_data_is_stale_from_the_start_and_again_after_the_grace() {
+        let (mut progress, start) = (Progress::default(), Instant::ZERO);
+        assert_eq!(progress.stale(start, Some(NoQuorum)), Some(NoQuorum));
+        assert_eq!(progress.stale(start, None), None);
+        assert_eq!(progress.stale(start + (GRACE - Duration::from_millis(1)), Some(NoQuorum)), None);
+        assert_eq!(progress.stale(start + GRACE, Some(NoQuorum)), Some(NoQuorum));
+    }
+}

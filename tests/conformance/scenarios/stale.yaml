@@ -1,0 +1,40 @@
+about: Reads, watches and waiting calls leave an agent that is cut off; with nowhere to go they stay, and say so
+has_cables: true
+steps:
+  - {on: b, do: connect, client: c, endpoints: [2]}
+  - {on: b, do: put, client: c, path: seen/a, value: "1"}
+  - {on: b, do: open_session, client: c, session: s, ttl: 60}
+  - {on: b, do: acquire, session: s, path: stale/lock, save: {old: token}}
+  - {on: a, do: connect, client: watching, endpoints: [3, 1, 2]}
+  - {on: a, do: connect, client: observing, endpoints: [3, 1, 2]}
+  - {on: a, do: connect, client: waiting, endpoints: [3, 1, 2]}
+  - {on: a, do: connect, client: reading, endpoints: [3, 1, 2]}
+  - {on: a, do: connect, client: alone, endpoints: [3]}
+  - {on: a, do: connect, client: strict, endpoints: [3], require_quorum: true}
+  - {on: a, do: value, client: strict, path: seen/a, until: true, expect: {value: "1"}}
+  - {on: a, do: watch, client: watching, watch: w, kind: values, path: seen/}
+  - {on: a, do: next, watch: w, expect: {kind: snapshot, paths: [seen/a]}}
+  - {on: a, do: watch, client: alone, watch: stays, kind: values, path: seen/}
+  - {on: a, do: next, watch: stays, expect: {kind: snapshot, paths: [seen/a]}}
+  - {on: a, do: watch, client: observing, watch: o, kind: names, path: bound/}
+  - {on: a, do: next, watch: o, expect: {kind: snapshot}}
+  - {on: a, do: open_session, client: waiting, session: s, ttl: 60}
+  - {on: a, do: acquire, session: s, path: stale/lock, begin: queued}
+  - {on: b, do: lock, client: c, path: stale/lock, until: true, expect: {waiting: 1}}
+  - {on: a, do: next, watch: w, timeout: 50, begin: moved}
+  - {on: a, do: next, watch: o, timeout: 50, begin: observed}
+  - {on: a, do: next, watch: stays, timeout: 120, begin: stayed}
+  - {cut_off: 3}
+  - {on: b, do: put, client: c, path: seen/b, value: "2", until: true}
+  - {on: b, do: bind, session: s, path: bound/b, value: "2", until: true}
+  - {end: moved, expect: {kind: put, path: seen/b}}
+  - {end: observed, expect: {kind: bound, path: bound/b}}
+  - {on: a, do: stale, watch: w, expect: {stale: false}}
+  - {on: a, do: stale, watch: stays, until: true, expect: {stale: true}}
+  - {on: a, do: name, client: reading, path: bound/b, until: true, expect: {bindings: [{value: "2"}]}}
+  - {on: a, do: names, client: alone, prefix: bound/, expect: {count: 0}}
+  - {on: a, do: names, client: strict, prefix: bound/, fails: {kind: unavailable}}
+  - {on: b, do: release, session: s, path: stale/lock}
+  - {end: queued, expect: {token: {above: $old}}}
+  - {reconnect: 3}
+  - {end: stayed, expect: {kind: put, path: seen/b}}

@@ -1,0 +1,102 @@
+//! Silence on a stream, as generated stubs meet it: the agent is never silent, and a silent client loses its lock.
+
+use std::time::Duration;
+
+use quorate::v1::{
+    AwaitBarrierRequest, BarrierPlan, EnterBarrierRequest, HoldLockRequest, HoldLockResponse, LockClaim,
+    OpenSessionRequest, await_barrier_response, barrier_plan::Parties, barrier_service_client::BarrierServiceClient,
+    hold_lock_response::Message, lock_service_client::LockServiceClient, session_service_client::SessionServiceClient,
+};
+use quorate_tests::{Agent, Cluster, LIMIT, Plan, services::PATIENT};
+use tokio::{
+    io::copy_bidirectional,
+    net::{TcpListener, TcpStream},
+    sync::oneshot,
+    time::timeout,
+};
+use tonic::{Streaming, transport::Channel};
+
+async fn cluster() -> Cluster {
+    let cluster = Plan::new(1).quorate().flags(&PATIENT).start();
+    cluster.quorum_all().await;
+    cluster
+}
+
+async fn session(agent: &Agent) -> String {
+    let request = OpenSessionRequest { ttl: Duration::from_secs(600).try_into().ok(), ..<_>::default() };
+    SessionServiceClient::new(agent.channel()).open_session(request).await.unwrap().into_inner().session
+}
+
+async fn hold(channel: Channel, request: HoldLockRequest) -> Streaming<HoldLockResponse> {
+    let claim = Some(LockClaim { path: "job".into(), ..LockClaim::default() });
+    LockServiceClient::new(channel).hold_lock(HoldLockRequest { claim, ..request }).await.unwrap().into_inner()
+}
+
+async fn next<T>(stream: &mut Streaming<T>) -> T {
+    timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap().expect("the stream goes on")
+}
+
+#[tokio::test]
+async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
+    let cluster = cluster().await;
+    let n1 = cluster.agent("n1");
+    // The connection stays open when the relay stops, as that of a frozen client does.
+    let (relay, api, (freeze, frozen)) =
+        (TcpListener::bind("127.0.0.1:0").await.unwrap(), n1.api().to_owned(), oneshot::channel::<()>());
+    let channel = Channel::from_shared(format!("http://{}", relay.local_addr().unwrap())).unwrap().connect_lazy();
+    tokio::spawn(async move {
+        let (mut client, mut agent) = (relay.accept().await.unwrap().0, TcpStream::connect(api).await.unwrap());
+        tokio::select! {
+            _ = copy_bidirectional(&mut client, &mut agent) => {}
+            _ = frozen => std::future::pending().await,
+        }
+    });
+    let mut first =
+        hold(channel, HoldLockRequest { ttl: Duration::from_secs(3).try_into().ok(), ..<_>::default() }).await;
+    while !matches!(next(&mut first).await.message, Some(Message::Held(_))) {}
+    let mut second = hold(n1.channel(), HoldLockRequest::default()).await;
+    // The second message comes after more than the TTL: a client that answers keeps its lock.
+    for _ in 0..2 {
+        assert!(matches!(next(&mut second).await.message, Some(Message::Queued(_))));
+    }
+
+    freeze.send(()).unwrap();
+    // The agent closes a connection without answers only after 40 s.
+    for _ in 0..4 {
+        if matches!(next(&mut second).await.message, Some(Message::Held(_))) {
+            return;
+        }
+    }
+    panic!("the silent client still has the lock");
+}
+
+#[tokio::test]
+async fn a_lock_of_a_session_is_confirmed_again_and_again() {
+    let cluster = cluster().await;
+    let n1 = cluster.agent("n1");
+    let mut held = hold(n1.channel(), HoldLockRequest { session: session(n1).await, ..<_>::default() }).await;
+    while !matches!(next(&mut held).await.message, Some(Message::Held(_))) {}
+    assert!(matches!(next(&mut held).await.message, Some(Message::Extended(_))));
+}
+
+#[tokio::test]
+async fn await_barrier_sends_bookmarks_until_all_have_arrived() {
+    use await_barrier_response::Message::{Bookmark, Passed};
+    let cluster = cluster().await;
+    let n1 = cluster.agent("n1");
+    let arrive = async |session| {
+        let plan = Some(BarrierPlan { parties: Some(Parties::Count(2)), ..<_>::default() });
+        let enter = Some(EnterBarrierRequest { session, path: "gate".into(), plan, ..<_>::default() });
+        let request = AwaitBarrierRequest { enter, require_quorum: false };
+        BarrierServiceClient::new(n1.channel()).await_barrier(request).await.unwrap().into_inner()
+    };
+    let mut first = arrive(String::new()).await;
+    for _ in 0..2 {
+        assert!(matches!(next(&mut first).await.message, Some(Bookmark(_))));
+    }
+    let second = arrive(session(n1).await).await;
+    for mut stream in [first, second] {
+        while !matches!(next(&mut stream).await.message, Some(Passed(_))) {}
+        assert_eq!(stream.message().await.unwrap(), None);
+    }
+}

@@ -1,0 +1,75 @@
+//! Addresses as containers have them: host names that only one DNS server knows, and addresses that change hands.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use hickory_resolver::proto::{
+    op::Message,
+    rr::{RData, Record, RecordType, rdata::A},
+};
+use quorate_tests::{
+    Plan,
+    links::{every_pair, has_trusted},
+    services::PATIENT,
+    wait_until,
+};
+use tokio::net::UdpSocket;
+
+/// Starts a DNS server that gives every name the address of this machine.
+async fn dns_server() -> SocketAddr {
+    let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let address = socket.local_addr().unwrap();
+    tokio::spawn(async move {
+        let mut buffer = [0; 4096];
+        loop {
+            let (length, from) = socket.recv_from(&mut buffer).await.unwrap();
+            let request = Message::from_vec(&buffer[..length]).unwrap();
+            let (query, mut response) =
+                (request.queries[0].clone(), Message::response(request.metadata.id, request.metadata.op_code));
+            if query.query_type() == RecordType::A {
+                response.add_answer(Record::from_rdata(query.name().clone(), 5, RData::A(A(Ipv4Addr::LOCALHOST))));
+            }
+            response.add_query(query);
+            socket.send_to(&response.to_vec().unwrap(), from).await.unwrap();
+        }
+    });
+    address
+}
+
+#[tokio::test]
+async fn advertised_names_are_looked_up_at_the_configured_dns_server() {
+    let mut plan = Plan::new(3).quorate().flags(&PATIENT).flags(&["--dns-server", &dns_server().await.to_string()]);
+    let named = |address: &str| address.replace("127.0.0.1", "pod.svc.test");
+    let seed = named(&plan.specs()[0].peers[0].1);
+    for spec in plan.specs() {
+        spec.flags.push(format!("--peer-advertise={}", named(&spec.peers[0].1)));
+        spec.seeds = vec![seed.clone()];
+    }
+    let mut cluster = plan.form().await;
+    every_pair(&cluster, "a direct channel", &["n1", "n2", "n3"], |link| has_trusted(link, 1)).await;
+    cluster.quorum_all().await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agree(&["n2", "n3"]).await;
+    cluster.quorum_of(&["n2", "n3"]).await;
+}
+
+#[tokio::test]
+async fn a_stranger_at_the_address_of_a_lost_member_joins_only_when_it_asks() {
+    let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+    plan.specs().iter_mut().for_each(|spec| spec.seeds.truncate(2));
+    let mut cluster = plan.form().await;
+    cluster.quorum_all().await;
+    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agree(&["n1", "n2"]).await;
+
+    let lost = cluster.agent("n3").spec().peers.clone();
+    let mut stranger = cluster.add("b1", |spec| (spec.peers, spec.seeds) = (lost, Vec::new()));
+    for name in ["n1", "n2"] {
+        cluster.agent(name).logged(&["WARN", "the address of a lost member", "b1"]).await;
+    }
+    cluster.agree(&["n1", "n2"]).await;
+
+    stranger.kill_dash_nine();
+    stranger.seek(&cluster.agent("n1").spec().peers[0].1);
+    stranger.restart();
+    wait_until("b1 to join", async || stranger.view().await.is_ok_and(|it| it.view.unwrap().members.len() == 3)).await;
+}

@@ -1,0 +1,50 @@
+//! Ready means ready (C5): a rolling restart that waits for the readiness checks loses no lock and no quorum.
+
+use quorate_tests::{Agent, Cluster, Lab, Plan, Probe, wait_until};
+
+use super::QUICK;
+
+/// Restarts all agents in turn, each as soon as `is_ready` says so of the one before, while a command runs under a lock.
+async fn roll(is_network_late: bool, is_ready: impl AsyncFn(&Agent) -> bool) {
+    let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start();
+    cluster.quorum_all().await;
+    let mut command = cluster.cli(&["n1", "n2", "n3"]).start(&["lock", "job", "--ttl=20s", "--", "sleep", "1000"]);
+    wait_until("the lock to be held", async || holders(&cluster).await.contains("exclusive")).await;
+    let before = holders(&cluster).await;
+
+    for node in [3, 2, 1, 3, 2, 1] {
+        let name = format!("n{node}");
+        let probe = Probe::start(&cluster);
+        cluster.agent(&name).sigterm();
+        cluster.agent_mut(&name).exit().await;
+        if is_network_late {
+            cluster.lab().cut_off(node);
+        }
+        cluster.agent_mut(&name).restart();
+        if is_network_late {
+            cluster.agree(&[&name]).await;
+            assert!(!is_ready(cluster.agent(&name)).await, "{name} is ready while it is alone");
+            cluster.lab().reconnect(node);
+        }
+        wait_until(format!("{name} to be ready"), async || is_ready(cluster.agent(&name)).await).await;
+        assert!(cluster.quorum(&name).await.granted, "{name} is ready without quorum");
+        probe.without_a_gap(&cluster.others(&name));
+    }
+    assert_eq!(command.try_wait().unwrap(), None, "the command has ended");
+    assert_eq!(holders(&cluster).await, before);
+}
+
+/// The holders of the lock, with their sessions and tokens.
+async fn holders(cluster: &Cluster) -> String {
+    cluster.cli(&["n1", "n2", "n3"]).json(&["lock", "job", "--show"]).await["holders"].to_string()
+}
+
+#[tokio::test]
+async fn c5_a_rolling_restart_paced_by_readyz_keeps_locks_and_quorum() {
+    roll(false, Agent::is_ready).await;
+}
+
+#[tokio::test]
+async fn c5_a_rolling_restart_paced_by_grpc_health_survives_a_late_network() {
+    roll(true, async |agent| agent.serves("").await || agent.is_ready().await).await;
+}

@@ -1,0 +1,122 @@
+//! No silent staleness (C3), for generated stubs and the CLI. The conformance scenarios cover the SDKs.
+
+use std::fmt::Debug;
+
+use futures_util::{Stream, StreamExt};
+use quorate::v1::{
+    self, barrier_service_client::BarrierServiceClient, election_service_client::ElectionServiceClient,
+    event_service_client::EventServiceClient, membership_service_client::MembershipServiceClient,
+    name_service_client::NameServiceClient, value_service_client::ValueServiceClient,
+};
+use quorate_tests::{Cluster, LIMIT, Lab, Plan, services::PATIENT, wait_until};
+use tokio::time::timeout;
+use tonic::{Code, Request, Status};
+use tonic_types::StatusExt;
+
+use super::QUICK;
+
+const VALUES: &str = "quorate.v1.ValueService";
+
+fn assert_stale<T: Debug>(result: Result<T, Status>) {
+    let status = result.unwrap_err();
+    assert_eq!((status.code(), &*status.get_details_error_info().unwrap().reason), (Code::Unavailable, "STALE"));
+}
+
+/// Returns the first item that is an error, or that is wanted.
+async fn first<T>(
+    stream: impl Stream<Item = Result<T, Status>> + Unpin,
+    is_wanted: impl Fn(&T) -> bool,
+) -> Result<T, Status> {
+    let mut found = stream.filter(|item| std::future::ready(item.as_ref().map_or(true, &is_wanted)));
+    timeout(LIMIT, found.next()).await.expect("a message in time").expect("the stream goes on")
+}
+
+fn by_metadata<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert("quorate-require-quorum", "true".parse().unwrap());
+    request
+}
+
+async fn three() -> Cluster {
+    let cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start();
+    for agent in cluster.agents() {
+        wait_until("readiness", async || agent.is_ready().await).await;
+    }
+    cluster.quorum_all().await;
+    cluster.cli(&["n1"]).stdout(&["value", "put", "config/mode", "old"]).await;
+    cluster
+}
+
+#[tokio::test]
+async fn c3_an_agent_that_is_cut_off_says_so_in_streams_responses_and_health() {
+    let cluster = three().await;
+    let (n3, path, require_quorum) = (cluster.agent("n3"), || "config".to_owned(), true);
+    wait_until("n3 to serve values", async || n3.serves(VALUES).await).await;
+    let (mut values, mut names) = (ValueServiceClient::new(n3.channel()), NameServiceClient::new(n3.channel()));
+    let mut members = MembershipServiceClient::new(n3.channel());
+    let tolerant = values.watch_values(v1::WatchValuesRequest::default()).await.unwrap().into_inner();
+    let of_values = values.watch_values(v1::WatchValuesRequest { require_quorum, ..<_>::default() }).await.unwrap();
+    let of_names = names.watch_names(by_metadata(v1::WatchNamesRequest::default())).await.unwrap();
+    let observe = v1::ObserveLeaderRequest { path: path(), require_quorum, ..<_>::default() };
+    let of_leader = ElectionServiceClient::new(n3.channel()).observe_leader(observe).await.unwrap();
+    let watch = v1::WatchBarrierRequest { path: path(), require_quorum };
+    let of_barrier = BarrierServiceClient::new(n3.channel()).watch_barrier(watch).await.unwrap();
+    let watch = v1::WatchEventsRequest { require_quorum, ..<_>::default() };
+    let of_events = EventServiceClient::new(n3.channel()).watch_events(watch).await.unwrap();
+    let of_members = members.watch_membership(by_metadata(v1::WatchMembershipRequest::default())).await.unwrap();
+
+    cluster.lab().cut_off(3);
+    assert_stale(first(of_values.into_inner(), |_| false).await);
+    assert_stale(first(of_names.into_inner(), |_| false).await);
+    assert_stale(first(of_leader.into_inner(), |_| false).await);
+    assert_stale(first(of_barrier.into_inner(), |_| false).await);
+    assert_stale(first(of_events.into_inner(), |_| false).await);
+    first(tolerant, |message| message.header.as_ref().unwrap().stale).await.unwrap();
+    // This stream reports the partition itself.
+    first(of_members.into_inner(), |message| message.header.as_ref().unwrap().stale).await.unwrap();
+    assert_stale(names.list_names(v1::ListNamesRequest { require_quorum, ..<_>::default() }).await);
+    assert_stale(members.get_view(by_metadata(v1::GetViewRequest {})).await);
+    assert!(members.get_view(v1::GetViewRequest {}).await.unwrap().into_inner().header.unwrap().stale);
+    wait_until("NOT_SERVING", async || !n3.serves("").await && !n3.serves(VALUES).await).await;
+    assert!(!n3.is_ready().await && n3.serves("quorate.v1.MembershipService").await);
+
+    cluster.lab().reconnect(3);
+    wait_until("SERVING", async || n3.serves("").await && n3.serves(VALUES).await).await;
+    assert!(!members.get_view(by_metadata(v1::GetViewRequest {})).await.unwrap().into_inner().header.unwrap().stale);
+}
+
+#[tokio::test]
+async fn c3_the_cli_leaves_an_agent_that_is_cut_off_or_warns() {
+    let cluster = three().await;
+    let cli = cluster.cli(&["n3", "n1", "n2"]);
+    let mut watch = cli.follow(&["value", "watch", "config/"]);
+    while !watch.next().await.to_string().contains("old") {}
+    cluster.lab().cut_off(3);
+    cluster.minority("n3").await;
+    cluster.quorum_of(&["n1", "n2"]).await;
+    cluster.cli(&["n1"]).stdout(&["value", "put", "config/mode", "new"]).await;
+    while !watch.next().await.to_string().contains("new") {}
+
+    let (moved, alone) = (cli.run(&["members"]).await, cluster.cli(&["n3"]).run(&["members"]).await);
+    assert!(moved.code == 0 && moved.stdout.contains("n2") && moved.stderr.is_empty(), "{moved:?}");
+    assert!(alone.code == 0 && alone.stderr.contains("out of date"), "{alone:?}");
+}
+
+#[tokio::test]
+async fn c3_an_agent_with_a_new_disk_ends_no_call_that_another_could_answer() {
+    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
+    cluster.quorum_all().await;
+    cluster.cli(&["n1"]).stdout(&["value", "put", "config/mode", "fast"]).await;
+    cluster.agent_mut("n3").restart_alone_with_new_disk().await;
+    cluster.agree(&["n1", "n2"]).await;
+    cluster.quorum_of(&["n1", "n2"]).await;
+
+    let cli = cluster.cli(&["n3", "n1", "n2"]);
+    assert_eq!(cli.stdout(&["value", "get", "config/mode"]).await.trim(), "fast");
+    cli.stdout(&["value", "put", "config/mode", "slow"]).await;
+    cli.stdout(&["once", "job", "--every=1h", "--", "true"]).await;
+    cli.stdout(&["lock", "job", "--", "true"]).await;
+    assert!(cli.stdout(&["voters"]).await.contains("n2"));
+    let mut watch = cli.follow(&["value", "watch", "config/"]);
+    while !watch.next().await.to_string().contains("slow") {}
+}

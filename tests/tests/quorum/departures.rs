@@ -1,0 +1,101 @@
+//! The cluster guards its quorum (Q7) against callers who have only stubs, and who call at the same time.
+
+use std::fs;
+
+use futures_util::future::join_all;
+use quorate::v1::{
+    EvictNodeRequest, GetAgentRequest, LeaveRequest, RestartAgentRequest, admin_service_client::AdminServiceClient,
+    membership_service_client::MembershipServiceClient,
+};
+use quorate_tests::{Agent, Cluster, Plan, Probe, services::PATIENT, wait_until};
+use tonic::Status;
+use tonic_types::StatusExt;
+
+async fn ready(size: usize) -> Cluster {
+    let cluster = Plan::new(size).quorate().flags(&PATIENT).start();
+    cluster.quorum_all().await;
+    cluster.so_many_voters("n1", size).await;
+    for agent in cluster.agents() {
+        wait_until("readiness", async || agent.is_ready().await).await;
+    }
+    cluster
+}
+
+/// Returns whether a departure was allowed. The only other outcome is the refusal that names quorum.
+fn is_allowed<T>(outcome: Result<T, Status>) -> bool {
+    let Err(status) = outcome else { return true };
+    let info = status.get_details_error_info().unwrap_or_else(|| panic!("{status:?}"));
+    assert_eq!(
+        (&*info.reason, info.metadata.get("state")),
+        ("CLUSTER_STATE", Some(&"ends_quorum".into())),
+        "{status:?}"
+    );
+    false
+}
+
+async fn leave(agent: &Agent, end_quorum: bool) -> bool {
+    is_allowed(MembershipServiceClient::new(agent.channel()).leave(LeaveRequest { end_quorum }).await)
+}
+
+async fn evict(agent: &Agent, name: &str) -> bool {
+    let request = EvictNodeRequest { node_name: name.into(), ..EvictNodeRequest::default() };
+    is_allowed(MembershipServiceClient::new(agent.channel()).evict_node(request).await)
+}
+
+async fn restart(agent: &Agent) -> bool {
+    let mut admin = AdminServiceClient::new(agent.channel());
+    let boot_id = admin.get_agent(GetAgentRequest {}).await.unwrap().into_inner().agent.unwrap().boot_id;
+    is_allowed(
+        admin.restart_agent(RestartAgentRequest { node_name: agent.name().into(), boot_id, end_quorum: false }).await,
+    )
+}
+
+#[tokio::test]
+async fn q7_three_of_five_that_leave_at_once_do_not_end_quorum() {
+    let cluster = ready(5).await;
+    let probe = Probe::start(&cluster);
+    let left = join_all(["n1", "n2", "n3"].map(|name| leave(cluster.agent(name), false))).await;
+    assert!(left.iter().filter(|has_left| **has_left).count() >= 2, "{left:?}");
+    cluster.quorum_of(&["n4", "n5"]).await;
+    probe.without_a_gap(&["n4", "n5"]);
+}
+
+#[tokio::test]
+async fn q7_of_two_leaves_that_end_quorum_together_one_is_refused() {
+    let cluster = ready(3).await;
+    let left = join_all(["n2", "n3"].map(|name| leave(cluster.agent(name), false))).await;
+    assert_eq!(left.iter().filter(|has_left| **has_left).count(), 1, "{left:?}");
+    let stays = if left[0] { "n3" } else { "n2" };
+    cluster.quorum_of(&["n1", stays]).await;
+    assert!(!restart(cluster.agent(stays)).await && !evict(cluster.agent("n1"), stays).await);
+    assert!(leave(cluster.agent(stays), true).await);
+    cluster.minority("n1").await;
+}
+
+#[tokio::test]
+async fn q7_an_eviction_and_a_leave_at_once_do_not_end_quorum() {
+    let cluster = ready(3).await;
+    let (is_evicted, has_left) = tokio::join!(evict(cluster.agent("n1"), "n2"), leave(cluster.agent("n3"), false));
+    let remaining = [("n1", false), ("n2", is_evicted), ("n3", has_left)];
+    let remaining: Vec<_> = remaining.iter().filter(|(_, is_gone)| !is_gone).map(|(name, _)| *name).collect();
+    assert!(remaining.len() < 3);
+    cluster.agree(&remaining).await;
+    cluster.quorum_of(&remaining).await;
+}
+
+/// Signals are not guarded. The disks of two voters are gone, so only force brings quorum back.
+#[tokio::test]
+async fn the_way_out_is_named_after_a_scale_to_one_and_back() {
+    let mut cluster = ready(3).await;
+    for name in ["n3", "n2"] {
+        cluster.agent_mut(name).kill_dash_nine();
+        fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
+    }
+    ["n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.agree_all().await;
+    for name in ["n1", "n2"] {
+        let cli = cluster.cli(&[name]);
+        wait_until("the advice", async || cli.run(&["quorum"]).await.stdout.contains("force-new-cluster")).await;
+        assert!(!cluster.agent(name).is_ready().await);
+    }
+}
