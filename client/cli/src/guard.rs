@@ -6,7 +6,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::io;
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt};
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
@@ -91,8 +91,9 @@ impl Guard {
                     return Ok(exit_code(ended?));
                 }
                 _ = kill.recv() => {
+                    // That also waits for the command, whose status is then gone.
                     kill_all();
-                    return Ok(exit_code(child.wait().await?));
+                    return Ok(exit_code(ExitStatusExt::from_raw(Signal::KILL.as_raw())));
                 }
                 // The terminal has sent it to both.
                 signal = signals.next() => if let Some(pid) = pid.filter(|_| self.grouped || signal != Signal::INT) {

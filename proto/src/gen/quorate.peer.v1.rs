@@ -3008,6 +3008,9 @@ pub struct Beat {
     /// heartbeat never arrives, so the channel never comes up. Empty in all other heartbeats.
     #[prost(bytes = "vec", tag = "11")]
     pub padding: ::prost::alloc::vec::Vec<u8>,
+    /// Index of the last entry of the cluster database's log that the sender has applied; 0 if unknown.
+    #[prost(uint64, tag = "12")]
+    pub applied_index: u64,
 }
 impl ::prost::Name for Beat {
     const NAME: &'static str = "Beat";

@@ -938,6 +938,10 @@ pub struct ProgramRequest {
     /// The member restarts if it has this boot id, and its installed program can start. Empty for a question.
     #[prost(string, tag = "2")]
     pub restart_boot_id: ::prost::alloc::string::String,
+    /// Asks only whether the member can vote. The answer is an empty `program` if it can, otherwise `no_quorum`. Agents before
+    /// 0.4.0 answer with their program.
+    #[prost(bool, tag = "3")]
+    pub only_vote: bool,
 }
 impl ::prost::Name for ProgramRequest {
     const NAME: &'static str = "ProgramRequest";

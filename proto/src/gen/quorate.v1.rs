@@ -2708,7 +2708,8 @@ pub mod membership_service_client {
         ///
         /// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
         /// guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
-        /// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
+        /// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum"; STALE without
+        /// `end_quorum` at an agent that has no quorum, since it cannot judge the other side of a partition.
         pub async fn evict_node(
             &mut self,
             request: impl tonic::IntoRequest<super::EvictNodeRequest>,
@@ -2840,7 +2841,8 @@ pub mod membership_service_server {
         ///
         /// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
         /// guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
-        /// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
+        /// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum"; STALE without
+        /// `end_quorum` at an agent that has no quorum, since it cannot judge the other side of a partition.
         async fn evict_node(
             &self,
             request: tonic::Request<super::EvictNodeRequest>,

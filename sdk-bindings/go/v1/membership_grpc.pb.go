@@ -72,7 +72,8 @@ type MembershipServiceClient interface {
 	//
 	// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
 	// guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
-	// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
+	// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum"; STALE without
+	// `end_quorum` at an agent that has no quorum, since it cannot judge the other side of a partition.
 	EvictNode(ctx context.Context, in *EvictNodeRequest, opts ...grpc.CallOption) (*EvictNodeResponse, error)
 	// Cancels an eviction. The node rejoins by itself while its agent is running.
 	//
@@ -212,7 +213,8 @@ type MembershipServiceServer interface {
 	//
 	// Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
 	// guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
-	// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
+	// BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum"; STALE without
+	// `end_quorum` at an agent that has no quorum, since it cannot judge the other side of a partition.
 	EvictNode(context.Context, *EvictNodeRequest) (*EvictNodeResponse, error)
 	// Cancels an eviction. The node rejoins by itself while its agent is running.
 	//

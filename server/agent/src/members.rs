@@ -6,14 +6,18 @@ use futures_util::{StreamExt, stream};
 use prost::Message;
 use quorate_core::{quorum::Unanswered, types::NodeName};
 use quorate_proto::store::v1::{
-    LeaderAnswer, LeaderRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked,
+    LeaderAnswer, LeaderRequest, ProgramRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked,
 };
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::driver::Handle;
 
 /// Most members that are asked at once.
 const AT_ONCE: usize = 32;
+/// How long a member may take to confirm that it can vote. One that has just joined needs a moment.
+const CONFIRMATION: Duration = Duration::from_secs(5);
+/// Time between two such questions.
+const RETRY: Duration = Duration::from_millis(50);
 
 /// Why there is no answer.
 enum NoAnswer {
@@ -64,4 +68,15 @@ pub async fn ask_members(
         (name, answer)
     };
     stream::iter(names).map(one).buffered(AT_ONCE).collect().await
+}
+
+/// Returns whether a member answers, has current data, and can write to its disk. Of an agent before 0.4.0 only the first is known.
+pub async fn can_vote(handle: &Handle, name: &NodeName) -> bool {
+    let request = |for_node| Asked::Program(ProgramRequest { for_node, only_vote: true, ..ProgramRequest::default() });
+    let confirmed = async {
+        while !matches!(ask_member(handle, name, request, CONFIRMATION).await, Some(Answered::Program(_))) {
+            sleep(RETRY).await;
+        }
+    };
+    timeout(CONFIRMATION, confirmed).await.is_ok()
 }

@@ -128,6 +128,12 @@ impl Problems {
         own.chain(of_seat.unwrap_or_default()).collect()
     }
 
+    /// Returns a present problem with this subject.
+    #[must_use]
+    pub fn first(&self, subject: Subject) -> Option<Problem> {
+        self.list().into_iter().find(|problem| problem.subject == subject)
+    }
+
     /// Lists the problems of this seat too, instead of those of an earlier one.
     pub fn set_seat(&self, seat: Option<Self>) {
         *self.seat.lock().unwrap_or_else(PoisonError::into_inner) = seat;

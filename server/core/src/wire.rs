@@ -161,6 +161,8 @@ pub struct Beat {
     pub lease: Option<Validity>,
     /// The sender's lease vote.
     pub vote: Option<Vote>,
+    /// Index of the last entry of the log that the sender has applied; 0 if unknown.
+    pub applied: u64,
 }
 
 /// How long a lease or a lease vote is valid.

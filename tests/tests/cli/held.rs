@@ -97,6 +97,7 @@ async fn s1_a_command_is_stopped_before_anybody_else_has_its_lock() {
     }
     let stopped = running.await.unwrap();
     assert!(stopped.code == 9 && stopped.stderr.contains("lock 'a' was lost"), "{stopped:?}");
+    assert!(!stopped.stderr.contains("cannot run"), "{stopped:?}");
     assert!(Path::new(&asked).exists(), "it was asked first");
     cluster.agents().iter().filter(|agent| agent.is_running()).for_each(Agent::sigcont);
 }

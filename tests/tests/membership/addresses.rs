@@ -54,8 +54,18 @@ async fn advertised_names_are_looked_up_at_the_configured_dns_server() {
 
 #[tokio::test]
 async fn a_stranger_at_the_address_of_a_lost_member_joins_only_when_it_asks() {
+    stranger_at_n3(2).await;
+}
+
+#[tokio::test]
+async fn a_stranger_at_the_address_of_a_lost_seed_joins_only_when_it_asks() {
+    stranger_at_n3(3).await;
+}
+
+/// The first `seeds` nodes are the seeds of the cluster.
+async fn stranger_at_n3(seeds: usize) {
     let mut plan = Plan::new(3).quorate().flags(&PATIENT);
-    plan.specs().iter_mut().for_each(|spec| spec.seeds.truncate(2));
+    plan.specs().iter_mut().for_each(|spec| spec.seeds.truncate(seeds));
     let mut cluster = plan.form().await;
     cluster.quorum_all().await;
     cluster.agent_mut("n3").kill_dash_nine();

@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, future::pending, io::Cursor, process::Stdio};
 
-use futures_util::StreamExt;
+use futures_util::{StreamExt, stream::iter};
 use hyper::{Request, Response, body::Incoming, server::conn::http2, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_proto::peer::v1::{ChannelRequest, ChannelResponse, frame::Kind};
@@ -52,9 +52,9 @@ async fn the_peers_of_a_development_cluster_speak_grpc() {
         assert_eq!(head.uri.path(), "/quorate.peer.v1.PeerService/Channel");
         assert_eq!(head.headers["content-type"], "application/grpc");
         let decoder = ProstCodec::<ChannelResponse, ChannelRequest>::default().decoder();
-        let messages = Streaming::new_request(decoder, body, None, None).take(10).map(|it| it.unwrap().frames);
-        let frames = timeout(LIMIT, messages.concat()).await.unwrap();
-        assert!(matches!(frames[0].kind, Some(Kind::Hello(_))), "{frames:?}");
-        assert!(frames.iter().any(|frame| matches!(frame.kind, Some(Kind::Beat(_)))), "{frames:?}");
+        let messages = Streaming::new_request(decoder, body, None, None);
+        let mut kinds = messages.flat_map(|message| iter(message.unwrap().frames)).map(|frame| frame.kind.unwrap());
+        assert!(matches!(kinds.next().await, Some(Kind::Hello(_))));
+        assert!(timeout(LIMIT, kinds.any(async |kind| matches!(kind, Kind::Beat(_)))).await.unwrap());
     }
 }

@@ -48,3 +48,25 @@ async fn c5_a_rolling_restart_paced_by_readyz_keeps_locks_and_quorum() {
 async fn c5_a_rolling_restart_paced_by_grpc_health_survives_a_late_network() {
     roll(true, async |agent| agent.serves("").await || agent.is_ready().await).await;
 }
+
+#[tokio::test]
+async fn c5_the_first_node_is_ready_alone_and_a_new_disk_behind_a_late_network_is_not() {
+    let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start_without(&["n1", "n2", "n3"]);
+    for name in ["n1", "n2", "n3"] {
+        cluster.agent_mut(name).restart();
+        wait_until(format!("{name} to be ready"), async || cluster.agent(name).is_ready().await).await;
+    }
+    cluster.quorum_all().await;
+
+    cluster.agent_mut("n3").kill_dash_nine();
+    std::fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
+    cluster.lab().cut_off(3);
+    cluster.agent_mut("n3").restart();
+    cluster.agree(&["n3"]).await;
+    assert!(!cluster.agent("n3").is_ready().await);
+    cluster.lab().reconnect(3);
+    wait_until("n3 to be ready", async || cluster.agent("n3").is_ready().await).await;
+    cluster.agent_mut("n2").kill_dash_nine();
+    cluster.agree(&["n1", "n3"]).await;
+    cluster.quorum_of(&["n1", "n3"]).await;
+}

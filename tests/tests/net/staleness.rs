@@ -1,6 +1,6 @@
 //! No silent staleness (C3), for generated stubs and the CLI. The conformance scenarios cover the SDKs.
 
-use std::fmt::Debug;
+use std::{fmt::Debug, time::Duration};
 
 use futures_util::{Stream, StreamExt};
 use quorate::v1::{
@@ -8,7 +8,7 @@ use quorate::v1::{
     event_service_client::EventServiceClient, membership_service_client::MembershipServiceClient,
     name_service_client::NameServiceClient, value_service_client::ValueServiceClient,
 };
-use quorate_tests::{Cluster, LIMIT, Lab, Plan, services::PATIENT, wait_until};
+use quorate_tests::{Cluster, LIMIT, Lab, Plan, Weather, services::PATIENT, wait_until};
 use tokio::time::timeout;
 use tonic::{Code, Request, Status};
 use tonic_types::StatusExt;
@@ -37,8 +37,8 @@ fn by_metadata<T>(message: T) -> Request<T> {
     request
 }
 
-async fn three() -> Cluster {
-    let cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start();
+async fn three(lab: Lab) -> Cluster {
+    let cluster = Plan::inside(lab).quorate().flags(&QUICK).start();
     for agent in cluster.agents() {
         wait_until("readiness", async || agent.is_ready().await).await;
     }
@@ -49,7 +49,7 @@ async fn three() -> Cluster {
 
 #[tokio::test]
 async fn c3_an_agent_that_is_cut_off_says_so_in_streams_responses_and_health() {
-    let cluster = three().await;
+    let cluster = three(Lab::new(3, 1)).await;
     let (n3, path, require_quorum) = (cluster.agent("n3"), || "config".to_owned(), true);
     wait_until("n3 to serve values", async || n3.serves(VALUES).await).await;
     let (mut values, mut names) = (ValueServiceClient::new(n3.channel()), NameServiceClient::new(n3.channel()));
@@ -57,7 +57,7 @@ async fn c3_an_agent_that_is_cut_off_says_so_in_streams_responses_and_health() {
     let tolerant = values.watch_values(v1::WatchValuesRequest::default()).await.unwrap().into_inner();
     let of_values = values.watch_values(v1::WatchValuesRequest { require_quorum, ..<_>::default() }).await.unwrap();
     let of_names = names.watch_names(by_metadata(v1::WatchNamesRequest::default())).await.unwrap();
-    let observe = v1::ObserveLeaderRequest { path: path(), require_quorum, ..<_>::default() };
+    let observe = v1::ObserveLeaderRequest { path: path(), require_quorum };
     let of_leader = ElectionServiceClient::new(n3.channel()).observe_leader(observe).await.unwrap();
     let watch = v1::WatchBarrierRequest { path: path(), require_quorum };
     let of_barrier = BarrierServiceClient::new(n3.channel()).watch_barrier(watch).await.unwrap();
@@ -87,7 +87,7 @@ async fn c3_an_agent_that_is_cut_off_says_so_in_streams_responses_and_health() {
 
 #[tokio::test]
 async fn c3_the_cli_leaves_an_agent_that_is_cut_off_or_warns() {
-    let cluster = three().await;
+    let cluster = three(Lab::new(3, 1)).await;
     let cli = cluster.cli(&["n3", "n1", "n2"]);
     let mut watch = cli.follow(&["value", "watch", "config/"]);
     while !watch.next().await.to_string().contains("old") {}
@@ -99,7 +99,7 @@ async fn c3_the_cli_leaves_an_agent_that_is_cut_off_or_warns() {
 
     let (moved, alone) = (cli.run(&["members"]).await, cluster.cli(&["n3"]).run(&["members"]).await);
     assert!(moved.code == 0 && moved.stdout.contains("n2") && moved.stderr.is_empty(), "{moved:?}");
-    assert!(alone.code == 0 && alone.stderr.contains("out of date"), "{alone:?}");
+    assert!(alone.code == 0 && alone.stderr.contains("may be stale"), "{alone:?}");
 }
 
 #[tokio::test]
@@ -119,4 +119,31 @@ async fn c3_an_agent_with_a_new_disk_ends_no_call_that_another_could_answer() {
     assert!(cli.stdout(&["voters"]).await.contains("n2"));
     let mut watch = cli.follow(&["value", "watch", "config/"]);
     while !watch.next().await.to_string().contains("slow") {}
+}
+
+#[tokio::test]
+async fn c3_a_voter_that_lags_behind_the_others_is_stale() {
+    let lab = Lab::new(3, 1);
+    // With this window, a delay of 100 ms lets less than 1 MB a second through.
+    for node in 1..=3 {
+        let small_window = "echo 4096 65536 65536 >/proc/sys/net/ipv4/tcp_rmem";
+        assert!(lab.command(node, "sh").args(["-c", small_window]).status().unwrap().success());
+    }
+    let cluster = three(lab).await;
+    let (holder, file) = (cluster.holder().await, tempfile::NamedTempFile::new().unwrap());
+    let slow = cluster.agent(cluster.others(&holder)[0]);
+    let (node, delayed) =
+        (slow.name()[1..].parse().unwrap(), Weather { delay: Duration::from_millis(100), ..<_>::default() });
+    cluster.lab().spoil(0, node, [Weather::default(), delayed]);
+    std::fs::write(&file, vec![7; 900_000]).unwrap();
+    for _ in 0..20 {
+        cluster.cli(&[&holder]).stdout(&["value", "put", "big", "--file", file.path().to_str().unwrap()]).await;
+    }
+    wait_until("the voter to be stale with quorum", async || {
+        let response = slow.client().quorum().await.unwrap();
+        response.header.unwrap().stale && response.quorum.unwrap().granted
+    })
+    .await;
+    cluster.lab().clear(0, node);
+    wait_until("it to catch up", async || slow.is_ready().await).await;
 }

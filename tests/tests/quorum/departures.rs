@@ -7,7 +7,7 @@ use quorate::v1::{
     EvictNodeRequest, GetAgentRequest, LeaveRequest, RestartAgentRequest, admin_service_client::AdminServiceClient,
     membership_service_client::MembershipServiceClient,
 };
-use quorate_tests::{Agent, Cluster, Plan, Probe, services::PATIENT, wait_until};
+use quorate_tests::{Agent, BrokenDisk, Cluster, Plan, Probe, services::PATIENT, wait_until};
 use tonic::Status;
 use tonic_types::StatusExt;
 
@@ -83,6 +83,46 @@ async fn q7_an_eviction_and_a_leave_at_once_do_not_end_quorum() {
     cluster.quorum_of(&remaining).await;
 }
 
+#[tokio::test]
+async fn q7_a_voter_that_has_just_fallen_silent_does_not_count() {
+    let cluster = ready(3).await;
+    let holder = cluster.holder().await;
+    let others = cluster.others(&holder);
+    cluster.agent(others[0]).sigstop();
+    assert!(!leave(cluster.agent(others[1]), false).await);
+}
+
+#[tokio::test]
+async fn q7_a_voter_whose_disk_fails_does_not_count() {
+    let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+    let disk = BrokenDisk::under(&mut plan.specs()[2]);
+    let cluster = plan.start();
+    cluster.quorum_all().await;
+    wait_until("n3 to be ready", async || cluster.agent("n3").is_ready().await).await;
+    disk.break_down();
+    wait_until("n3 to notice", async || {
+        cluster.cli(&["n1"]).run(&["value", "put", "a", "1"]).await;
+        !cluster.agent("n3").is_ready().await
+    })
+    .await;
+    assert!(!leave(cluster.agent("n2"), false).await && !evict(cluster.agent("n1"), "n2").await);
+}
+
+#[tokio::test]
+async fn q7_an_agent_without_quorum_evicts_only_with_a_confirmation() {
+    let cluster = ready(3).await;
+    ["n1", "n2"].into_iter().for_each(|name| cluster.agent(name).sigstop());
+    cluster.agree(&["n3"]).await;
+    let mut members = MembershipServiceClient::new(cluster.agent("n3").channel());
+    let request =
+        |node_name: &str, end_quorum| EvictNodeRequest { node_name: node_name.into(), end_quorum, ..<_>::default() };
+    let refusal = members.evict_node(request("n2", false)).await.unwrap_err();
+    assert_eq!(refusal.get_details_error_info().unwrap().reason, "STALE");
+    members.evict_node(request("n9", true)).await.unwrap();
+    ["n1", "n2"].into_iter().for_each(|name| cluster.agent(name).sigcont());
+    cluster.agree_all().await;
+}
+
 /// Signals are not guarded. The disks of two voters are gone, so only force brings quorum back.
 #[tokio::test]
 async fn the_way_out_is_named_after_a_scale_to_one_and_back() {
@@ -96,6 +136,6 @@ async fn the_way_out_is_named_after_a_scale_to_one_and_back() {
     for name in ["n1", "n2"] {
         let cli = cluster.cli(&[name]);
         wait_until("the advice", async || cli.run(&["quorum"]).await.stdout.contains("force-new-cluster")).await;
-        assert!(!cluster.agent(name).is_ready().await);
+        wait_until("not ready", async || !cluster.agent(name).is_ready().await).await;
     }
 }

@@ -95,7 +95,7 @@ fn confirm_also(question: &str, loss: Option<String>, yes: bool, end_quorum: boo
 fn refusal(error: Error) -> Failure {
     match error.reason() {
         Some(Reason::ClusterState) => {
-            Failure::EndsQuorum("The remaining nodes will lose quorum: another node has gone meanwhile.".to_owned())
+            Failure::EndsQuorum("The remaining nodes will lose quorum: another voter has gone, is silent, or cannot write. See `quorate status`.".to_owned())
         }
         _ => error.into(),
     }

@@ -42,9 +42,8 @@ pub fn readiness(handle: &Handle, problems: &Problems) -> Result<(), String> {
         return Err(NotReady::Leaving.to_string());
     }
     let is_alone = handle.view().view.is_none_or(|view| view.members.len() < 2);
-    let refused = || problems.list().into_iter().find(|problem| problem.subject == Subject::Refused);
-    match is_alone.then(refused).flatten() {
-        Some(refused) => Err(refused.text),
+    match problems.first(Subject::Refused).filter(|_| is_alone).or_else(|| problems.first(Subject::Database)) {
+        Some(problem) => Err(problem.text),
         None => handle.readiness().not_ready.map_or(Ok(()), |why| Err(why.to_string())),
     }
 }

@@ -419,7 +419,7 @@ async fn streams_end_with_stopping_and_calls_with_their_answer() {
     let mut watch = api.watch("").await;
     told(&mut watch, 1).await;
     let mut client = api.membership();
-    let left = client.leave(v1::LeaveRequest { end_quorum: false }).await.unwrap().into_inner();
+    let left = client.leave(v1::LeaveRequest { end_quorum: true }).await.unwrap().into_inner();
     assert!(left.confirmed);
     api.stopping.cancel();
     let status = timeout(LIMIT, watch.message()).await.unwrap().unwrap_err();
@@ -469,7 +469,7 @@ async fn a_node_is_found_or_not() {
 async fn evictions_are_checked_and_answered() {
     let api = api().await;
     let evict = async |node_name: &str, reason: &str| {
-        let request = v1::EvictNodeRequest { node_name: node_name.into(), reason: reason.into(), end_quorum: false };
+        let request = v1::EvictNodeRequest { node_name: node_name.into(), reason: reason.into(), end_quorum: true };
         api.membership().evict_node(request).await
     };
     assert!(evict("n2", "broken").await.is_ok());

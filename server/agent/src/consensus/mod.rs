@@ -182,6 +182,12 @@ impl Council {
         (!self.is_failing).then(|| *self.epoch.borrow())
     }
 
+    /// Returns the index of the last entry of the log that this node has applied.
+    #[must_use]
+    pub fn applied_index(&self) -> u64 {
+        self.consensus.applied_index()
+    }
+
     /// Has this issuer answer requests about admission.
     pub fn admit_with(&self, make: impl FnOnce(&Consensus<Keeper>) -> Issuer) -> Arc<Issuer> {
         Arc::clone(self.leader.issuer.get_or_init(|| Arc::new(make(&self.consensus))))

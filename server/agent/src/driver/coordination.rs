@@ -1,5 +1,7 @@
 //! Sessions, names and barriers, as those who ask and watch reach them: calls, looks, and news.
 
+use std::collections::BTreeSet;
+
 use quorate_consensus::DiskUse;
 use quorate_core::{
     DepartureKind, DepartureVerdict, Node,
@@ -117,8 +119,13 @@ impl<'a> Access<'a> {
 
     /// Returns the effect on quorum if this member went now.
     #[must_use]
-    pub fn judge_departure(&self, name: &NodeName, kind: DepartureKind) -> DepartureVerdict {
-        self.node.judge_departure(self.now, name, kind)
+    pub fn judge_departure(
+        &self,
+        name: &NodeName,
+        kind: DepartureKind,
+        unfit: &BTreeSet<NodeName>,
+    ) -> DepartureVerdict {
+        self.node.judge_departure(self.now, name, kind, unfit)
     }
 
     /// The time.

@@ -90,7 +90,7 @@ pub(super) async fn serve(service: Service, stream: ByteStream) {
     let response = match first.map_err(Status::invalid_argument).and_then(allowed) {
         Ok(Kind::Open(_)) => {
             if writer.send(encode(Kind::Opened(ChannelOpened {}))).await.is_ok() {
-                write_frames(writer, service.accept_channel(read_frames(reader))).await;
+                info.cut.run_until_cancelled(write_frames(writer, service.accept_channel(read_frames(reader)))).await;
             }
             return;
         }

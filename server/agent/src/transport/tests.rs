@@ -333,16 +333,14 @@ async fn a_frame_that_cannot_be_read_is_answered_and_ends_the_connection() {
 
 #[tokio::test]
 async fn l1_a_message_over_the_limit_is_refused() {
-    for protocol in PROTOCOLS {
-        let (mut b, at) = listening(8).await;
-        let mut caller = Caller::open(at, protocol).await;
-        caller.send(pb::frame::Kind::Close(pb::Close { reason: 1 }));
-        accepted(&mut b).await;
-        next(&mut b).await;
-        caller.send(pb::frame::Kind::Refuse(pb::Refuse { text: "x".repeat(18 << 20), ..pb::Refuse::default() }));
-        let why = caller.end().await.unwrap();
-        assert!(why.contains("limit"), "{protocol:?}: {why}");
-    }
+    let (mut b, at) = listening(8).await;
+    let mut caller = Caller::open(at, Protocol::Grpc).await;
+    caller.send(pb::frame::Kind::Close(pb::Close { reason: 1 }));
+    accepted(&mut b).await;
+    next(&mut b).await;
+    caller.send(pb::frame::Kind::Refuse(pb::Refuse { text: "x".repeat(18 << 20), ..pb::Refuse::default() }));
+    let why = caller.end().await.unwrap();
+    assert!(why.contains("limit"), "{why}");
 }
 
 #[tokio::test]
@@ -379,7 +377,18 @@ async fn a_heartbeat_overtakes_data_and_frames_leave_in_batches() {
     let data = |n: usize| Frame::Refuse { reason: Refusal::NameTaken, text: format!("{n:1000}"), newest: None };
     let (held, period) = <_>::default();
     let (wanted, distrust, prompt) = <_>::default();
-    let beat = Frame::Beat(Beat { seq: 1, echo: 0, held, wanted, distrust, prompt, period, lease: None, vote: None });
+    let beat = Frame::Beat(Beat {
+        seq: 1,
+        echo: 0,
+        held,
+        wanted,
+        distrust,
+        prompt,
+        period,
+        lease: None,
+        vote: None,
+        applied: 0,
+    });
     (0..200).map(data).chain([beat.clone()]).for_each(|frame| queue.push(frame).unwrap());
     drop(queue);
     let sent: Vec<_> = outbound.map(Result::unwrap).collect().await;

@@ -16,7 +16,7 @@ use tokio::{sync::Mutex, time::sleep};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::{api::Context, driver::Questions, members};
+use crate::{api::Context, driver::Questions, members, problems::Subject};
 
 /// How long a member may take to answer.
 pub const PATIENCE: Duration = Duration::from_secs(4);
@@ -26,13 +26,18 @@ const ANSWER_TIME: Duration = Duration::from_millis(100);
 /// Answers questions about the program of this agent. Cancels `restart` when the agent is to restart.
 pub async fn serve(context: Arc<Context>, mut questions: Questions<ProgramRequest>, restart: CancellationToken) {
     let turn = Arc::new(Mutex::new(()));
-    while let Some((ProgramRequest { for_node, restart_boot_id }, reply)) = questions.recv().await {
+    while let Some((ProgramRequest { for_node, restart_boot_id, only_vote }, reply)) = questions.recv().await {
         let (context, restart, turn) = (context.clone(), restart.clone(), turn.clone());
         tokio::spawn(async move {
             if let Ok(node) = NodeName::new(&for_node) {
-                let asked = Asked::Program(ProgramRequest { for_node: String::new(), restart_boot_id });
+                let asked = Asked::Program(ProgramRequest { for_node: String::new(), restart_boot_id, only_vote });
                 let answer = members::ask(&context.handle, Some(node), asked, PATIENCE).await;
                 return drop(reply.send(answer.unwrap_or(Answered::Unknown(true))));
+            }
+            if only_vote {
+                let can =
+                    context.handle.readiness().stale.is_none() && context.problems.first(Subject::Database).is_none();
+                return drop(reply.send(if can { Answered::Program(Vec::new()) } else { Answered::NoQuorum(true) }));
             }
             // One check runs at a time, however many callers ask.
             let _turn = turn.lock().await;

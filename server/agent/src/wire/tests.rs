@@ -224,6 +224,7 @@ fn frames() -> Vec<Frame> {
         period: Duration::from_millis(100),
         lease: Some(Validity { epoch: Epoch(7), left: Duration::from_millis(300) }),
         vote: None,
+        applied: 77,
     };
     let vote = beat.lease.map(|validity| Vote { validity, voter_sets: voter_sets() });
     let mut all = vec![

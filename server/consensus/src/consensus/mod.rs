@@ -221,6 +221,12 @@ impl<M: Machine> Consensus<M> {
         self.0.disk.how_used()
     }
 
+    /// Returns the index of the last entry that this node has applied; 0 while it takes no part.
+    #[must_use]
+    pub fn applied_index(&self) -> u64 {
+        self.0.running().map_or(0, |running| running.applied_index())
+    }
+
     /// Looks at the machine, as far as changes were applied here. It is not changed meanwhile, so be quick.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         self.0.replica.read(look)

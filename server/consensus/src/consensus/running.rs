@@ -30,4 +30,8 @@ impl<M: Machine> Running<M> {
     pub(super) fn leads(&self) -> bool {
         self.raft.metrics().borrow_watched().state == ServerState::Leader
     }
+
+    pub(crate) fn applied_index(&self) -> u64 {
+        self.raft.metrics().borrow_watched().last_applied.as_ref().map_or(0, |applied| applied.index)
+    }
 }

@@ -32,8 +32,9 @@ pub struct Gate {
     pub leaving: bool,
     /// Whether this node has quorum.
     pub granted: bool,
-    /// The dialled addresses that come from the configuration. Any node may answer there.
-    pub seeds: BTreeSet<Address>,
+    /// The dialled addresses that come from the configuration. Any node may answer there, unless the address is that of a lost member,
+    /// whose name is given.
+    pub seeds: BTreeMap<Address, Option<NodeName>>,
     /// The nodes to which links are needed.
     pub wanted: BTreeSet<NodeId>,
     /// The last start of each node that was in a view with this one.
@@ -100,7 +101,8 @@ impl Gate {
         let peer = &hello.identity;
         let was_member = self.past.get(&peer.name).is_some_and(|past| past.id == peer.id);
         let is_of_cluster = hello.uid.is_some() && hello.uid == self.uid;
-        !(is_of_cluster || was_member || self.wanted.contains(&peer.id) || self.seeds.contains(address))
+        let is_sought = self.seeds.get(address).is_some_and(|lost| lost.as_ref().is_none_or(|name| *name == peer.name));
+        !(is_of_cluster || was_member || self.wanted.contains(&peer.id) || is_sought)
     }
 
     /// A seat was let in.
@@ -286,7 +288,10 @@ mod tests {
         assert!(!gate.is_stranger(&Hello { uid: gate.uid, ..stranger.clone() }, &address), "a node of this cluster");
         gate.wanted.insert(namesake.identity.id);
         assert!(!gate.is_stranger(&namesake, &address), "it has joined through another member");
-        gate.seeds.insert(address.clone());
+        gate.wanted.clear();
+        gate.seeds.insert(address.clone(), Some(namesake.identity.name.clone()));
+        assert!(gate.is_stranger(&stranger, &address) && !gate.is_stranger(&namesake, &address), "a seed that is lost");
+        gate.seeds.insert(address.clone(), None);
         assert!(!gate.is_stranger(&stranger, &address));
     }
 

@@ -71,6 +71,8 @@ pub struct Channels {
     open_timeout: Duration,
     /// The checks of the handshake.
     pub gate: Gate,
+    /// Index of the last entry of the log that this node has applied, for its heartbeats.
+    pub applied: u64,
     table: Table,
     dialer: Dialer,
     damper: Damper,
@@ -79,6 +81,8 @@ pub struct Channels {
     peer_distrust: BTreeSet<NodeName>,
     next_beat: Option<Instant>,
     leases: Leases,
+    /// Whether a dial has ended without any answer, not even a refusal.
+    was_unanswered: bool,
 }
 
 impl Channels {
@@ -105,6 +109,7 @@ impl Channels {
             detect_timeout: settings.detect_timeout,
             open_timeout: settings.open_timeout(),
             gate: Gate::new(settings.cluster.clone(), settings.identity.clone()),
+            applied: 0,
             table: Table::default(),
             dialer: Dialer::new(settings.identity.name.clone(), settings.heartbeat, settings.redial_max, rng),
             damper: Damper::new(settings.damping_min, settings.damping_max),
@@ -112,6 +117,7 @@ impl Channels {
             wanted: BTreeMap::new(),
             peer_distrust: BTreeSet::new(),
             next_beat: None,
+            was_unanswered: false,
             leases: Leases::default(),
         }
     }
@@ -186,6 +192,16 @@ impl Channels {
         }
     }
 
+    /// Returns the highest index of the log that a peer has applied.
+    pub fn highest_applied(&self) -> u64 {
+        self.table.peers().map(|peer| peer.applied).max().unwrap_or(0)
+    }
+
+    /// Whether there may be nodes that this one cannot reach: a dial is under way, or one has had no answer.
+    pub fn may_miss_nodes(&self) -> bool {
+        self.was_unanswered || self.table.greeting() > 0
+    }
+
     /// A frame came in on a connection.
     pub fn on_frame(&mut self, now: Instant, conn: ConnId, frame: Frame, out: Out<'_>) {
         let id = ChannelId::Direct(conn);
@@ -222,6 +238,7 @@ impl Channels {
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else {
             return self.on_early_frame(id, "a heartbeat before the handshake", out);
         };
+        peer.applied = beat.applied;
         let was_prompted = peer.pulse.prompted();
         let answered = peer.pulse.on_beat(now, beat);
         let name = peer.hello.identity.name.clone();
@@ -334,6 +351,7 @@ impl Channels {
 
     /// A channel is gone against this node's will.
     fn fail(&mut self, now: Instant, id: &ChannelId, loss: Loss, out: Out<'_>) {
+        self.was_unanswered |= loss == Loss::Unreachable;
         let Some(channel) = self.table.get(id) else { return };
         // The peer took the introduction and then heard nothing of a heartbeat, the first of which is large.
         let is_mute =
@@ -441,6 +459,7 @@ mod tests {
                 period: S / 10,
                 lease: None,
                 vote: None,
+                applied: 0,
             };
             channels.on_frame(start, conn, Frame::Beat(beat), &mut out);
         }

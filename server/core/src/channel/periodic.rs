@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     types::{Duration, Instant, Loss},
-    wire::{Frame, Goodbye},
+    wire::{Beat, Frame, Goodbye},
 };
 
 /// How long two channels to one peer on one network may coexist before one is closed.
@@ -148,7 +148,7 @@ impl Channels {
         let full_rate = prompt || peer.pulse.prompted() || peer.up.is_none() || !peer.trusted;
         let period = if full_rate { heartbeat } else { slow };
         let beat = peer.pulse.beat(now, Word { wanted, distrust, prompt, period, full_rate, lease, vote });
-        self.send(id, Frame::Beat(beat), out);
+        self.send(id, Frame::Beat(Beat { applied: self.applied, ..beat }), out);
     }
 
     /// If both ends dialled, the end with the lower name closes a channel. The oldest one stays.

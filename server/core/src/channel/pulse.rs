@@ -78,7 +78,7 @@ impl Pulse {
         self.due = now + if word.full_rate { word.period } else { self.period() };
         let Word { wanted, distrust, prompt, period, full_rate: _, lease, vote } = word;
         let (seq, echo, held) = (self.sent, self.heard, now.since(self.heard_at));
-        Beat { seq, echo, held, wanted, distrust, prompt, period, lease, vote }
+        Beat { seq, echo, held, wanted, distrust, prompt, period, lease, vote, applied: 0 }
     }
 
     /// A moment of this end's clock that lies before the other end sent this heartbeat, as late as can be told.

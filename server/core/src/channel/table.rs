@@ -82,6 +82,8 @@ pub struct Peer {
     pub trusted: bool,
     /// Whether the connection is gone, and the peer may come back on another one.
     pub cut: bool,
+    /// Index of the last entry of the log that the peer has applied.
+    pub applied: u64,
     /// Whether the peer needs the link.
     pub wants: bool,
     /// Whether it was told that answers take longer than leases allow.
@@ -105,6 +107,7 @@ impl Peer {
             trusted_from: None,
             trusted: false,
             cut: false,
+            applied: 0,
             wants: false,
             far: false,
             told: (Epoch::default(), Instant::ZERO),
@@ -200,6 +203,11 @@ impl Table {
     /// All channels.
     pub fn ids(&self) -> Vec<ChannelId> {
         self.channels.keys().cloned().collect()
+    }
+
+    /// The other ends of all greeted channels.
+    pub fn peers(&self) -> impl Iterator<Item = &Peer> {
+        self.channels.values().filter_map(Channel::peer)
     }
 
     /// How many there are.

@@ -125,6 +125,11 @@ impl Discovery {
         self.sources.iter().any(|(source, all)| (or_remembered || source != REMEMBERED) && all.contains(address))
     }
 
+    /// Returns the lost peer that answered at an address last.
+    pub fn lost_at(&self, address: &Address) -> Option<&NodeName> {
+        self.owners.get(address).filter(|owner| self.lost.contains_key(*owner))
+    }
+
     /// The addresses without a known owner that are tried now.
     pub fn tried(&mut self, now: Instant, strange: &BTreeSet<Address>) -> &BTreeSet<Address> {
         self.probes.choose(now, strange)

@@ -35,23 +35,36 @@ pub enum DepartureKind {
 pub enum DepartureVerdict {
     /// There is nothing to lose: the node is no member or leaves already, no other member stays, or quorum is lost already.
     Harmless,
+    /// This node has no quorum, so it cannot know what the departure does to nodes that have.
+    Unknown,
     /// The view or the voters are changing.
     Undecided,
     /// The remaining nodes keep quorum, unless another node goes at the same time.
-    KeepsQuorum,
+    KeepsQuorum(Explanation),
     /// The remaining nodes lose quorum.
     EndsQuorum(Explanation),
 }
 
 impl Node {
-    /// Returns the effect on quorum if this member went now.
+    /// Returns the effect on quorum if this node went now. `unfit` are members that cannot vote, although they are in the view.
     #[must_use]
-    pub fn judge_departure(&self, now: Now, name: &NodeName, kind: DepartureKind) -> DepartureVerdict {
-        let (mut failing, mut leaving) = (BTreeSet::new(), self.quorum.resigned().clone());
+    pub fn judge_departure(
+        &self,
+        now: Now,
+        name: &NodeName,
+        kind: DepartureKind,
+        unfit: &BTreeSet<NodeName>,
+    ) -> DepartureVerdict {
+        // An eviction spreads to the other side of a partition later.
+        let expects_quorum = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
+        if kind == DepartureKind::Eviction && expects_quorum && self.quorum.granted(now).is_none() {
+            return DepartureVerdict::Unknown;
+        }
+        let (mut failing, mut leaving) = (unfit.clone(), self.quorum.resigned().clone());
         let members = || self.integration.view().0.into_iter().flat_map(|view| &view.members);
         let staying = || members().map(|member| &member.identity.name).filter(|member| !leaving.contains(*member));
         let matters = staying().any(|member| member == name) && staying().any(|member| member != name);
-        if !matters || !self.explain_quorum(now, &failing, &leaving).kept {
+        if !matters || !self.explain_quorum(now, &BTreeSet::new(), &leaving).kept {
             return DepartureVerdict::Harmless;
         }
         if !self.is_settled() || self.quorum.voters_change() {
@@ -62,7 +75,7 @@ impl Node {
             DepartureKind::Eviction => failing.insert(name.clone()),
         };
         match self.explain_quorum(now, &failing, &leaving) {
-            after if after.kept => DepartureVerdict::KeepsQuorum,
+            after if after.kept => DepartureVerdict::KeepsQuorum(after),
             after => DepartureVerdict::EndsQuorum(after),
         }
     }

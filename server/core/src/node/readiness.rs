@@ -8,6 +8,10 @@ use crate::{
 
 /// How long a node may lack quorum or a current copy before its data counts as stale. A change of the grant takes less.
 const GRACE: Duration = Duration::from_millis(500);
+/// Age at which a voter's copy of the database is no longer current.
+const MAX_LAG: Duration = Duration::from_secs(2);
+/// How long a new node that is alone waits for silent seeds. It cannot tell machines that do not exist yet from a network that is late.
+const SEARCH: Duration = Duration::from_secs(30);
 
 /// The reason why the data of a node may be out of date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -21,7 +25,7 @@ pub enum StaleReason {
     /// The node lacks the present sessions, names and barriers.
     #[error("has no current copy of the sessions and locks")]
     Coordination,
-    /// The node votes, and has not applied the present grant, or its disk fails.
+    /// The node votes, and has not applied the present grant, lags behind other voters, or its disk fails.
     #[error("has no current copy of the cluster database")]
     Database,
 }
@@ -35,6 +39,9 @@ pub enum NotReady {
     /// The node has had no view.
     #[error("the node has had no view since it started")]
     NoView,
+    /// The node is new and alone, and some of its seeds are silent.
+    #[error("the node has a new data folder, and waits for an answer from its seeds")]
+    Searching,
     /// The data of the node is stale.
     #[error("the node {0}")]
     Stale(StaleReason),
@@ -67,6 +74,37 @@ pub(super) struct Progress {
     settled_since: Option<Instant>,
     /// Whether this start of the node has been ready in a formed cluster.
     has_joined: bool,
+    replication: Replication,
+    /// When the node had its first view.
+    first_view_at: Option<Instant>,
+    /// Whether the node has stopped to wait for its seeds.
+    has_searched: bool,
+}
+
+/// The age of this node's copy of the log.
+#[derive(Clone, Debug, Default)]
+struct Replication {
+    /// An index that others had applied at that time, and that this node lacks.
+    target: Option<(u64, Instant)>,
+    /// This node has all that others had applied at that time.
+    complete_at: Instant,
+}
+
+impl Replication {
+    fn note(&mut self, now: Instant, own: u64, highest: u64) {
+        if own >= highest {
+            *self = Self { target: None, complete_at: now };
+            return;
+        }
+        if let Some((_, at)) = self.target.take_if(|(index, _)| own >= *index) {
+            self.complete_at = at;
+        }
+        self.target.get_or_insert((highest, now));
+    }
+
+    fn lags(&self, now: Instant) -> bool {
+        self.target.is_some() && now.since(self.complete_at) >= MAX_LAG
+    }
 }
 
 impl Progress {
@@ -80,6 +118,13 @@ impl Progress {
 }
 
 impl Node {
+    /// Takes the index of the last entry of the log that this node has applied. Call it at each heartbeat.
+    pub fn note_applied_index(&mut self, now: Now, index: u64) {
+        self.channels.applied = index;
+        let highest = if self.quorum.votes() { self.channels.highest_applied() } else { 0 };
+        self.progress.replication.note(now.at, index, highest);
+    }
+
     /// Returns the readiness of the node. Call it after each event. `applied` is the last epoch in this node's copy of the cluster
     /// database; none while its disk fails.
     pub fn readiness(&mut self, now: Now, applied: Option<Epoch>) -> Readiness {
@@ -94,11 +139,18 @@ impl Node {
         let not_ready = match stale {
             _ if self.departure != Departure::Staying => Some(NotReady::Leaving),
             _ if self.integration.view().1 == ViewState::Forming => Some(NotReady::NoView),
-            _ if !is_formed => None,
+            _ if !is_formed => self.is_searching(now.at).then_some(NotReady::Searching),
             Some(reason) => Some(NotReady::Stale(reason)),
             None => (!self.progress.has_joined).then_some(NotReady::Joining),
         };
         Readiness { stale, not_ready }
+    }
+
+    fn is_searching(&mut self, now: Instant) -> bool {
+        let is_alone = self.integration.view().0.is_none_or(|view| view.members.len() < 2);
+        let waited = now.since(*self.progress.first_view_at.get_or_insert(now));
+        self.progress.has_searched |= !is_alone || !self.channels.may_miss_nodes() || waited >= SEARCH;
+        !self.progress.has_searched
     }
 
     fn lag(&self, now: Now, applied: Option<Epoch>) -> Option<StaleReason> {
@@ -108,7 +160,8 @@ impl Node {
         if !self.coordination.is_served() || self.coordination.state().is_none() {
             return Some(StaleReason::Coordination);
         }
-        (self.quorum.votes() && applied < Some(epoch)).then_some(StaleReason::Database)
+        let lags = applied < Some(epoch) || self.progress.replication.lags(now.at);
+        (self.quorum.votes() && lags).then_some(StaleReason::Database)
     }
 
     /// Nodes that expect no quorum have only their view, which is current unless they are alone in it.
@@ -127,7 +180,23 @@ impl Node {
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, GRACE, Instant, Progress, StaleReason::NoQuorum};
+    use super::{Duration, GRACE, Instant, Progress, Replication, StaleReason::NoQuorum};
+
+    #[test]
+    fn c3_a_copy_lags_by_its_age_and_not_by_its_distance() {
+        let lags_at = |own: fn(u64) -> u64| {
+            let mut replication = Replication::default();
+            let lags = |tick: &u64| {
+                let now = Instant::ZERO + Duration::from_millis(100 * tick);
+                replication.note(now, own(*tick), 1000 * tick);
+                replication.lags(now)
+            };
+            (0..100).filter(lags).collect::<alloc::vec::Vec<_>>()
+        };
+        assert_eq!(lags_at(|tick| 1000 * tick.saturating_sub(5)), [], "half a second behind");
+        assert!(lags_at(|tick| if tick < 50 { 0 } else { 1000 * tick }).into_iter().eq(20..50), "stuck, then complete");
+        assert!(lags_at(|tick| 100 * tick).ends_with(&[97, 98, 99]), "ever further behind");
+    }
 
     #[test]
     fn c3_data_is_stale_from_the_start_and_again_after_the_grace() {

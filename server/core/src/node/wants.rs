@@ -99,7 +99,11 @@ impl Node {
         }
         // Without a cluster uid, nothing tells the former members from strangers.
         let is_configured = |address: &&Address| self.discovery.is_configured(address, self.quorum.cluster().is_none());
-        self.channels.gate.seeds = targets.keys().filter(is_configured).cloned().collect();
+        let member_at = |address: &Address| {
+            let wanted = targets.get(address).and_then(Option::as_ref).filter(|name| self.wants.contains_key(*name));
+            (address.clone(), wanted.or_else(|| self.discovery.lost_at(address)).cloned())
+        };
+        self.channels.gate.seeds = targets.keys().filter(is_configured).map(member_at).collect();
         self.channels.gate.wanted = self.wants.values().map(|want| want.identity.id).collect();
         self.integration.set_sought(sought);
         self.channel(|channels, out| channels.set_targets(now, &targets, out));

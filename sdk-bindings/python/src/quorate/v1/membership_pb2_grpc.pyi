@@ -78,7 +78,8 @@ class MembershipServiceStub:
 
     Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
     guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
-    BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
+    BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum"; STALE without
+    `end_quorum` at an agent that has no quorum, since it cannot judge the other side of a partition.
     """
     ReadmitNode: _grpc.UnaryUnaryMultiCallable[_membership_pb2.ReadmitNodeRequest, _membership_pb2.ReadmitNodeResponse]
     """Cancels an eviction. The node rejoins by itself while its agent is running.
@@ -137,7 +138,8 @@ class MembershipServiceAsyncStub(MembershipServiceStub):
 
     Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
     guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
-    BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
+    BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum"; STALE without
+    `end_quorum` at an agent that has no quorum, since it cannot judge the other side of a partition.
     """
     ReadmitNode: _aio.UnaryUnaryMultiCallable[_membership_pb2.ReadmitNodeRequest, _membership_pb2.ReadmitNodeResponse]  # type: ignore[assignment]
     """Cancels an eviction. The node rejoins by itself while its agent is running.
@@ -229,7 +231,8 @@ class MembershipServiceServicer(metaclass=_abc_1.ABCMeta):
 
         Returns when the answering node has stored the eviction on disk. The view without the node follows later. Quorum is
         guarded as for Leave. Safe to retry: if the first attempt succeeded, the retry fails with EVICTION_STATE. Errors:
-        BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum".
+        BAD_REQUEST, EVICTION_STATE, LIMIT_REACHED, NOT_SERVED; CLUSTER_STATE with the state "ends_quorum"; STALE without
+        `end_quorum` at an agent that has no quorum, since it cannot judge the other side of a partition.
         """
 
     @_abc_1.abstractmethod

@@ -20,7 +20,7 @@ use crate::{
 };
 
 fn request(for_node: String, restart_boot_id: &str) -> Asked {
-    Asked::Program(ProgramRequest { for_node, restart_boot_id: restart_boot_id.to_owned() })
+    Asked::Program(ProgramRequest { for_node, restart_boot_id: restart_boot_id.to_owned(), only_vote: false })
 }
 
 fn read(answer: Option<Answered>) -> Option<NodeProgram> {

@@ -4,8 +4,9 @@
 //! It keeps the turn until its node is gone, so the next caller is judged without that node. The session ends with the agent, too.
 //! A lock would not do: no lock is granted for a while after a restart of all agents.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use quorate_core::{
     DepartureKind, DepartureVerdict,
     types::{NodeName, SessionId},
@@ -26,7 +27,7 @@ use super::{
     leader::{answer, opening},
     request::Proof,
 };
-use crate::driver::Access;
+use crate::{driver::Access, members::can_vote};
 
 /// The label of the sessions in the queue.
 const LABEL: &str = "a planned departure of a node";
@@ -52,7 +53,7 @@ impl Context {
     /// Waits until this member may go. With `accepts_end` it may at once.
     ///
     /// # Errors
-    /// [`ApiError::EndsQuorum`], [`ApiError::DepartureUndecided`], [`ApiError::Stopping`].
+    /// [`ApiError::EndsQuorum`], [`ApiError::EvictionWithoutQuorum`], [`ApiError::DepartureUndecided`], [`ApiError::Stopping`].
     pub async fn await_departure(
         self: &Arc<Self>,
         name: &NodeName,
@@ -66,11 +67,16 @@ impl Context {
     }
 
     async fn await_turn(self: &Arc<Self>, name: &NodeName, kind: DepartureKind) -> Result<Turn, ApiError> {
-        let judge = async |place: Option<SessionId>| {
+        let judge = async |place: Option<SessionId>, unfit: BTreeSet<NodeName>| {
             let name = name.clone();
-            self.handle.look(move |access| (access.judge_departure(&name, kind), is_first(access, place))).await
+            let look = move |access: Access<'_>| (access.judge_departure(&name, kind, &unfit), is_first(access, place));
+            match (self.handle.look(look).await?, self.handle.readiness().stale) {
+                ((DepartureVerdict::Unknown, _), Some(reason)) => Err(ApiError::EvictionWithoutQuorum(reason)),
+                (judged, _) => Ok(judged),
+            }
         };
-        if judge(None).await?.0 == DepartureVerdict::Harmless {
+        let (mut asked, mut unfit) = (BTreeSet::new(), BTreeSet::new());
+        if judge(None, unfit.clone()).await?.0 == DepartureVerdict::Harmless {
             return Ok(Turn::default());
         }
         let (end, (opened, mut opening)) = (CancellationToken::new(), oneshot::channel());
@@ -78,9 +84,17 @@ impl Context {
         let (turn, mut place) = (Turn(Some(end.drop_guard())), None);
         loop {
             place = place.or(opening.try_recv().ok());
-            match judge(place.flatten()).await? {
+            match judge(place.flatten(), unfit.clone()).await? {
                 (DepartureVerdict::Harmless, _) => return Ok(turn),
-                (DepartureVerdict::KeepsQuorum, true) if place.is_some() => return Ok(turn),
+                // The view also has voters that fell silent a moment ago, or whose disk is full.
+                (DepartureVerdict::KeepsQuorum(after), true) if place.is_some() => {
+                    let new: Vec<_> = after.left.into_iter().filter(|voter| asked.insert(voter.clone())).collect();
+                    if new.is_empty() {
+                        return Ok(turn);
+                    }
+                    let answers = join_all(new.iter().map(|voter| can_vote(&self.handle, voter))).await;
+                    unfit.extend(new.into_iter().zip(answers).filter(|(_, can)| !can).map(|(voter, _)| voter));
+                }
                 (DepartureVerdict::EndsQuorum(after), true) if place.is_some() => {
                     let (left, voters, needed) = (after.left.len(), after.voters.len(), after.needed);
                     return Err(ApiError::EndsQuorum { name: name.to_string(), left, voters, needed });

@@ -151,9 +151,14 @@ pub enum ApiError {
     /// The call requires quorum, and the data of this agent may be out of date. Nothing was changed.
     #[error("this agent {0}, so its data may be out of date: ask another agent")]
     Stale(StaleReason),
+    /// An agent without quorum is asked to evict a node. Nothing was changed.
+    #[error(
+        "this agent {0}, so it cannot tell whether the eviction ends quorum: ask another agent; end_quorum accepts the risk"
+    )]
+    EvictionWithoutQuorum(StaleReason),
     /// The departure of a member would end the quorum of the others. Nothing was changed.
     #[error(
-        "without {name} the remaining nodes would lose quorum: {left} of {voters} voters remain, {needed} are needed; \
+        "without {name} the remaining nodes would lose quorum: {left} of {voters} voters remain and work, {needed} are needed; \
          end_quorum accepts that"
     )]
     EndsQuorum {
@@ -304,7 +309,7 @@ impl ApiError {
             Self::EvictionState { .. } => (Code::FailedPrecondition, ErrorReason::EvictionState),
             Self::QuorumLost | Self::NoSeat => (Code::Unavailable, ErrorReason::QuorumLost),
             Self::OutcomeUnknown => (Code::Unavailable, ErrorReason::OutcomeUnknown),
-            Self::Stale(_) => (Code::Unavailable, ErrorReason::Stale),
+            Self::Stale(_) | Self::EvictionWithoutQuorum(_) => (Code::Unavailable, ErrorReason::Stale),
             Self::ClusterState { .. } | Self::EndsQuorum { .. } | Self::TooOld { .. } | Self::CannotRestart { .. } => {
                 (Code::FailedPrecondition, ErrorReason::ClusterState)
             }

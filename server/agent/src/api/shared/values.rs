@@ -95,7 +95,7 @@ impl Context {
             Permit::current().review(0).await?;
             return found.map_err(|why| {
                 tracing::error!("the values cannot be read: {why}");
-                ApiError::Internal("the values cannot be read")
+                self.handle.readiness().stale.map_or(ApiError::Internal("the values cannot be read"), ApiError::Stale)
             });
         }
         match self
