@@ -233,7 +233,13 @@ impl Store {
         self.pending().recent.since(revision, bytes)
     }
 
-    /// The same, as it changes.
+    /// The same without blocking; none while a change is being written.
+    #[must_use]
+    pub fn try_since(&self, revision: u64, bytes: usize) -> Option<Since> {
+        Some(self.0.pending.try_lock().ok()?.recent.since(revision, bytes))
+    }
+
+    /// The usage, as it changes.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Usage> {
         self.0.usage.subscribe()

@@ -10,11 +10,13 @@
 mod bulk;
 mod gates;
 mod local;
+mod reader;
 mod serve;
 mod words;
 
 pub use bulk::Bulk;
 pub use gates::Pass;
 pub use local::Local;
+pub use reader::read_blocking;
 pub use serve::{Fence, changes_after, find};
 pub use words::{change, change_out, news, outcome, outcome_out, page, path_of};

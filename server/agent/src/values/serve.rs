@@ -90,7 +90,7 @@ pub async fn serve<M: Machine>(
             }
         }
         Some(Asked::Read(read)) => match consensus.confirm().await {
-            Ok(()) => match find(&store, &read) {
+            Ok(()) => match super::read_blocking(&store, move |store| find(store, &read)).await {
                 Ok((revision, page)) => {
                     Answered::Values(ValuesAnswer { revision, kind: Some(Told::Page(page_out(&page))) })
                 }
@@ -126,12 +126,16 @@ async fn propose<M: Machine>(
 
 /// What changed after a revision; waits for `patience` at most for something to have changed.
 pub async fn changes_after(store: &Store, revision: u64, patience: Duration) -> Since {
-    let known = store.since(revision, PAGE_BYTES);
+    let since = async || match store.try_since(revision, PAGE_BYTES) {
+        Some(since) => since,
+        None => super::read_blocking(store, move |store| store.since(revision, PAGE_BYTES)).await,
+    };
+    let known = since().await;
     if known != Since::Changes(Vec::new()) {
         return known;
     }
     let _ = timeout(patience, store.watch().wait_for(|newest| newest.revision > revision)).await;
-    store.since(revision, PAGE_BYTES)
+    since().await
 }
 
 /// A page of values, or the one that is asked for, with the revision that they have.

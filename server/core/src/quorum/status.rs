@@ -7,7 +7,8 @@ use super::{
     tally::{Configs, is_backed},
 };
 use crate::types::{
-    ClusterUid, Duration, Epoch, Grant, Identity, Instant, NodeName, Now, Suffrage, ViewId, Voter, VoterPolicy,
+    ClusterUid, Duration, Epoch, Grant, Identity, Instant, NodeName, Now, Suffrage, ViewId, ViewRecord, Voter,
+    VoterPolicy,
 };
 
 /// Why a node has no quorum.
@@ -132,9 +133,15 @@ impl Quorum {
             return Lack::Renewing;
         }
         let (Some(view), Some(_)) = (&self.view, self.stable) else { return Lack::Transition };
-        if self.cluster.is_none() {
-            return Lack::Unformed { expected: self.profile.bootstrap_expect };
+        match self.lack_of_voters(view) {
+            // A node with a new disk joins only a cluster that has quorum, but it knows the voters from reports.
+            lack @ Lack::Minority { for_good: true, .. } => lack,
+            _ if self.cluster.is_none() => Lack::Unformed { expected: self.profile.bootstrap_expect },
+            lack => lack,
         }
+    }
+
+    fn lack_of_voters(&self, view: &ViewRecord) -> Lack {
         let here: BTreeSet<_> = view.members.iter().map(|member| member.identity.id).collect();
         // The voters in force: two sets during a change, as far as this node keeps the log. Voters reported by others
         // may be newer.

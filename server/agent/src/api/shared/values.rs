@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 use super::{context::Context, deadline::patience, error::ApiError};
 use crate::{
     access::Permit,
-    values::{self, changes_after, find},
+    values::{self, changes_after, find, read_blocking},
 };
 
 /// How long a request is tried while nobody has done anything, and the leader is waited for.
@@ -90,7 +90,7 @@ impl Context {
             if self.handle.cluster().is_none() {
                 return Err(ApiError::unformed());
             }
-            let found = find(&store, &read);
+            let found = read_blocking(&store, move |store| find(store, &read)).await;
             // The values must not be newer than the rules by which the caller sees them.
             Permit::current().review(0).await?;
             return found.map_err(|why| {

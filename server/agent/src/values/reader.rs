@@ -1,0 +1,41 @@
+//! Reads of the values on threads of their own, so that a disk that hangs stops no other call and no health check.
+
+use std::panic::resume_unwind;
+
+use quorate_values::Store;
+use tokio::{sync::Semaphore, task::spawn_blocking};
+
+/// Most reads at once. Others wait without a thread.
+static THREADS: Semaphore = Semaphore::const_new(16);
+
+/// Runs a function that may wait for the disk.
+pub async fn read_blocking<T: Send + 'static>(store: &Store, read: impl FnOnce(&Store) -> T + Send + 'static) -> T {
+    let (store, permit) = (store.clone(), THREADS.acquire().await);
+    let reading = spawn_blocking(move || {
+        let _permit = permit;
+        read(&store)
+    });
+    match reading.await {
+        Ok(result) => result,
+        Err(failure) if failure.is_panic() => resume_unwind(failure.into_panic()),
+        // The runtime is shutting down, and drops the caller.
+        Err(_) => std::future::pending().await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::{sync::mpsc, time::Duration};
+
+    use super::{Store, read_blocking};
+
+    #[tokio::test]
+    async fn other_tasks_run_while_a_read_waits() {
+        let ((resume, disk), store) = (mpsc::channel(), Store::in_memory().unwrap());
+        let read = read_blocking(&store, move |_| disk.recv_timeout(Duration::from_secs(20)));
+        let (read, ()) = tokio::join!(biased; read, async { resume.send(()).unwrap() });
+        assert_eq!(read, Ok(()));
+    }
+}
