@@ -84,6 +84,25 @@ pub(crate) fn attempted<T>(
     }
 }
 
+/// The function of [`ClientOptions::on_stale`](crate::ClientOptions::on_stale).
+#[derive(Clone)]
+pub(crate) struct StaleHandler(pub(crate) Arc<dyn Fn(&str) + Send + Sync>);
+
+impl StaleHandler {
+    /// Calls it. A panic in it is logged, and the call goes on.
+    pub(crate) fn call(&self, endpoint: &str) {
+        if catch_unwind(AssertUnwindSafe(|| (self.0)(endpoint))).is_err() {
+            tracing::error!("the handler for stale data panicked");
+        }
+    }
+}
+
+impl fmt::Debug for StaleHandler {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("StaleHandler")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

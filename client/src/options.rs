@@ -10,8 +10,7 @@ use tonic::metadata::AsciiMetadataValue;
 use crate::address::Address;
 use crate::error::OptionsError;
 use crate::key::KeySource;
-use crate::observe::{AttemptReport, Observer};
-use crate::staleness::StaleHandler;
+use crate::observe::{AttemptReport, Observer, StaleHandler};
 use crate::tls::TlsOptions;
 
 /// Most endpoints a client takes.

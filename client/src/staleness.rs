@@ -3,9 +3,6 @@
 //! A client with several endpoints asks each agent to refuse while its data is stale. After such a refusal it looks for a current
 //! agent. If there is none, it falls back to the stale one, and looks again while that stays stale.
 
-use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -83,24 +80,5 @@ impl Pool {
             }
         };
         timeout(limit, first).await.ok().flatten().inspect(|index| self.prefer(*index))
-    }
-}
-
-/// The function of [`ClientOptions::on_stale`](crate::ClientOptions::on_stale).
-#[derive(Clone)]
-pub(crate) struct StaleHandler(pub(crate) Arc<dyn Fn(&str) + Send + Sync>);
-
-impl StaleHandler {
-    /// Calls it. A panic in it is logged, and the call goes on.
-    pub(crate) fn call(&self, endpoint: &str) {
-        if catch_unwind(AssertUnwindSafe(|| (self.0)(endpoint))).is_err() {
-            tracing::error!("the handler for stale data panicked");
-        }
-    }
-}
-
-impl fmt::Debug for StaleHandler {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("StaleHandler")
     }
 }
