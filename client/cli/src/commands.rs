@@ -54,6 +54,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         | Command::Top(_)
         | Command::Links(_)
         | Command::Upgrade(_)
+        | Command::Leave(_)
         | Command::ForceNewCluster(_) => App::without_warnings(&cli.global)?,
         _ => App::new(&cli.global)?,
     };
