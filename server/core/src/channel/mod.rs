@@ -197,9 +197,9 @@ impl Channels {
         self.table.peers().map(|peer| peer.applied).max().unwrap_or(0)
     }
 
-    /// Whether there may be nodes that this one cannot reach: a dial is under way, or one has had no answer.
-    pub fn may_miss_nodes(&self) -> bool {
-        self.was_unanswered || self.table.greeting() > 0
+    /// Whether other nodes may exist: there is a channel, a dial is under way, or one has had no answer.
+    pub fn may_have_peers(&self) -> bool {
+        self.was_unanswered || self.table.len() > 0
     }
 
     /// A frame came in on a connection.

@@ -149,7 +149,7 @@ impl Node {
     fn is_searching(&mut self, now: Instant) -> bool {
         let is_alone = self.integration.view().0.is_none_or(|view| view.members.len() < 2);
         let waited = now.since(*self.progress.first_view_at.get_or_insert(now));
-        self.progress.has_searched |= !is_alone || !self.channels.may_miss_nodes() || waited >= SEARCH;
+        self.progress.has_searched |= !is_alone || !self.channels.may_have_peers() || waited >= SEARCH;
         !self.progress.has_searched
     }
 

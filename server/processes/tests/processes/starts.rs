@@ -207,7 +207,10 @@ async fn a_runner_whose_folder_was_replaced_leaves_the_new_one_alone() {
     let place = Place::new();
     let mut old = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
     fs::remove_dir_all(place.folder()).unwrap();
-    let new = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    // It must outlive the moment without an agent.
+    let mut program = place.daemon("exec sleep 1000");
+    program.orphan = Orphan::CarryOn;
+    let new = place.launch(program, Right::Forever).await;
     old.instance.stop(None).unwrap();
     old.gone().await;
     old.instance.bye().unwrap();
