@@ -33,14 +33,15 @@ class Follower:
 
 
 def a_follower(endpoints: list[str]) -> Follower:
-    """Returns an agent that does not lead and serves sessions. An agent that was frozen does not serve them for a while."""
+    """Returns an agent that does not lead, is current and serves sessions. An agent that was frozen needs time for that."""
     with Client(endpoints) as client:
         leaders = {voter.node_name for voter in client.quorum.voters().voters if voter.leader}
     while True:
         for endpoint in endpoints:
             with Client(ClientOptions([endpoint], call_timeout=1)) as client:
-                agent = client.agent().agent
-                if agent.node_name in leaders:
+                response = client.agent()
+                agent = response.agent
+                if agent.node_name in leaders or response.header.stale:
                     continue
                 program = Path(f"/proc/{agent.pid}/cmdline")
                 if not (program.exists() and agent.api_address.encode() in program.read_bytes()):
