@@ -79,10 +79,15 @@ impl Plan {
         let (pair, ca) = (authority.node(name), authority.ca());
         let table =
             format!("[above.tls.peer]\ncertificate = {:?}\nkey = {:?}\nca = {ca:?}\n", pair.certificate, pair.key);
+        self.append(&table);
+    }
+
+    /// Appends lines to the configuration of all agents.
+    fn append(&mut self, lines: &str) {
         for spec in self.specs() {
             let file = spec.data.with_extension("toml");
             let text = fs::read_to_string(&file).expect("the agent has a file");
-            fs::write(&file, text + &table).expect("it can be written");
+            fs::write(&file, text + lines).expect("it can be written");
         }
     }
 }
@@ -90,23 +95,28 @@ impl Plan {
 impl Sites {
     /// Starts sites with these names and numbers of agents, and waits until they have quorum.
     pub async fn form(sites: &[(&str, usize)]) -> Self {
-        Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, None).await
+        Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, None, "").await
     }
 
     /// The same with agents that have this program installed.
     pub async fn form_with_program(sites: &[(&str, usize)], program: &std::path::Path) -> Self {
         let mut plans: Vec<_> = sites.iter().map(|(_, size)| Plan::new(*size)).collect();
         plans.iter_mut().flat_map(Plan::specs).for_each(|spec| spec.install(program));
-        Self::start(sites, plans, None, None).await
+        Self::start(sites, plans, None, None, "").await
     }
 
     /// The same with TLS between sites.
     pub async fn form_with_tls(sites: &[(&str, usize)], authority: &Certificates) -> Self {
-        Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, Some(authority)).await
+        Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, Some(authority), "").await
     }
 
     /// The same in network namespaces: all agents are on one network for their own site, and on another one between sites.
     pub async fn form_apart(sites: &[(&str, usize)]) -> Self {
+        Self::form_apart_with_timing(sites, "").await
+    }
+
+    /// The same with these lines in the table `above.timing`.
+    pub async fn form_apart_with_timing(sites: &[(&str, usize)], timing: &str) -> Self {
         let lab = Lab::new(sites.iter().map(|(_, size)| size).sum(), BETWEEN + 1);
         let mut first = 1;
         let mut plan = |size: usize| {
@@ -115,14 +125,21 @@ impl Sites {
             Plan::on_nodes(&lab, nodes)
         };
         let plans = sites.iter().map(|(_, size)| plan(*size)).collect();
-        Self::start(sites, plans, Some(lab), None).await
+        Self::start(sites, plans, Some(lab), None, timing).await
     }
 
-    async fn start(sites: &[(&str, usize)], plans: Vec<Plan>, lab: Option<Lab>, tls: Option<&Certificates>) -> Self {
+    async fn start(
+        sites: &[(&str, usize)],
+        plans: Vec<Plan>,
+        lab: Option<Lab>,
+        tls: Option<&Certificates>,
+        timing: &str,
+    ) -> Self {
         let mut plans: Vec<Plan> = plans.into_iter().map(|plan| plan.flags(&PATIENT).quorate()).collect();
         let mut doors = Vec::new();
         for ((name, _), plan) in sites.iter().zip(&mut plans) {
             doors.extend(plan.is_site(name, &doors, sites.len()));
+            plan.append(timing);
             if let Some(authority) = tls {
                 plan.secure_site(name, authority);
             }

@@ -35,7 +35,8 @@ async fn running_in_berlin() -> (Sites, Shop) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h2_a_long_way_with_losses_is_no_reason_for_a_view() {
-    let mut sites = Sites::form_apart(&ALL).await;
+    // These sites have a lease of 2 s, so a new representative needs 2 s more than with the defaults.
+    let mut sites = Sites::form_apart_with_timing(&ALL, "detect_timeout = \"8s\"\n").await;
     let view = sites.quorum().await;
     let session = sites.client("rome").open_session(SessionOptions::default()).await.unwrap();
     let claim = v1::LockClaim { path: "migration".into(), ..v1::LockClaim::default() };
