@@ -15,15 +15,11 @@ use quorate_proto::v1::{
 use quorate_tests::{Agent, Cluster, Plan, wait_until};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming, transport::Channel};
+use tonic::{Status, Streaming};
 use tonic_types::StatusExt;
 
 /// More than anything here takes.
 const LIMIT: Duration = Duration::from_secs(60);
-
-async fn channel(agent: &Agent) -> Channel {
-    Channel::from_shared(format!("http://{}", agent.api())).unwrap().connect().await.unwrap()
-}
 
 pub(crate) fn reason(status: &Status) -> String {
     let info = status.get_details_error_info().unwrap_or_else(|| panic!("no ErrorInfo in {status:?}"));
@@ -42,7 +38,7 @@ async fn cluster(size: usize) -> Cluster {
 
 async fn open(agent: &Agent, ttl: i64) -> OpenSessionResponse {
     let request = OpenSessionRequest { ttl: secs(ttl), label: "test".into(), ..OpenSessionRequest::default() };
-    SessionServiceClient::new(channel(agent).await).open_session(request).await.unwrap().into_inner()
+    SessionServiceClient::new(agent.channel()).open_session(request).await.unwrap().into_inner()
 }
 
 fn claim(path: &str) -> Option<LockClaim> {
@@ -51,7 +47,7 @@ fn claim(path: &str) -> Option<LockClaim> {
 
 async fn acquire(agent: &Agent, session: &str, path: &str) -> Result<(u64, u64), Status> {
     let request = AcquireLockRequest { session: session.into(), claim: claim(path), ..AcquireLockRequest::default() };
-    let answer = timeout(LIMIT, async { LockServiceClient::new(channel(agent).await).acquire_lock(request).await });
+    let answer = timeout(LIMIT, async { LockServiceClient::new(agent.channel()).acquire_lock(request).await });
     let token = answer.await.expect("an answer in time")?.into_inner().token.unwrap();
     Ok((token.epoch, token.counter))
 }
@@ -59,7 +55,7 @@ async fn acquire(agent: &Agent, session: &str, path: &str) -> Result<(u64, u64),
 /// Keeps a session alive for as long as the sender lives.
 async fn keep_alive(agent: &Agent, session: &str) -> mpsc::Sender<KeepAliveRequest> {
     let (sender, signs) = mpsc::channel(4);
-    let mut client = SessionServiceClient::new(channel(agent).await);
+    let mut client = SessionServiceClient::new(agent.channel());
     let sign = KeepAliveRequest { session: session.into() };
     sender.send(sign.clone()).await.unwrap();
     let mut answers = client.keep_alive(ReceiverStream::new(signs)).await.unwrap().into_inner();
@@ -91,13 +87,13 @@ async fn s1_a_lock_goes_from_holder_to_waiter_through_different_agents() {
             consistency: Consistency::Latest.into(),
             require_quorum: false,
         };
-        LockServiceClient::new(channel(cluster.agent("n1")).await).get_lock(request).await.unwrap().into_inner()
+        LockServiceClient::new(cluster.agent("n1").channel()).get_lock(request).await.unwrap().into_inner()
     };
     let waiter = async { acquire(cluster.agent("n3"), &two.session, "db/migrate").await.unwrap() };
     let release = async {
         wait_until("the other one queues", async || get().await.waiting_session_ids == [two.session_id.clone()]).await;
         let request = ReleaseLockRequest { session: one.session.clone(), path: "db/migrate".into(), ..<_>::default() };
-        LockServiceClient::new(channel(cluster.agent("n1")).await).release_lock(request).await.unwrap();
+        LockServiceClient::new(cluster.agent("n1").channel()).release_lock(request).await.unwrap();
     };
     let (second, ()) = tokio::join!(waiter, release);
     assert!(second > first, "{second:?} after {first:?}");
@@ -107,7 +103,7 @@ async fn s1_a_lock_goes_from_holder_to_waiter_through_different_agents() {
         claim: Some(LockClaim { no_wait: true, ..claim("db/migrate").unwrap() }),
         ..<_>::default()
     };
-    let refused = LockServiceClient::new(channel(cluster.agent("n1")).await).acquire_lock(held).await.unwrap_err();
+    let refused = LockServiceClient::new(cluster.agent("n1").channel()).acquire_lock(held).await.unwrap_err();
     assert_eq!(reason(&refused), "NAME_HELD");
 }
 
@@ -126,7 +122,7 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
         request_id: "bind-1".into(),
         ..<_>::default()
     };
-    let mut names = NameServiceClient::new(channel(cluster.agent(&others[1])).await);
+    let mut names = NameServiceClient::new(cluster.agent(&others[1]).channel());
     let first = names.bind_name(bound.clone()).await.unwrap().into_inner();
     cluster.agent_mut(&leader).kill_dash_nine();
     let again = names.bind_name(bound).await.unwrap().into_inner();
@@ -138,14 +134,14 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
         claim: Some(LockClaim { no_wait: true, ..claim("lock").unwrap() }),
         ..<_>::default()
     };
-    let refused = LockServiceClient::new(channel(cluster.agent(&others[1])).await).acquire_lock(request).await;
+    let refused = LockServiceClient::new(cluster.agent(&others[1]).channel()).acquire_lock(request).await;
     assert_eq!(reason(&refused.unwrap_err()), "NAME_HELD");
     // Who comes back has the same state, told by a later epoch.
     cluster.agent_mut(&leader).restart();
     cluster.quorum_all().await;
     let request =
         GetNameRequest { path: "service/a".into(), consistency: Consistency::Latest.into(), require_quorum: false };
-    let mut names = NameServiceClient::new(channel(cluster.agent(&leader)).await);
+    let mut names = NameServiceClient::new(cluster.agent(&leader).channel());
     let found = names.get_name(request).await.unwrap().into_inner();
     assert_eq!(found.bindings[0].value, b"1");
     assert!(found.header.unwrap().epoch > token.0);
@@ -171,14 +167,14 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
         claim: Some(LockClaim { no_wait: true, ..claim("lock").unwrap() }),
         ..<_>::default()
     };
-    let refused = LockServiceClient::new(channel(cluster.agent("n2")).await).acquire_lock(request).await;
+    let refused = LockServiceClient::new(cluster.agent("n2").channel()).acquire_lock(request).await;
     assert_eq!(reason(&refused.unwrap_err()), "NAME_DELAYED");
     let request =
         GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into(), require_quorum: false };
-    let seen = LockServiceClient::new(channel(cluster.agent("n3")).await).get_lock(request).await.unwrap().into_inner();
+    let seen = LockServiceClient::new(cluster.agent("n3").channel()).get_lock(request).await.unwrap().into_inner();
     assert!(seen.delayed && seen.holders.is_empty(), "{seen:?}");
     let bind = BindNameRequest { session: next.session.clone(), path: "service/a".into(), ..<_>::default() };
-    let refused = NameServiceClient::new(channel(cluster.agent("n3")).await).bind_name(bind).await;
+    let refused = NameServiceClient::new(cluster.agent("n3").channel()).bind_name(bind).await;
     assert_eq!(reason(&refused.unwrap_err()), "NAME_DELAYED");
     // Who queues is served when it is over, although the one who leads has changed meanwhile.
     let leader = cluster.holder().await;
@@ -205,7 +201,7 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
     assert_eq!(reason(&waited.unwrap_err()), "SESSION_ENDED");
     assert!(begun.elapsed() > Duration::from_secs(10), "{:?}", begun.elapsed());
     let get = GetSessionRequest { session_id: silent.session_id, require_quorum: false };
-    let mut sessions = SessionServiceClient::new(channel(cluster.agent("n3")).await);
+    let mut sessions = SessionServiceClient::new(cluster.agent("n3").channel());
     assert_eq!(reason(&sessions.get_session(get).await.unwrap_err()), "SESSION_ENDED");
     let get = GetSessionRequest { session_id: alive.session_id, require_quorum: false };
     let found = sessions.get_session(get).await.unwrap().into_inner().session.unwrap();
@@ -219,7 +215,7 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
 
 async fn hold(agent: &Agent, path: &str) -> Streaming<HoldLockResponse> {
     let request = HoldLockRequest { claim: claim(path), ttl: secs(2), ..HoldLockRequest::default() };
-    LockServiceClient::new(channel(agent).await).hold_lock(request).await.unwrap().into_inner()
+    LockServiceClient::new(agent.channel()).hold_lock(request).await.unwrap().into_inner()
 }
 
 /// The next message that tells more than that the lock is still held.
@@ -243,7 +239,7 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
     assert_eq!((queued.ahead, queued.holder_session_ids, queued.delayed), (0, vec![held.session_id], false));
     let request =
         GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into(), require_quorum: false };
-    let mut locks = LockServiceClient::new(channel(cluster.agent("n3")).await);
+    let mut locks = LockServiceClient::new(cluster.agent("n3").channel());
     assert_eq!(locks.get_lock(request).await.unwrap().into_inner().waiting, 1);
     drop(first);
     let hold_lock_response::Message::Held(again) = told(&mut second).await else { panic!("not held") };
@@ -253,11 +249,11 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
     // A session that is closed by somebody else tells its holder.
     let session = open(cluster.agent("n1"), 60).await;
     let request = HoldLockRequest { session: session.session.clone(), claim: claim("mine"), ..<_>::default() };
-    let mut locks = LockServiceClient::new(channel(cluster.agent("n1")).await);
+    let mut locks = LockServiceClient::new(cluster.agent("n1").channel());
     let mut mine = locks.hold_lock(request).await.unwrap().into_inner();
     assert!(matches!(told(&mut mine).await, hold_lock_response::Message::Held(_)));
     let close = CloseSessionRequest { session: session.session };
-    let mut sessions = SessionServiceClient::new(channel(cluster.agent("n2")).await);
+    let mut sessions = SessionServiceClient::new(cluster.agent("n2").channel());
     sessions.close_session(close.clone()).await.unwrap();
     let hold_lock_response::Message::Lost(lost) = told(&mut mine).await else { panic!("not lost") };
     assert_eq!(lost.reason(), EndReason::Closed);
@@ -268,7 +264,7 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
 #[tokio::test]
 async fn cancelled_calls_leave_a_connection_alone() {
     let cluster = cluster(1).await;
-    let channel = channel(cluster.agent("n1")).await;
+    let channel = cluster.agent("n1").channel();
     let request = HoldLockRequest { claim: claim("lock"), ttl: secs(2), ..HoldLockRequest::default() };
     let mut held = LockServiceClient::new(channel.clone()).hold_lock(request).await.unwrap().into_inner();
     assert!(matches!(told(&mut held).await, hold_lock_response::Message::Held(_)));
@@ -292,7 +288,7 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
     let pass = async |name: &str| {
         let agent = cluster.agent(name);
         let session = open(agent, 60).await.session;
-        let mut barriers = BarrierServiceClient::new(channel(agent).await);
+        let mut barriers = BarrierServiceClient::new(agent.channel());
         for generation in 1..=2 {
             let enter = EnterBarrierRequest {
                 session: session.clone(),
@@ -310,7 +306,7 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
     };
     timeout(LIMIT, async { tokio::join!(pass("n1"), pass("n2"), pass("n3")) }).await.expect("all pass");
     let get = GetBarrierRequest { path: "job".into(), require_quorum: false };
-    let mut barriers = BarrierServiceClient::new(channel(cluster.agent("n2")).await);
+    let mut barriers = BarrierServiceClient::new(cluster.agent("n2").channel());
     let barrier = barriers.get_barrier(get).await.unwrap().into_inner().barrier.unwrap();
     assert_eq!((barrier.generation, barrier.past.len()), (3, 2));
     // One that waits for too many is told in time, without a session, too.
@@ -326,7 +322,7 @@ async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log(
     let mut cluster = cluster(3).await;
     let holder = cluster.holder().await;
     let others: Vec<String> = cluster.others(&holder).into_iter().map(str::to_owned).collect();
-    let mut elections = ElectionServiceClient::new(channel(cluster.agent(&others[0])).await);
+    let mut elections = ElectionServiceClient::new(cluster.agent(&others[0]).channel());
     let observe = ObserveLeaderRequest { path: "boss".into(), require_quorum: false };
     let mut seen = elections.observe_leader(observe).await.unwrap().into_inner();
     let mut leader = async || loop {
@@ -347,13 +343,13 @@ async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log(
     };
     elections.campaign(campaign(&one, b"one")).await.unwrap();
     assert_eq!(leader().await, Some(b"one".to_vec()));
-    let mut others_elections = ElectionServiceClient::new(channel(cluster.agent(&others[1])).await);
+    let mut others_elections = ElectionServiceClient::new(cluster.agent(&others[1]).channel());
     let second = tokio::spawn(async move { others_elections.campaign(campaign(&two, b"two")).await });
     cluster.agent_mut(&holder).kill_dash_nine();
     let resign = ResignRequest { session: one.session, path: "boss".into(), ..ResignRequest::default() };
     let queued = async || {
         let request = GetLockRequest { path: "boss".into(), ..GetLockRequest::default() };
-        let mut locks = LockServiceClient::new(channel(cluster.agent(&others[0])).await);
+        let mut locks = LockServiceClient::new(cluster.agent(&others[0]).channel());
         reason(&locks.get_lock(request).await.unwrap_err()) == "NAME_MISMATCH"
     };
     wait_until("the agents go on", queued).await;
@@ -371,13 +367,13 @@ async fn e1_a_watch_resumes_at_another_agent() {
     let session = open(cluster.agent("n1"), 60).await.session;
     let bind = async |path: &str| {
         let request = BindNameRequest { session: session.clone(), path: path.into(), ..BindNameRequest::default() };
-        NameServiceClient::new(channel(cluster.agent("n1")).await).bind_name(request).await.unwrap();
+        NameServiceClient::new(cluster.agent("n1").channel()).bind_name(request).await.unwrap();
     };
     bind("service/a").await;
     bind("other/x").await;
     let watch = async |name: &str, cursor: &str| {
         let request = WatchNamesRequest { prefix: "service/".into(), cursor: cursor.into(), require_quorum: false };
-        let mut names = NameServiceClient::new(channel(cluster.agent(name)).await);
+        let mut names = NameServiceClient::new(cluster.agent(name).channel());
         names.watch_names(request).await.unwrap().into_inner()
     };
     let mut stream = watch("n2", "").await;
@@ -412,7 +408,7 @@ async fn e1_a_watch_resumes_at_another_agent() {
     }
     assert_eq!(paths, ["service/b", "service/c"]);
     let request = ListNamesRequest { page_size: 2, consistency: Consistency::Latest.into(), ..<_>::default() };
-    let mut names = NameServiceClient::new(channel(cluster.agent("n2")).await);
+    let mut names = NameServiceClient::new(cluster.agent("n2").channel());
     let page = names.list_names(request.clone()).await.unwrap().into_inner();
     let more = ListNamesRequest { page_token: page.next_page_token, ..request };
     let rest = names.list_names(more).await.unwrap().into_inner();
@@ -426,7 +422,7 @@ async fn bad_input_is_named_and_changes_nothing() {
     let cluster = cluster(1).await;
     let agent = cluster.agent("n1");
     let session = open(agent, 60).await;
-    let mut names = NameServiceClient::new(channel(agent).await);
+    let mut names = NameServiceClient::new(agent.channel());
     let bind = |session: &str, path: &str, value: Vec<u8>| BindNameRequest {
         session: session.into(),
         path: path.into(),
@@ -454,7 +450,7 @@ async fn bad_input_is_named_and_changes_nothing() {
     let watch = WatchNamesRequest { cursor: "nonsense".into(), ..WatchNamesRequest::default() };
     assert_eq!(reason(&names.watch_names(watch).await.unwrap_err()), "BAD_CURSOR");
     let open = OpenSessionRequest { ttl: secs(7200), ..OpenSessionRequest::default() };
-    let refused = SessionServiceClient::new(channel(agent).await).open_session(open).await.unwrap_err();
+    let refused = SessionServiceClient::new(agent.channel()).open_session(open).await.unwrap_err();
     assert_eq!(reason(&refused), "BAD_REQUEST");
     assert_eq!(refused.get_details_error_info().unwrap().metadata["field"], "ttl");
 }

@@ -17,16 +17,12 @@ use quorate_tests::{
 };
 use tokio::net::TcpStream;
 use tokio_stream::once;
-use tonic::{Code, Status, transport::Channel};
+use tonic::{Code, Status};
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 use tonic_types::StatusExt;
 
 const SERVICES: [&str; 4] =
     ["grpc.health.v1.Health", "quorate.v1.AdminService", "quorate.v1.EventService", "quorate.v1.MembershipService"];
-
-async fn channel(agent: &Agent) -> Channel {
-    Channel::from_shared(format!("http://{}", agent.api())).unwrap().connect().await.unwrap()
-}
 
 fn check_refusal<T: std::fmt::Debug>(result: Result<T, Status>, code: Code, reason: &str) {
     let status = result.unwrap_err();
@@ -59,7 +55,7 @@ macro_rules! reflected_services {
 #[tokio::test]
 async fn reflection_lists_the_services() {
     let cluster = Cluster::form(1).await;
-    let channel = channel(cluster.agent("n1")).await;
+    let channel = cluster.agent("n1").channel();
     for services in [reflected_services!(v1, channel.clone()), reflected_services!(v1alpha, channel.clone())] {
         for service in SERVICES {
             assert!(services.contains(service), "{service} is missing in {services:?}");
@@ -85,7 +81,7 @@ async fn reflection_knows_the_details_of_errors() {
 
 async fn health(agent: &Agent, service: &str) -> Result<ServingStatus, Status> {
     let request = HealthCheckRequest { service: service.to_owned() };
-    Ok(HealthClient::new(channel(agent).await).check(request).await?.into_inner().status())
+    Ok(HealthClient::new(agent.channel()).check(request).await?.into_inner().status())
 }
 
 #[tokio::test]
@@ -94,7 +90,7 @@ async fn an_agent_without_a_view_is_alive_but_does_not_serve() {
     let agent = cluster.agent("n1");
     wait_until("the agent to listen", async || TcpStream::connect(agent.api()).await.is_ok()).await;
     assert_eq!(health(agent, "").await.unwrap(), ServingStatus::NotServing);
-    let view = MembershipServiceClient::new(channel(agent).await).get_view(GetViewRequest {}).await;
+    let view = MembershipServiceClient::new(agent.channel()).get_view(GetViewRequest {}).await;
     check_refusal(view, Code::Unavailable, "NO_VIEW");
     assert!(http(agent, "GET /livez").await.starts_with("HTTP/1.1 200"));
     assert!(http(agent, "GET /readyz").await.starts_with("HTTP/1.1 503"));
@@ -114,7 +110,7 @@ async fn an_agent_with_a_view_serves() {
 #[tokio::test]
 async fn errors_carry_a_documented_reason() {
     let cluster = Cluster::form(1).await;
-    let channel = channel(cluster.agent("n1")).await;
+    let channel = cluster.agent("n1").channel();
     let mut members = MembershipServiceClient::new(channel.clone());
     let mut events = EventServiceClient::new(channel);
     let node = |name: &str| GetNodeRequest { node_name: name.to_owned() };
@@ -150,12 +146,12 @@ async fn errors_carry_a_documented_reason() {
 #[tokio::test]
 async fn a_cursor_of_another_cluster_is_refused() {
     let (one, other) = (Cluster::form(1).await, Cluster::form(1).await);
-    let mut events = EventServiceClient::new(channel(one.agent("n1")).await);
+    let mut events = EventServiceClient::new(one.agent("n1").channel());
     let mut watch = events.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
     let first = watch.message().await.unwrap().unwrap();
     assert!(matches!(first.message, Some(watch_events_response::Message::Snapshot(_))), "{first:?}");
     let request = WatchEventsRequest { cursor: first.cursor, ..<_>::default() };
-    let mut events = EventServiceClient::new(channel(other.agent("n1")).await);
+    let mut events = EventServiceClient::new(other.agent("n1").channel());
     check_refusal(events.watch_events(request).await, Code::InvalidArgument, "BAD_CURSOR");
 }
 
@@ -164,7 +160,7 @@ async fn listings_have_pages() {
     let mut cluster = Cluster::form(3).await;
     cluster.agent_mut("n3").kill_dash_nine();
     cluster.agree_all().await;
-    let channel = channel(cluster.agent("n1")).await;
+    let channel = cluster.agent("n1").channel();
     let mut members = MembershipServiceClient::new(channel.clone());
     let whole = members.list_nodes(ListNodesRequest::default()).await.unwrap().into_inner();
     let (mut found, mut page_token) = (Vec::new(), String::new());
