@@ -1,6 +1,6 @@
 //! Silence on a stream, as generated stubs meet it: the agent is never silent, and a silent client loses its lock.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate::v1::{
     AwaitBarrierRequest, BarrierPlan, EnterBarrierRequest, HoldLockRequest, HoldLockResponse, LockClaim,
@@ -36,13 +36,10 @@ async fn next<T>(stream: &mut Streaming<T>) -> T {
     timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap().expect("the stream goes on")
 }
 
-#[tokio::test]
-async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
-    let cluster = cluster().await;
-    let n1 = cluster.agent("n1");
-    // The connection stays open when the relay stops, as that of a frozen client does.
+/// Returns a channel through a relay, and a sender that stops the relay. The connection stays open then, as that of a frozen client does.
+async fn relay(agent: &Agent) -> (Channel, oneshot::Sender<()>) {
     let (relay, api, (freeze, frozen)) =
-        (TcpListener::bind("127.0.0.1:0").await.unwrap(), n1.api().to_owned(), oneshot::channel::<()>());
+        (TcpListener::bind("127.0.0.1:0").await.unwrap(), agent.api().to_owned(), oneshot::channel::<()>());
     let channel = Channel::from_shared(format!("http://{}", relay.local_addr().unwrap())).unwrap().connect_lazy();
     tokio::spawn(async move {
         let (mut client, mut agent) = (relay.accept().await.unwrap().0, TcpStream::connect(api).await.unwrap());
@@ -51,9 +48,70 @@ async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
             _ = frozen => std::future::pending().await,
         }
     });
-    let mut first =
-        hold(channel, HoldLockRequest { ttl: Duration::from_secs(3).try_into().ok(), ..<_>::default() }).await;
-    while !matches!(next(&mut first).await.message, Some(Message::Held(_))) {}
+    (channel, freeze)
+}
+
+/// Waits for the grant. Returns a time until which the lock is valid, if the call began after `begun`.
+async fn granted(stream: &mut Streaming<HoldLockResponse>, begun: Instant) -> Instant {
+    loop {
+        if let Some(Message::Held(held)) = next(stream).await.message {
+            return begun + Duration::try_from(held.valid_for.unwrap()).unwrap();
+        }
+    }
+}
+
+fn with_ttl(seconds: u64) -> HoldLockRequest {
+    HoldLockRequest { ttl: Duration::from_secs(seconds).try_into().ok(), ..<_>::default() }
+}
+
+#[tokio::test]
+async fn a_holder_that_cannot_hear_of_the_end_of_its_call_keeps_the_lock_for_the_promised_time() {
+    let check = async |stops_agent: bool| {
+        let keepalive = if stops_agent { "--keepalive=30s" } else { "--keepalive=1s" };
+        let cluster = Plan::new(3).quorate().flags(&PATIENT).flags(&[keepalive]).start();
+        cluster.quorum_all().await;
+        let leader = cluster.holder().await;
+        let follower = if leader == "n1" { "n2" } else { "n1" };
+        let ((channel, freeze), begun) = (relay(cluster.agent(follower)).await, Instant::now());
+        let mut first = hold(channel, with_ttl(12)).await;
+        let valid_until = granted(&mut first, begun).await;
+        let mut second = hold(cluster.agent(&leader).channel(), HoldLockRequest::default()).await;
+        freeze.send(()).unwrap();
+        if stops_agent {
+            cluster.agent(follower).sigterm();
+        }
+        granted(&mut second, begun).await;
+        assert!(Instant::now() >= valid_until, "two holders; the agent was stopped: {stops_agent}");
+    };
+    tokio::join!(check(false), check(true));
+}
+
+#[tokio::test]
+async fn a_holder_that_ends_its_call_or_connection_after_a_silence_frees_the_lock_at_once() {
+    let cluster = cluster().await;
+    let n1 = cluster.agent("n1");
+    for keeps_connection in [true, false] {
+        let channel = n1.channel();
+        let _kept = keeps_connection.then(|| channel.clone());
+        let mut first = hold(channel, with_ttl(3600)).await;
+        granted(&mut first, Instant::now()).await;
+        let mut second = hold(n1.channel(), HoldLockRequest::default()).await;
+        // The second message comes after 5 s.
+        for _ in 0..2 {
+            assert!(matches!(next(&mut second).await.message, Some(Message::Queued(_))));
+        }
+        drop(first);
+        timeout(LIMIT, granted(&mut second, Instant::now())).await.expect("the lock is free");
+    }
+}
+
+#[tokio::test]
+async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
+    let cluster = cluster().await;
+    let n1 = cluster.agent("n1");
+    let (channel, freeze) = relay(n1).await;
+    let mut first = hold(channel, with_ttl(3)).await;
+    granted(&mut first, Instant::now()).await;
     let mut second = hold(n1.channel(), HoldLockRequest::default()).await;
     // The second message comes after more than the TTL: a client that answers keeps its lock.
     for _ in 0..2 {

@@ -76,6 +76,9 @@ impl AsyncRead for Connection {
             }
             self.info.pinger.on_bytes();
         }
+        if let Poll::Ready(result) = &read {
+            self.info.pinger.on_read(result);
+        }
         self.has_written &= read.is_pending();
         read
     }
@@ -91,6 +94,9 @@ impl AsyncWrite for Connection {
         }
         let written = Pin::new(&mut self.stream).poll_write(cx, buf);
         self.has_written = written.is_ready();
+        if let Poll::Ready(Err(error)) = &written {
+            self.info.pinger.on_error(error);
+        }
         written
     }
 

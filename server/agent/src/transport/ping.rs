@@ -4,8 +4,13 @@
 //! one would cost too much with thousands of idle clients. So the connection writes this ping itself, and h2 ignores the answer.
 
 use std::{
-    sync::atomic::{AtomicBool, Ordering::SeqCst},
+    io,
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
     task::Waker,
+    time::{Duration, Instant},
 };
 
 use futures_util::task::AtomicWaker;
@@ -14,6 +19,9 @@ use tokio::sync::Notify;
 /// A PING frame, with eight bytes that h2 does not use for its own.
 pub(super) const FRAME: &[u8] = b"\0\0\x08\x06\0\0\0\0\0quorate?";
 
+/// Time without input after which a client counts as silent. Keepalive closes a connection after 2 s of silence at the earliest.
+const SILENCE: Duration = Duration::from_secs(1);
+
 /// The pings of one connection.
 #[derive(Debug, Default)]
 pub struct Pinger {
@@ -21,6 +29,8 @@ pub struct Pinger {
     is_due: AtomicBool,
     connection: AtomicWaker,
     received: Notify,
+    /// When the client last sent bytes, or closed the connection.
+    heard_at: Mutex<Option<Instant>>,
 }
 
 impl Pinger {
@@ -32,6 +42,31 @@ impl Pinger {
             self.connection.wake();
             received.await;
         }
+    }
+
+    /// Returns whether nothing has come from the client lately. A call that ends now was then not ended by the client.
+    pub fn is_silent(&self) -> bool {
+        self.heard_at.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|at| at.elapsed() >= SILENCE)
+    }
+
+    /// Takes the result of a read.
+    pub(super) fn on_read(&self, result: &io::Result<()>) {
+        match result {
+            Ok(()) => self.note_heard(),
+            Err(error) => self.on_error(error),
+        }
+    }
+
+    /// Takes the error of a read or a write.
+    pub(super) fn on_error(&self, error: &io::Error) {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        if matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof) {
+            self.note_heard();
+        }
+    }
+
+    fn note_heard(&self) {
+        *self.heard_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
     /// Takes the first bytes of the connection.

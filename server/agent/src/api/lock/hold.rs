@@ -21,7 +21,7 @@ use crate::{
         context::Context,
         coordination::{duration, reason, token},
         error::ApiError,
-        implicit::{Implicit, Until},
+        implicit::{AtEnd, Implicit, Until},
         leader::{At, answer, granted},
         reasons::lost,
         request::Proof,
@@ -158,6 +158,7 @@ impl Hold {
             let told = LockHeld { token: Some(token(held.token)), session_id, valid_for };
             let at = held.at;
             self.held = Some(held);
+            self.set_at_end(AtEnd::CloseForClient);
             return Ok(Some(self.say(at, Message::Held(told))));
         };
         let (at, stopping) = (held.at, self.context.stopping.clone());
@@ -197,8 +198,15 @@ impl Hold {
         Box::pin(self.next()).await
     }
 
+    fn set_at_end(&self, at_end: AtEnd) {
+        if let Some((own, _)) = &self.own {
+            own.set_at_end(at_end);
+        }
+    }
+
     fn end(&mut self, at: At, end: End, text: &str) -> HoldLockResponse {
         self.over = true;
+        self.set_at_end(AtEnd::Close);
         self.say(at, Message::Lost(LockLost { reason: reason(end).into(), text: text.to_owned() }))
     }
 
@@ -229,7 +237,14 @@ async fn queued(context: Arc<Context>, path: Path, session: SessionId, mut pause
 
 /// What the caller is told.
 pub fn stream(hold: Hold) -> impl Stream<Item = Result<HoldLockResponse, Status>> + Send {
-    try_unfold(hold, async |mut hold| Ok(hold.next().await?.map(|message| (message, hold))))
+    try_unfold(hold, async |mut hold| {
+        let next = hold.next().await;
+        // The error may never arrive, and the client may use the lock for the time that it was promised.
+        if next.is_err() && hold.held.is_some() {
+            hold.set_at_end(AtEnd::Expire);
+        }
+        Ok(next?.map(|message| (message, hold)))
+    })
 }
 
 /// Waits until the time is extended, and says by how much; none when it runs out. Never comes for a session of the caller:

@@ -1,5 +1,5 @@
 //! Calls without a session: the call is the session. The agent opens one, keeps it alive for as long as the call lasts and
-//! the client answers pings, and closes it when the call ends, however it does.
+//! the client answers pings, and closes it when the call ends. A session on which the client may still rely expires instead.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,7 +8,6 @@ use quorate_core::{
     wire::{Act, Done},
 };
 use tokio::{sync::watch, time::sleep};
-use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::Extensions;
 
 use super::{
@@ -28,7 +27,19 @@ use crate::{
 pub struct Implicit {
     proof: Proof,
     until: Until,
-    _end: DropGuard,
+    /// Its drop ends the renewals.
+    at_end: watch::Sender<AtEnd>,
+}
+
+/// The fate of the session when its call ends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum AtEnd {
+    /// The session is closed.
+    Close,
+    /// The session is closed if the client has ended the call. Otherwise it expires.
+    CloseForClient,
+    /// The session expires.
+    Expire,
 }
 
 /// Until when a session surely lives, by a clock that counts suspensions, as that is extended.
@@ -83,11 +94,16 @@ impl Implicit {
             return Err(ApiError::Internal("unexpected response to OpenSession"));
         };
         let (extend, end) = watch::channel(begun + ttl);
-        let (stop, until) = (CancellationToken::new(), Until { clock: Arc::clone(&clock), end });
+        let ((at_end, stop), until) = (watch::channel(AtEnd::Close), Until { clock: Arc::clone(&clock), end });
         let client = from.get::<SocketInfo>().map(|socket| Arc::clone(&socket.pinger)).unwrap_or_default();
         let lease = Lease { context: Arc::clone(context), proof: (session, secret), ttl, clock, extend, client };
-        tokio::spawn(lease.keep(Permit::current(), stop.clone()));
-        Ok(Self { proof: (session, secret), until, _end: stop.drop_guard() })
+        tokio::spawn(lease.keep(Permit::current(), stop));
+        Ok(Self { proof: (session, secret), until, at_end })
+    }
+
+    /// Sets the fate of the session when the call ends.
+    pub fn set_at_end(&self, at_end: AtEnd) {
+        self.at_end.send_replace(at_end);
     }
 
     /// The session, and its proof.
@@ -114,12 +130,12 @@ struct Lease {
 }
 
 impl Lease {
-    /// Keeps it alive until `stop`, then closes it.
-    async fn keep(self, permit: Permit, stop: CancellationToken) {
+    /// Keeps the session alive until the sender of `at_end` is dropped.
+    async fn keep(self, permit: Permit, mut at_end: watch::Receiver<AtEnd>) {
         let Self { context, proof, ttl, clock, extend, client } = self;
         loop {
             tokio::select! {
-                () = stop.cancelled() => break,
+                () = ended(&mut at_end) => break,
                 () = async { sleep(ttl / 3).await; client.ping().await } => {}
             }
             // The session of a removed account runs out. Closing it would free a lock on which the client still relies (A7).
@@ -128,7 +144,7 @@ impl Lease {
             }
             let sent = clock.now().at;
             tokio::select! {
-                () = stop.cancelled() => break,
+                () = ended(&mut at_end) => break,
                 renewed = context.coordinate(Some(proof), None, Act::Renew) => match renewed {
                     Ok(_) => drop(extend.send(sent + ttl)),
                     // Whoever waits sees that the time is not extended.
@@ -137,7 +153,14 @@ impl Lease {
                 },
             }
         }
-        // When nobody can be reached, its time runs out.
-        let _ = context.coordinate(Some(proof), None, Act::Close).await;
+        let at_end = *at_end.borrow();
+        if at_end == AtEnd::Close || at_end == AtEnd::CloseForClient && !client.is_silent() {
+            // When nobody can be reached, its time runs out.
+            let _ = context.coordinate(Some(proof), None, Act::Close).await;
+        }
     }
+}
+
+async fn ended(at_end: &mut watch::Receiver<AtEnd>) {
+    while at_end.changed().await.is_ok() {}
 }
