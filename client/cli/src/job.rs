@@ -33,6 +33,10 @@ impl Job {
         let grouped = !io::stdin().is_terminal();
         let mut built = guard::around(command, grouped)?;
         built.envs(env.iter().map(|(name, value)| (name, value)));
+        if grouped {
+            // SIGKILL to the group of this program, as `timeout` sends it, must not end the guard: the command would go on.
+            built.process_group(0);
+        }
         let guard = Command::from(built).spawn()?;
         let pid = guard.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
         Ok(Self { guard, pid, grouped })

@@ -3,11 +3,11 @@
 use std::{
     fs,
     path::Path,
-    process::Command,
+    process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
-use quorate_tests::{Agent, Cli, Cluster, Output, Plan, wait_until};
+use quorate_tests::{Agent, Cli, Cluster, Output, Plan, agent_program, wait_until};
 use serde_json::Value;
 use tokio::task::JoinHandle;
 
@@ -129,6 +129,24 @@ async fn s1_a_lock_leaves_no_process_behind() {
         })
         .await;
     }
+}
+
+/// `timeout -s KILL` and job control do this.
+#[tokio::test]
+async fn s1_a_command_ends_when_the_process_group_of_quorate_is_killed() {
+    let cluster = cluster().await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("pid");
+    let script = format!("echo $$ >{0}.new; mv {0}.new {0}; exec sleep 100", file.display());
+    let mut quorate = tokio::process::Command::new(agent_program().with_file_name("quorate"));
+    quorate.args(["--endpoint", cluster.agent("n1").api(), "lock", "a", "--", "sh", "-c", &script]);
+    let quorate = quorate.stdin(Stdio::null()).process_group(0).kill_on_drop(true).spawn().unwrap();
+    wait_until("it runs", async || file.exists()).await;
+    let kill = format!("kill -KILL -{}", quorate.id().unwrap());
+    assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+    let stat = format!("/proc/{}/stat", fs::read_to_string(&file).unwrap().trim());
+    wait_until("the command is gone", async || !fs::read_to_string(&stat).is_ok_and(|stat| !stat.contains(") Z")))
+        .await;
 }
 
 #[tokio::test]
