@@ -42,13 +42,13 @@ impl Client {
     /// durable values and the agent does not vote; `QUORUM_LOST` at a node that does not vote.
     pub async fn read_backup(&self) -> Result<BackupReader, Error> {
         let begin = |attempt: Attempt| async move {
-            let mut messages = attempt
+            let (metadata, mut messages, extensions) = attempt
                 .admin()
                 .backup(attempt.request(v1::BackupRequest { require_quorum: false }))
                 .await?
-                .into_inner();
+                .into_parts();
             let first = messages.message().await?.ok_or_else(|| Status::unavailable("the backup is empty"))?;
-            Ok(Response::new((first, messages)))
+            Ok(Response::from_parts(metadata, (first, messages), extensions))
         };
         let begun = self.pool.call(Safety::Idempotent, self.patient(), begin).await;
         let (first, messages) = begun.result?;
