@@ -4,6 +4,7 @@
 //! the driver lets its last frames and its last write out, the API ends its streams with STOPPING and its calls with
 //! their answers, and then everything is closed. A second signal skips all that.
 
+mod bootstrap;
 mod carrier;
 mod disk;
 mod files;
@@ -14,7 +15,7 @@ mod remembered;
 mod signals;
 mod socket;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_core::{
     Node,
@@ -119,8 +120,11 @@ impl Agent {
             folder::open(config, runtimes.consensus, &problems).await?;
         let starts = store.starts();
         let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &council)?;
-        let node =
-            Node::new(config.settings(identity.clone()), durable, seed(&identity)).map_err(AgentError::runtime)?;
+        let mut settings = config.settings(identity.clone());
+        if !bootstrap::may_form(config, tls.peer.as_ref(), &durable, &listeners.peers).await? {
+            Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
+        }
+        let node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
         tracing::info!(?identity, cluster = config.cluster, api = %config.api_listen, version = VERSION, "agent starts");
 
         let metrics = Metrics::new(VERSION, &config.cluster, config.node_name.as_str());

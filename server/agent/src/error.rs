@@ -59,7 +59,7 @@ pub enum AgentError {
         /// Why not.
         source: io::Error,
     },
-    /// `quorated init` cannot write a configuration.
+    /// The node is not set up as it must be, or `quorated init` cannot write a configuration.
     #[error("{0}")]
     Setup(String),
     /// `quorated join` failed.

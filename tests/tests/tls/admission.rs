@@ -203,3 +203,24 @@ async fn the_key_of_the_ca_follows_the_votes_and_is_replaced_when_it_is_lost() {
     admit(&mut cluster, "n2", "n4").await;
     cluster.quorum_all().await;
 }
+
+#[tokio::test]
+async fn the_first_node_forms_no_second_cluster_after_it_has_lost_its_disk() {
+    let mut cluster = of_three().await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    fs::remove_dir_all(&cluster.agent("n1").spec().data).unwrap();
+    cluster.agent_mut("n1").restart();
+    assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
+    cluster.agent("n1").logged(&["a cluster exists", "quorate node invite n1"]).await;
+
+    // With its new certificate it forms none either, although it reaches nobody at first.
+    let invitation = invite(cluster.agent("n2"), "n1", HOUR).await;
+    assert_eq!(join(&invitation, &cluster.agent("n1").spec().data, &[]).await.code, 0);
+    let others = ["n2", "n3"];
+    others.iter().for_each(|name| cluster.agent(name).sigstop());
+    cluster.agent_mut("n1").restart();
+    cluster.agree(&["n1"]).await;
+    others.iter().for_each(|name| cluster.agent(name).sigcont());
+    cluster.agree(&["n1", "n2", "n3"]).await;
+    cluster.quorum_all().await;
+}

@@ -9,7 +9,7 @@ pub const HOUR: Duration = Duration::from_secs(3600);
 
 /// `n1` has formed a cluster alone. `n2` to `n4` do not run yet; `n4` never votes.
 pub async fn founded() -> Cluster {
-    let mut plan = Plan::new(4).flags(&PATIENT).flags(&[OWN_AUTHORITY]);
+    let mut plan = Plan::new(4).flags(&PATIENT).flags(&[OWN_AUTHORITY, "--redial-max=1s"]);
     plan.specs()[0].flags.push("--bootstrap-expect=1".into());
     plan.specs()[3].flags.push("--vote=never".into());
     let cluster = plan.start_without(&["n2", "n3", "n4"]);

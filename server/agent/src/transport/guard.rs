@@ -21,7 +21,7 @@ use super::{
 use crate::{config::PeerMode, tls::PeerTls};
 
 /// First byte of a TLS connection: a record of a handshake.
-const HANDSHAKE: u8 = 0x16;
+pub const TLS_HANDSHAKE: u8 = 0x16;
 /// How HTTP/2 begins. A message of an agent of 0.3.0 begins with a zero, the highest byte of its length.
 const HTTP2: &[u8] = b"PRI";
 /// How long whoever is turned away may take to read why.
@@ -77,7 +77,7 @@ impl Guard {
             return Some(Connection::new(Stream::plain(socket, Faults::default())));
         }
         let head = socket.head().await.ok()?.to_vec();
-        let is_tls = *head.first()? == HANDSHAKE;
+        let is_tls = *head.first()? == TLS_HANDSHAKE;
         let admitted = match self.tls.as_ref().filter(|_| is_tls).and_then(|config| config()) {
             None if is_tls => {
                 turn_away(socket, SPEAKS_PLAIN).await;

@@ -54,7 +54,7 @@ pub use connector::{CallError, Connector};
 use dialler::Dial;
 pub use ended::tell_ended;
 pub use entrance::{Admission, Entrance, TurnedAway};
-pub use guard::Guard;
+pub use guard::{Guard, TLS_HANDSHAKE};
 pub use incoming::{Listening, incoming};
 use line::GRACE;
 pub use ping::Pinger;
