@@ -590,7 +590,8 @@ pub enum ErrorReason {
     /// retry: use another key.
     BadKey = 37,
     /// UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
-    /// the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+    /// the metadata `quorate-require-quorum: true`, which any call may have. A new node that still looks for its cluster gives
+    /// this error for all calls that need the database. Ask another agent. Nothing was changed, but a
     /// session whose call was waiting for a lock, an election or a barrier keeps its place.
     Stale = 38,
 }
@@ -9524,8 +9525,8 @@ pub mod session_service_client {
         /// the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
         ///
         /// The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-        /// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-        /// agent.
+        /// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+        /// agent is in a minority: continue at another agent.
         pub async fn keep_alive(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::KeepAliveRequest>,
@@ -9706,8 +9707,8 @@ pub mod session_service_server {
         /// the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
         ///
         /// The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-        /// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-        /// agent.
+        /// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+        /// agent is in a minority: continue at another agent.
         async fn keep_alive(
             &self,
             request: tonic::Request<tonic::Streaming<super::KeepAliveRequest>>,
@@ -12756,8 +12757,9 @@ pub mod lock_service_client {
         ///
         /// If the request has a session, the lock belongs to that session. The client keeps the session alive, and the lock
         /// stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive while the client
-        /// answers HTTP/2 pings, and closes it when the call ends. So a client that is frozen or cut off loses the lock after
-        /// `ttl`. Behind a proxy, it is the proxy that answers: use a session there.
+        /// answers HTTP/2 pings, and closes it when the client ends the call. If the client is frozen or cut off, or the agent ends
+        /// the call, the lock stays held until `ttl` has passed. Behind a proxy and with `quorate-at`, the pings do not reach
+        /// the client: use a session there.
         ///
         /// The stream sends `queued` if the lock is not free, then `held` with the fencing token when the lock is granted.
         /// Without a session it sends `extended` whenever the lock's time is extended. The last message is `lost`, with a
@@ -12871,8 +12873,9 @@ pub mod lock_service_server {
         ///
         /// If the request has a session, the lock belongs to that session. The client keeps the session alive, and the lock
         /// stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive while the client
-        /// answers HTTP/2 pings, and closes it when the call ends. So a client that is frozen or cut off loses the lock after
-        /// `ttl`. Behind a proxy, it is the proxy that answers: use a session there.
+        /// answers HTTP/2 pings, and closes it when the client ends the call. If the client is frozen or cut off, or the agent ends
+        /// the call, the lock stays held until `ttl` has passed. Behind a proxy and with `quorate-at`, the pings do not reach
+        /// the client: use a session there.
         ///
         /// The stream sends `queued` if the lock is not free, then `held` with the fencing token when the lock is granted.
         /// Without a session it sends `extended` whenever the lock's time is extended. The last message is `lost`, with a

@@ -140,7 +140,8 @@ const (
 	// retry: use another key.
 	ErrorReason_ERROR_REASON_BAD_KEY ErrorReason = 37
 	// UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
-	// the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+	// the metadata `quorate-require-quorum: true`, which any call may have. A new node that still looks for its cluster gives
+	// this error for all calls that need the database. Ask another agent. Nothing was changed, but a
 	// session whose call was waiting for a lock, an election or a barrier keeps its place.
 	ErrorReason_ERROR_REASON_STALE ErrorReason = 38
 )

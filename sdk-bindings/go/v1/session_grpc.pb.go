@@ -54,8 +54,8 @@ type SessionServiceClient interface {
 	// the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
 	//
 	// The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-	// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-	// agent.
+	// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+	// agent is in a minority: continue at another agent.
 	KeepAlive(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[KeepAliveRequest, KeepAliveResponse], error)
 	// Returns one session, as this agent knows it. Does not block. Safe to retry.
 	//
@@ -178,8 +178,8 @@ type SessionServiceServer interface {
 	// the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
 	//
 	// The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-	// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-	// agent.
+	// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+	// agent is in a minority: continue at another agent.
 	KeepAlive(grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]) error
 	// Returns one session, as this agent knows it. Does not block. Safe to retry.
 	//

@@ -1,8 +1,9 @@
 //! Ready means ready (C5): a rolling restart that waits for the readiness checks loses no lock and no quorum.
 
+use quorate::v1::{self, value_service_client::ValueServiceClient};
 use quorate_tests::{Agent, Cluster, Lab, Plan, Probe, wait_until};
 
-use super::QUICK;
+use super::{QUICK, staleness::assert_stale};
 
 /// Restarts all agents in turn, each as soon as `is_ready` says so of the one before, while a command runs under a lock.
 async fn roll(is_network_late: bool, is_ready: impl AsyncFn(&Agent) -> bool) {
@@ -64,9 +65,20 @@ async fn c5_the_first_node_is_ready_alone_and_a_new_disk_behind_a_late_network_i
     cluster.agent_mut("n3").restart();
     cluster.agree(&["n3"]).await;
     assert!(!cluster.agent("n3").is_ready().await);
+    let put = v1::PutValueRequest { path: "mode".into(), ..<_>::default() };
+    assert_stale(ValueServiceClient::new(cluster.agent("n3").channel()).put_value(put).await);
     cluster.lab().reconnect(3);
     wait_until("n3 to be ready", async || cluster.agent("n3").is_ready().await).await;
     cluster.agent_mut("n2").kill_dash_nine();
     cluster.agree(&["n1", "n3"]).await;
     cluster.quorum_of(&["n1", "n3"]).await;
+}
+
+#[tokio::test]
+async fn c5_a_new_node_is_not_ready_while_the_names_of_its_seeds_have_no_address() {
+    let silent_server = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    let dns = format!("--dns-server={}", silent_server.local_addr().unwrap());
+    let cluster = Plan::new(1).flags(&[&dns, "--seed=n2.quorate.test:7501", "--bootstrap-expect=3"]).start();
+    cluster.agree(&["n1"]).await;
+    assert!(!cluster.agent("n1").is_ready().await);
 }

@@ -6,7 +6,8 @@ use futures_util::{Stream, StreamExt};
 use quorate::v1::{
     self, barrier_service_client::BarrierServiceClient, election_service_client::ElectionServiceClient,
     event_service_client::EventServiceClient, membership_service_client::MembershipServiceClient,
-    name_service_client::NameServiceClient, value_service_client::ValueServiceClient,
+    name_service_client::NameServiceClient, session_service_client::SessionServiceClient,
+    value_service_client::ValueServiceClient,
 };
 use quorate_tests::{Cluster, LIMIT, Lab, Plan, Weather, services::PATIENT, wait_until};
 use tokio::time::timeout;
@@ -17,7 +18,7 @@ use super::QUICK;
 
 const VALUES: &str = "quorate.v1.ValueService";
 
-fn assert_stale<T: Debug>(result: Result<T, Status>) {
+pub(crate) fn assert_stale<T: Debug>(result: Result<T, Status>) {
     let status = result.unwrap_err();
     assert_eq!((status.code(), &*status.get_details_error_info().unwrap().reason), (Code::Unavailable, "STALE"));
 }
@@ -100,6 +101,47 @@ async fn c3_the_cli_leaves_an_agent_that_is_cut_off_or_warns() {
     let (moved, alone) = (cli.run(&["members"]).await, cluster.cli(&["n3"]).run(&["members"]).await);
     assert!(moved.code == 0 && moved.stdout.contains("n2") && moved.stderr.is_empty(), "{moved:?}");
     assert!(alone.code == 0 && alone.stderr.contains("may be stale"), "{alone:?}");
+    let folder = tempfile::tempdir().unwrap();
+    let backup = cluster.cli(&["n3"]).run(&["backup", folder.path().join("backup").to_str().unwrap()]).await;
+    assert!(backup.stderr.contains("may be stale"), "{backup:?}");
+}
+
+#[tokio::test]
+async fn c3_an_agent_in_a_minority_does_not_use_up_the_time_of_a_session() {
+    let cluster = three(Lab::new(3, 1)).await;
+    let mut sessions = SessionServiceClient::new(cluster.agent("n3").channel());
+    let session = sessions.open_session(v1::OpenSessionRequest::default()).await.unwrap().into_inner().session;
+    cluster.lab().cut_off(3);
+    cluster.minority("n3").await;
+    let request = futures_util::stream::iter([v1::KeepAliveRequest { session }]);
+    let renewal = async { sessions.keep_alive(request).await?.into_inner().message().await };
+    let status = timeout(Duration::from_secs(5), renewal).await.expect("the agent does not wait for a leader");
+    assert_eq!(status.unwrap_err().get_details_error_info().unwrap().reason, "NOT_SERVED");
+}
+
+#[tokio::test]
+async fn c3_a_command_keeps_its_lock_when_the_agent_of_its_session_hangs_or_is_cut_off() {
+    let check = async |hangs: bool| {
+        let cluster = three(Lab::new(3, 1)).await;
+        let holder = cluster.holder().await;
+        let others = cluster.others(&holder);
+        let (folder, cli) = (tempfile::tempdir().unwrap(), cluster.cli(&[others[0], others[1], &holder]));
+        let started = folder.path().join("started");
+        // The command lasts longer than one TTL.
+        let script = format!("touch {}; sleep 13", started.display());
+        let fault = async {
+            wait_until("the command to start", async || started.exists()).await;
+            if hangs {
+                cluster.agent(others[0]).sigstop();
+            } else {
+                cluster.lab().cut_off(others[0][1..].parse().unwrap());
+            }
+        };
+        let command = ["lock", "job", "--ttl=12s", "--", "sh", "-c", &script];
+        let (ended, ()) = tokio::join!(cli.run(&command), fault);
+        assert_eq!(ended.code, 0, "hangs: {hangs}: {ended:?}");
+    };
+    tokio::join!(check(true), check(false));
 }
 
 #[tokio::test]
@@ -146,4 +188,34 @@ async fn c3_a_voter_that_lags_behind_the_others_is_stale() {
     .await;
     cluster.lab().clear(0, node);
     wait_until("it to catch up", async || slow.is_ready().await).await;
+}
+
+#[tokio::test]
+async fn c3_a_new_voter_does_not_answer_from_a_copy_that_is_still_incomplete() {
+    let mut cluster = three(Lab::new(3, 1)).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, vec![7; 900_000]).unwrap();
+    for number in 0..15 {
+        let path = format!("big/{number}");
+        cluster.cli(&["n1"]).stdout(&["value", "put", &path, "--file", file.path().to_str().unwrap()]).await;
+    }
+    cluster.cli(&["n1"]).stdout(&["value", "put", "last", "there"]).await;
+    cluster.agent_mut("n3").kill_dash_nine();
+    std::fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
+    cluster.agent_mut("n3").restart();
+
+    let n3 = cluster.agent("n3");
+    let reads = async {
+        let mut values = ValueServiceClient::new(n3.channel());
+        loop {
+            let request = v1::GetValueRequest { path: "last".into(), require_quorum: true, ..<_>::default() };
+            if let Ok(response) = values.get_value(request).await {
+                assert!(response.get_ref().value.is_some(), "the value reads as absent: {response:?}");
+            }
+        }
+    };
+    tokio::select! {
+        () = reads => {}
+        () = wait_until("n3 to be ready", async || n3.is_ready().await) => {}
+    }
 }

@@ -38,7 +38,7 @@ use crate::{
 };
 
 const LIMIT: Duration = Duration::from_secs(20);
-const READY: Readiness = Readiness { stale: None, not_ready: None };
+const READY: Readiness = Readiness { stale: None, not_ready: None, is_cut_off: false };
 
 /// An API of node `n1`.
 struct Api {

@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     announcement::{Announcement, Datagram, MAX_DATAGRAM},
     table::{Heard, Table},
-    watch::{Failing, Sink, jittered, listed},
+    watch::{Failing, Sink, announce, jittered, listed},
 };
 use crate::config::MulticastConfig;
 use crate::problems::Problems;
@@ -48,6 +48,7 @@ pub(super) async fn run(
     let mut failing = Failing::new(problems);
     let mut table = Table::new(config.interval * MISSED);
     let work = async {
+        announce(&sink, SOURCE).await;
         loop {
             let why = match open(&config) {
                 Ok(socket) => {

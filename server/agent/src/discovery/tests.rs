@@ -101,15 +101,24 @@ impl Finder {
         Self { found, discovery: spawn(config, me, sink, cancel.clone(), &Problems::default()), cancel }
     }
 
-    /// The next finding.
+    /// The next finding with addresses.
     async fn next(&mut self) -> (String, Vec<String>) {
+        loop {
+            let finding = self.next_or_empty().await;
+            if !finding.1.is_empty() {
+                return finding;
+            }
+        }
+    }
+
+    async fn next_or_empty(&mut self) -> (String, Vec<String>) {
         let (source, addresses) = timeout(LIMIT, self.found.recv()).await.expect("a finding in time").unwrap();
         (source, addresses.iter().map(ToString::to_string).collect())
     }
 
     /// Waits until the source finds exactly these.
     async fn until(&mut self, source: &str, addresses: &[&str]) {
-        while self.next().await != (source.to_owned(), addresses.iter().map(ToString::to_string).collect()) {}
+        while self.next_or_empty().await != (source.to_owned(), addresses.iter().map(ToString::to_string).collect()) {}
     }
 }
 

@@ -50,6 +50,7 @@ impl Watch {
         L: Future<Output = Result<Vec<Address>, String>> + Send,
     {
         let mut known = Vec::new();
+        announce(&self.sink, &source).await;
         let mut failing = Failing::new(self.problems.clone());
         loop {
             let found = timeout(PATIENCE, lookup()).await.unwrap_or_else(|_| Err("no answer in time".into()));
@@ -70,6 +71,12 @@ impl Watch {
             sleep(pause).await;
         }
     }
+}
+
+/// Tells the core that a source exists and has found nothing yet. A new node then waits for it before it is ready.
+pub(super) async fn announce(sink: &Sink, source: &str) {
+    // The source ends at its next finding if nobody listens.
+    let _ = sink.send((source.to_owned(), Vec::new())).await;
 }
 
 /// A failure that lasts: one of the agent's problems meanwhile, retried with growing pauses.

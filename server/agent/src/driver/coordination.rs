@@ -117,6 +117,12 @@ impl<'a> Access<'a> {
         self.node.keeps_database()
     }
 
+    /// Whether this node has got a vote, and its own copies are not complete yet.
+    #[must_use]
+    pub fn is_catching_up(&self) -> bool {
+        self.node.is_catching_up()
+    }
+
     /// Returns the effect on quorum if this member went now.
     #[must_use]
     pub fn judge_departure(

@@ -361,7 +361,7 @@ impl<T: Connections> Driver<T> {
         let mut effects = std::mem::take(&mut self.effects);
         let now = self.clock.now();
         if matches!(event, Event::Timer(Timer::Beat)) {
-            self.node.note_applied_index(now, self.council.applied_index());
+            self.node.note_progress(now, self.council.applied_index());
         }
         self.node.handle(now, event, &mut effects);
         // Before the effects, so that a caller who is told of a change also sees this one.

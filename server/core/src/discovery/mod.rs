@@ -125,6 +125,11 @@ impl Discovery {
         self.sources.iter().any(|(source, all)| (or_remembered || source != REMEMBERED) && all.contains(address))
     }
 
+    /// Whether a configured source has found no address. Its network may be late.
+    pub fn has_empty_source(&self) -> bool {
+        self.sources.iter().any(|(source, addresses)| source != REMEMBERED && addresses.is_empty())
+    }
+
     /// Returns the lost peer that answered at an address last.
     pub fn lost_at(&self, address: &Address) -> Option<&NodeName> {
         self.owners.get(address).filter(|owner| self.lost.contains_key(*owner))

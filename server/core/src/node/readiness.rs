@@ -2,6 +2,7 @@
 
 use super::{Departure, Node};
 use crate::{
+    quorum::Lack,
     status::ViewState,
     types::{Duration, Epoch, Instant, NodeName, Now},
 };
@@ -39,7 +40,7 @@ pub enum NotReady {
     /// The node has had no view.
     #[error("the node has had no view since it started")]
     NoView,
-    /// The node is new and alone, and some of its seeds are silent.
+    /// The node is new and alone, and some of its seeds are silent or have no address yet.
     #[error("the node has a new data folder, and waits for an answer from its seeds")]
     Searching,
     /// The data of the node is stale.
@@ -57,11 +58,13 @@ pub struct Readiness {
     pub stale: Option<StaleReason>,
     /// Why the node is not ready; none while it is. A node whose cluster was never formed is ready, so that the next one starts.
     pub not_ready: Option<NotReady>,
+    /// Whether the node is in a minority or in no cluster. Unlike a change of leader, that lasts.
+    pub is_cut_off: bool,
 }
 
 impl Default for Readiness {
     fn default() -> Self {
-        Self { stale: Some(StaleReason::NotJoined), not_ready: Some(NotReady::NoView) }
+        Self { stale: Some(StaleReason::NotJoined), not_ready: Some(NotReady::NoView), is_cut_off: false }
     }
 }
 
@@ -75,10 +78,17 @@ pub(super) struct Progress {
     /// Whether this start of the node has been ready in a formed cluster.
     has_joined: bool,
     replication: Replication,
+    /// When the node last had current data without a vote; none once its own copy of the database has caught up with that time.
+    non_voter_at: Option<Instant>,
+    /// Whether the node was in a minority or in no cluster at the last heartbeat.
+    is_cut_off: bool,
     /// When the node had its first view.
     first_view_at: Option<Instant>,
     /// Whether the node has stopped to wait for its seeds.
     has_searched: bool,
+    /// Whether a report names a cluster, in the reports of `reports_version`.
+    is_cluster_reported: bool,
+    reports_version: Option<u64>,
 }
 
 /// The age of this node's copy of the log.
@@ -118,21 +128,32 @@ impl Progress {
 }
 
 impl Node {
-    /// Takes the index of the last entry of the log that this node has applied. Call it at each heartbeat.
-    pub fn note_applied_index(&mut self, now: Now, index: u64) {
+    /// Updates what readiness depends on. Call it at each heartbeat, with the index of the last log entry that this node has applied.
+    pub fn note_progress(&mut self, now: Now, index: u64) {
         self.channels.applied = index;
         let highest = if self.quorum.votes() { self.channels.highest_applied() } else { 0 };
         self.progress.replication.note(now.at, index, highest);
+        let complete_at = self.progress.replication.complete_at;
+        self.progress.non_voter_at.take_if(|at| self.quorum.votes() && complete_at > *at);
+        self.progress.is_cut_off = self.quorum.granted(now).is_none()
+            && matches!(self.quorum.status(now).lack, Some(Lack::Minority { .. } | Lack::Unformed { .. }));
+    }
+
+    /// Whether this node has got a vote, and its own copy of the database is still older than what it has read from the leader.
+    #[must_use]
+    pub fn is_catching_up(&self) -> bool {
+        self.quorum.votes() && self.progress.non_voter_at.is_some()
     }
 
     /// Returns the readiness of the node. Call it after each event. `applied` is the last epoch in this node's copy of the cluster
     /// database; none while its disk fails.
     pub fn readiness(&mut self, now: Now, applied: Option<Epoch>) -> Readiness {
-        // A node with a new disk learns from the reports of others that there is a cluster.
-        let is_formed =
-            self.quorum.cluster().is_some() || self.integration.reports().any(|report| report.cluster.is_some());
+        let is_formed = self.quorum.cluster().is_some() || self.is_cluster_reported();
         let lag = if is_formed { self.lag(now, applied) } else { self.lag_without_quorum() };
         let stale = self.progress.stale(now.at, lag);
+        if is_formed && lag.is_none() && !self.quorum.votes() {
+            self.progress.non_voter_at = Some(now.at);
+        }
         if is_formed && !self.progress.has_joined {
             self.progress.has_joined = self.has_joined(now, lag.is_none());
         }
@@ -143,13 +164,23 @@ impl Node {
             Some(reason) => Some(NotReady::Stale(reason)),
             None => (!self.progress.has_joined).then_some(NotReady::Joining),
         };
-        Readiness { stale, not_ready }
+        Readiness { stale, not_ready, is_cut_off: stale.is_some() && self.progress.is_cut_off }
+    }
+
+    /// A node with a new disk learns from the reports of others that there is a cluster.
+    fn is_cluster_reported(&mut self) -> bool {
+        let version = self.integration.reports_version();
+        if self.progress.reports_version.replace(version) != Some(version) {
+            self.progress.is_cluster_reported = self.integration.reports().any(|report| report.cluster.is_some());
+        }
+        self.progress.is_cluster_reported
     }
 
     fn is_searching(&mut self, now: Instant) -> bool {
         let is_alone = self.integration.view().0.is_none_or(|view| view.members.len() < 2);
         let waited = now.since(*self.progress.first_view_at.get_or_insert(now));
-        self.progress.has_searched |= !is_alone || !self.channels.may_have_peers() || waited >= SEARCH;
+        let may_have_peers = self.channels.may_have_peers() || self.discovery.has_empty_source();
+        self.progress.has_searched |= !is_alone || !may_have_peers || waited >= SEARCH;
         !self.progress.has_searched
     }
 

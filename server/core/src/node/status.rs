@@ -126,10 +126,10 @@ impl Node {
         self.quorum.status(now)
     }
 
-    /// Whether this node has a copy of the cluster database that is kept up to date: it votes.
+    /// Whether this node has a copy of the cluster database that is kept up to date: it votes, and has caught up.
     #[must_use]
     pub fn keeps_database(&self) -> bool {
-        self.quorum.keeps_database()
+        self.quorum.keeps_database() && !self.is_catching_up()
     }
 
     /// Which cluster this node has become part of.

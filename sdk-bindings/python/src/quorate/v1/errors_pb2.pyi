@@ -162,7 +162,8 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     """
     ERROR_REASON_STALE: _ErrorReason.ValueType  # 38
     """UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
-    the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+    the metadata `quorate-require-quorum: true`, which any call may have. A new node that still looks for its cluster gives
+    this error for all calls that need the database. Ask another agent. Nothing was changed, but a
     session whose call was waiting for a lock, an election or a barrier keeps its place.
     """
 
@@ -313,7 +314,8 @@ retry: use another key.
 """
 ERROR_REASON_STALE: ErrorReason.ValueType  # 38
 """UNAVAILABLE: the agent is cut off or has not joined, and the call requires quorum: by its field `require_quorum`, or by
-the metadata `quorate-require-quorum: true`, which any call may have. Ask another agent. Nothing was changed, but a
+the metadata `quorate-require-quorum: true`, which any call may have. A new node that still looks for its cluster gives
+this error for all calls that need the database. Ask another agent. Nothing was changed, but a
 session whose call was waiting for a lock, an election or a barrier keeps its place.
 """
 Global___ErrorReason: _TypeAlias = ErrorReason  # noqa: Y015

@@ -101,8 +101,8 @@ class SessionServiceServicer(object):
         the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
 
         The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-        session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-        agent.
+        session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+        agent is in a minority: continue at another agent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -55,8 +55,8 @@ class SessionServiceStub:
     the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
 
     The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-    session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-    agent.
+    session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+    agent is in a minority: continue at another agent.
     """
     GetSession: _grpc.UnaryUnaryMultiCallable[_session_pb2.GetSessionRequest, _session_pb2.GetSessionResponse]
     """Returns one session, as this agent knows it. Does not block. Safe to retry.
@@ -113,8 +113,8 @@ class SessionServiceAsyncStub(SessionServiceStub):
     the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
 
     The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-    session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-    agent.
+    session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+    agent is in a minority: continue at another agent.
     """
     GetSession: _aio.UnaryUnaryMultiCallable[_session_pb2.GetSessionRequest, _session_pb2.GetSessionResponse]  # type: ignore[assignment]
     """Returns one session, as this agent knows it. Does not block. Safe to retry.
@@ -180,8 +180,8 @@ class SessionServiceServicer(metaclass=_abc_1.ABCMeta):
         the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
 
         The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-        session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-        agent.
+        session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+        agent is in a minority: continue at another agent.
         """
 
     @_abc_1.abstractmethod

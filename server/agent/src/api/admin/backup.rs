@@ -58,6 +58,9 @@ pub async fn backup(
         database,
     };
     let file = backup::write(&backup);
+    if context.handle.look(|access| access.is_catching_up()).await? {
+        return Err(ApiError::Stale(quorate_core::StaleReason::Database));
+    }
     let store = context.handle.store().await?;
     if store.is_none() && context.has_values().await? {
         let text = "this node does not vote, so it has no copy of the durable values: take the backup from a voter";
@@ -66,7 +69,8 @@ pub async fn backup(
     let store = store.filter(|store| store.usage().count > 0);
     let (size, values) = match store {
         Some(store) => {
-            spawn_blocking(move || frames(&store)).await.map_err(|_| unreadable())?.map_err(|_| unreadable())?
+            let frames = spawn_blocking(move || frames(&store)).await.ok().and_then(Result::ok);
+            frames.ok_or_else(|| context.unreadable_values())?
         }
         None => (0, Box::new(std::iter::empty()) as Frames),
     };
@@ -76,19 +80,16 @@ pub async fn backup(
         let (frame, values) = spawn_blocking(move || (values.next(), values)).await.ok()?;
         frame.map(|frame| (frame, values))
     }));
+    let context = Arc::clone(context);
     let chunks = whole.flat_map(move |part| {
         let message = message.clone();
         let chunks: Vec<_> = match part {
             Ok(part) => part.chunks(CHUNK).map(|chunk| Ok(message(chunk.to_vec()))).collect(),
-            Err(_) => vec![Err(unreadable().into())],
+            Err(_) => vec![Err(context.unreadable_values().into())],
         };
         stream::iter(chunks)
     });
     Ok(chunks)
-}
-
-fn unreadable() -> ApiError {
-    ApiError::Internal("the values cannot be read")
 }
 
 type Frames = Box<dyn Iterator<Item = io::Result<Vec<u8>>> + Send>;

@@ -24,7 +24,7 @@ pub(super) const NOT_READY: ApiError = ApiError::ClusterState {
 /// Asks the leader something about this node, and returns the registry of its answer.
 pub(super) async fn ask(context: &Context, node: &str, kind: Kind) -> Result<Registry, ApiError> {
     if context.handle.cluster().is_none() {
-        return Err(ApiError::unformed());
+        return Err(context.no_cluster());
     }
     let (end, mut unsure) = (Instant::now() + patience(PATIENCE), false);
     let permit = Permit::current();

@@ -67,7 +67,12 @@ impl Sessions {
     async fn renew(&self, proof: Proof) -> Result<(Call, KeepAliveResponse), ApiError> {
         loop {
             let mut call = self.0.begin_call(Some(proof), None, Act::Renew).await?;
-            match in_time(PATIENCE, answer(&mut call)).await.ok_or(ApiError::NotServed)?? {
+            let answered = tokio::select! {
+                biased;
+                answered = in_time(PATIENCE, answer(&mut call)) => answered,
+                () = self.until_cut_off() => None,
+            };
+            match answered.ok_or(ApiError::NotServed)?? {
                 (Ok(Done::Renewed { ttl }), at) => {
                     let header = self.0.header_when(at);
                     let session_id = proof.0.to_string();
@@ -78,6 +83,14 @@ impl Sessions {
                 (Err(denial), _) => return Err(ApiError::Denied(denial)),
                 (Ok(_), _) => return Err(ApiError::Internal("unexpected response to KeepAlive")),
             }
+        }
+    }
+
+    /// Waits until this agent is in a minority, or in no cluster. The client then needs the time of its session to reach another agent.
+    async fn until_cut_off(&self) {
+        if self.0.handle.watch_readiness().wait_for(|now| now.is_cut_off).await.is_err() {
+            // The call itself reports the end of the driver.
+            std::future::pending::<()>().await;
         }
     }
 

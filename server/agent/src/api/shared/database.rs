@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_core::database::{Applied, Change, ChangeKind, Database};
+use quorate_core::{
+    StaleReason,
+    database::{Applied, Change, ChangeKind, Database},
+};
 use quorate_proto::v1::ResponseHeader;
 use tokio::time::{Instant, sleep};
 
@@ -85,12 +88,20 @@ impl Context {
         .await
     }
 
+    /// Returns the error of a node that belongs to no cluster. While one may exist, the error sends the caller to another agent.
+    pub fn no_cluster(&self) -> ApiError {
+        match self.handle.readiness().not_ready {
+            Some(_) => ApiError::Stale(StaleReason::NotJoined),
+            None => ApiError::unformed(),
+        }
+    }
+
     async fn read_database(
         &self,
         read: impl Future<Output = Result<Option<Database>, ApiError>>,
     ) -> Result<Database, ApiError> {
         if self.handle.cluster().is_none() {
-            return Err(ApiError::unformed());
+            return Err(self.no_cluster());
         }
         let database = in_time(PATIENCE, read).await.ok_or(ApiError::QuorumLost)??.ok_or(ApiError::QuorumLost)?;
         self.gate.rules.offer(&database.rules.access);

@@ -60,7 +60,7 @@ impl Context {
     /// [`ApiError::Stopping`].
     pub async fn ask_values(&self, request: ValuesRequest, changes: bool) -> Result<(u64, Told), ApiError> {
         if self.handle.cluster().is_none() {
-            return Err(ApiError::unformed());
+            return Err(self.no_cluster());
         }
         let (begun, patience) = (Instant::now(), patience(PATIENCE));
         let (permit, mut unsure) = (Permit::current(), false);
@@ -80,6 +80,11 @@ impl Context {
         }
     }
 
+    /// Returns the error of a failed read from the disk. At a stale agent, it sends the caller to another one.
+    pub fn unreadable_values(&self) -> ApiError {
+        self.handle.readiness().stale.map_or(ApiError::Internal("the values cannot be read"), ApiError::Stale)
+    }
+
     /// Reads values: those of this node when it votes, unless they must be as new as any; otherwise those of the node that leads. Returns
     /// the revision that they have, too.
     ///
@@ -88,14 +93,14 @@ impl Context {
     pub async fn read_values(&self, read: ReadValues, latest: bool) -> Result<(u64, Page), ApiError> {
         if !latest && let Some(store) = self.handle.store().await? {
             if self.handle.cluster().is_none() {
-                return Err(ApiError::unformed());
+                return Err(self.no_cluster());
             }
             let found = read_blocking(&store, move |store| find(store, &read)).await;
             // The values must not be newer than the rules by which the caller sees them.
             Permit::current().review(0).await?;
             return found.map_err(|why| {
                 tracing::error!("the values cannot be read: {why}");
-                self.handle.readiness().stale.map_or(ApiError::Internal("the values cannot be read"), ApiError::Stale)
+                self.unreadable_values()
             });
         }
         match self

@@ -585,8 +585,9 @@ export const LockService: GenService<{
    *
    * If the request has a session, the lock belongs to that session. The client keeps the session alive, and the lock
    * stays held when the stream breaks. Without a session, the agent opens one for the call, keeps it alive while the client
-   * answers HTTP/2 pings, and closes it when the call ends. So a client that is frozen or cut off loses the lock after
-   * `ttl`. Behind a proxy, it is the proxy that answers: use a session there.
+   * answers HTTP/2 pings, and closes it when the client ends the call. If the client is frozen or cut off, or the agent ends
+   * the call, the lock stays held until `ttl` has passed. Behind a proxy and with `quorate-at`, the pings do not reach
+   * the client: use a session there.
    *
    * The stream sends `queued` if the lock is not free, then `held` with the fencing token when the lock is granted.
    * Without a session it sends `extended` whenever the lock's time is extended. The last message is `lost`, with a

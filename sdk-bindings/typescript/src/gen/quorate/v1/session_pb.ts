@@ -513,8 +513,8 @@ export const SessionService: GenService<{
    * the last message that was answered, and no longer. Until then, nobody else gets what the session holds.
    *
    * The stream fails with SESSION_ENDED, SESSION_LOST, SESSION_UNKNOWN or SESSION_TOKEN_WRONG if there is no such
-   * session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it: continue at another
-   * agent.
+   * session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
+   * agent is in a minority: continue at another agent.
    *
    * @generated from rpc quorate.v1.SessionService.KeepAlive
    */
