@@ -139,3 +139,14 @@ async fn the_way_out_is_named_after_a_scale_to_one_and_back() {
         wait_until("not ready", async || !cluster.agent(name).is_ready().await).await;
     }
 }
+
+#[tokio::test]
+async fn q7_of_two_nodes_that_evict_each_other_one_is_refused() {
+    let cluster = ready(3).await;
+    let evict = async |by: &str, name: &str| {
+        let request = EvictNodeRequest { node_name: name.into(), ..EvictNodeRequest::default() };
+        MembershipServiceClient::new(cluster.agent(by).channel()).evict_node(request).await
+    };
+    let outcomes = tokio::join!(evict("n1", "n3"), evict("n3", "n1"));
+    assert!(outcomes.0.is_ok() != outcomes.1.is_ok(), "{outcomes:?}");
+}

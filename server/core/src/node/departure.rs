@@ -57,8 +57,14 @@ impl Node {
     ) -> DepartureVerdict {
         // An eviction spreads to the other side of a partition later.
         let expects_quorum = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
-        if kind == DepartureKind::Eviction && expects_quorum && self.quorum.granted(now).is_none() {
-            return DepartureVerdict::Unknown;
+        if kind == DepartureKind::Eviction && expects_quorum {
+            if self.quorum.granted(now).is_none() {
+                return DepartureVerdict::Unknown;
+            }
+            // The grant outlasts its view for a moment, also at a node that the others have just evicted.
+            if !self.is_settled() {
+                return DepartureVerdict::Undecided;
+            }
         }
         let (mut failing, mut leaving) = (unfit.clone(), self.quorum.resigned().clone());
         let members = || self.integration.view().0.into_iter().flat_map(|view| &view.members);
