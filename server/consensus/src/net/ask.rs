@@ -14,6 +14,10 @@ use super::{
 };
 use crate::{event::Event, ids::ClusterUid, lock::lock, raft::codec};
 
+/// Bytes a second for which a large request has time. A request that is given up stays in the queue of its link, and delays its
+/// repetition.
+const SLOWEST_LINK: usize = 128 * 1024;
+
 /// Why there is no answer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum NoAnswer {
@@ -42,7 +46,7 @@ impl Asker {
         Self { events, waiting: Mutex::new(Waiting { next: u64::from(times) << 32, open: BTreeMap::new() }) }
     }
 
-    /// Asks a node and waits for its answer, so long.
+    /// Asks a node and waits for its answer: for `limit`, and for the time that the request needs on a slow link.
     pub(crate) async fn ask(
         &self,
         cluster: ClusterUid,
@@ -52,6 +56,7 @@ impl Asker {
     ) -> Result<Reply, NoAnswer> {
         let nonsense = |why: String| NoAnswer::Nonsense(why);
         let body = codec::encode(request).map_err(|why| nonsense(why.to_string()))?;
+        let limit = limit + Duration::from_secs((body.len() / SLOWEST_LINK) as u64);
         let (number, answer) = self.note(to);
         let _forget = Forget { asker: self, number };
         let exchange = async {
@@ -158,6 +163,15 @@ mod tests {
         let late = asker.ask(CLUSTER, A, &request(), Duration::from_secs(1)).await.map(|_| ());
         assert_eq!(late, Err(NoAnswer::Late));
         assert!(lock(&asker.waiting).open.is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_request_has_time_for_a_slow_link() {
+        let (events, _out) = mpsc::channel(4);
+        let (asker, begun) = (Asker::new(events, 1), tokio::time::Instant::now());
+        let request = Request::SnapshotPiece { offset: 0, bytes: vec![7; 1024 * 1024] };
+        let late = asker.ask(CLUSTER, A, &request, Duration::from_secs(2)).await.map(|_| ());
+        assert_eq!((late, begun.elapsed().as_secs()), (Err(NoAnswer::Late), 10));
     }
 
     #[tokio::test]
