@@ -124,7 +124,8 @@ impl Agent {
         if !bootstrap::may_form(config, tls.peer.as_ref(), &durable, &listeners.peers).await? {
             Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
         }
-        let node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
+        let mut node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
+        node.set_former_owners(store::peers::load_owners(&config.data_dir));
         tracing::info!(?identity, cluster = config.cluster, api = %config.api_listen, version = VERSION, "agent starts");
 
         let metrics = Metrics::new(VERSION, &config.cluster, config.node_name.as_str());

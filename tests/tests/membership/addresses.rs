@@ -7,7 +7,7 @@ use hickory_resolver::proto::{
     rr::{RData, Record, RecordType, rdata::A},
 };
 use quorate_tests::{
-    Plan,
+    Cluster, Plan,
     links::{every_pair, has_trusted},
     services::PATIENT,
     wait_until,
@@ -77,6 +77,14 @@ async fn stranger_at_n3(seeds: usize) {
         cluster.agent(name).logged(&["WARN", "the address of a lost member", "b1"]).await;
     }
     cluster.agree(&["n1", "n2"]).await;
+    if seeds == 3 {
+        let warnings = |cluster: &Cluster| cluster.agent("n2").log().matches("the address of a lost member").count();
+        cluster.agent_mut("n2").kill_dash_nine();
+        let before = warnings(&cluster);
+        cluster.agent_mut("n2").restart();
+        wait_until("n2 to meet the stranger after its restart", async || warnings(&cluster) > before).await;
+        cluster.agree(&["n1", "n2"]).await;
+    }
 
     stranger.kill_dash_nine();
     stranger.seek(&cluster.agent("n1").spec().peers[0].1);

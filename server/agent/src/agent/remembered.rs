@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use quorate_core::{
     REMEMBERED,
-    status::{Standing, ViewState},
+    status::{NodeStatus, Standing, ViewState},
     types::{Address, NodeName},
 };
 use tokio::task::spawn_blocking;
@@ -21,7 +21,7 @@ pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sin
 }
 
 async fn remember(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
-    let mut known = peers::load(&folder);
+    let (mut known, mut owners) = (peers::load(&folder), peers::load_owners(&folder));
     if !known.is_empty() && sink.send((REMEMBERED.into(), known.iter().cloned().collect())).await.is_err() {
         return;
     }
@@ -39,13 +39,16 @@ async fn remember(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
             }
             let Ok(nodes) = handle.nodes().await else { return };
             let members = nodes.into_iter().filter(|node| node.standing == Standing::Member && node.name != me);
-            let found: BTreeSet<Address> =
-                members.flat_map(|node| node.endpoints).map(|(_, address)| address).take(peers::MOST).collect();
-            if found != known {
-                known = found;
-                let (folder, known) = (folder.clone(), known.clone());
+            let endpoints = |node: NodeStatus| node.endpoints.into_iter().map(move |(_, at)| (at, node.name.clone()));
+            let present: peers::Owners = members.flat_map(endpoints).take(peers::MOST).collect();
+            let found: BTreeSet<Address> = present.keys().cloned().collect();
+            let former = owners.iter().filter(|(address, _)| !found.contains(*address)).take(peers::MOST);
+            let all = former.map(|(address, name)| (address.clone(), name.clone())).chain(present).collect();
+            if found != known || all != owners {
+                (known, owners) = (found, all);
+                let (folder, known, owners) = (folder.clone(), known.clone(), owners.clone());
                 // What keeps the file from being written keeps the agent from writing what it cannot do without, too: it says so.
-                drop(spawn_blocking(move || peers::save(&folder, &known)).await);
+                drop(spawn_blocking(move || peers::save(&folder, &known, &owners)).await);
             }
         }
         if views.changed().await.is_err() {

@@ -2,9 +2,13 @@
 //!
 //! The file may be deleted at any time. An agent also starts when the file cannot be read.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
 
-use quorate_core::types::Address;
+use quorate_core::types::{Address, NodeName};
 
 use super::{disk::replace, error::StoreError};
 
@@ -20,12 +24,19 @@ pub const MOST: usize = 1000;
 /// Most bytes of one: a host name and a port.
 const LONGEST: usize = 261;
 
+/// The words between an address and its owner, in a comment. Agents before 0.4.0 skip such a line.
+const OWNED_BY: &str = " is or was the address of ";
+
+/// The member that had each address last.
+pub type Owners = BTreeMap<Address, NodeName>;
+
 /// Writes the file. Blocks.
 ///
 /// # Errors
 /// [`StoreError`].
-pub fn save(folder: &Path, addresses: &BTreeSet<Address>) -> Result<(), StoreError> {
-    replace(folder, FILE, text(addresses).as_bytes())
+pub fn save(folder: &Path, addresses: &BTreeSet<Address>, owners: &Owners) -> Result<(), StoreError> {
+    let owners = owners.iter().map(|(address, name)| format!("# {address}{OWNED_BY}{name}\n"));
+    replace(folder, FILE, owners.fold(text(addresses), |text, line| text + &line).as_bytes())
 }
 
 fn text(addresses: &BTreeSet<Address>) -> String {
@@ -42,13 +53,32 @@ pub fn load(folder: &Path) -> BTreeSet<Address> {
     text.lines().map(str::trim).filter(is_address).take(MOST).map(Address::new).collect()
 }
 
+/// Returns the owners of addresses, also of members that are gone.
+pub fn load_owners(folder: &Path) -> Owners {
+    let text = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
+    let owner = |line: &str| {
+        let (address, name) = line.trim().strip_prefix("# ")?.split_once(OWNED_BY)?;
+        Some((Address::new(address), NodeName::new(name).ok()?))
+    };
+    text.lines().filter_map(owner).take(2 * MOST).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use std::{collections::BTreeSet, fs};
 
-    use quorate_core::types::Address;
+    use quorate_core::types::{Address, NodeName};
 
-    use super::{FILE, load, text};
+    use super::{FILE, load, load_owners, save, text};
+
+    #[test]
+    fn the_address_of_a_former_member_is_kept_but_not_dialled() {
+        let folder = tempfile::tempdir().unwrap();
+        let addresses = [Address::new("10.0.0.1:7501")].into();
+        let owners = [(Address::new("[fd00::3]:7501"), NodeName::new("3").unwrap())].into();
+        save(folder.path(), &addresses, &owners).unwrap();
+        assert_eq!((load(folder.path()), load_owners(folder.path())), (addresses, owners));
+    }
 
     #[test]
     fn what_is_written_is_read_and_nothing_else_is_taken_for_an_address() {

@@ -37,6 +37,8 @@ pub struct Discovery {
     own: BTreeSet<Address>,
     sources: BTreeMap<String, Vec<Address>>,
     owners: BTreeMap<Address, NodeName>,
+    /// The members that had these addresses last, before this node started.
+    former_owners: BTreeMap<Address, NodeName>,
     lost: BTreeMap<NodeName, Lost>,
     probes: Probes,
 }
@@ -56,6 +58,7 @@ impl Discovery {
             own: own.collect(),
             sources: BTreeMap::new(),
             owners: BTreeMap::new(),
+            former_owners: BTreeMap::new(),
             lost: BTreeMap::new(),
             probes: Probes::new(start),
         }
@@ -130,9 +133,17 @@ impl Discovery {
         self.sources.iter().any(|(source, addresses)| source != REMEMBERED && addresses.is_empty())
     }
 
-    /// Returns the lost peer that answered at an address last.
+    /// Takes the members that had these addresses last, before this node started.
+    pub fn set_former_owners(&mut self, owners: BTreeMap<Address, NodeName>) {
+        self.former_owners = owners;
+    }
+
+    /// Returns the lost peer that answered at an address last. A former member counts as lost until a peer answers there.
     pub fn lost_at(&self, address: &Address) -> Option<&NodeName> {
-        self.owners.get(address).filter(|owner| self.lost.contains_key(*owner))
+        match self.owners.get(address) {
+            Some(owner) => self.lost.contains_key(owner).then_some(owner),
+            None => self.former_owners.get(address),
+        }
     }
 
     /// The addresses without a known owner that are tried now.

@@ -14,6 +14,11 @@ use crate::{
 };
 
 impl Node {
+    /// Takes the members that had these addresses last, before this node started. Call it before the first event.
+    pub fn set_former_owners(&mut self, owners: BTreeMap<Address, NodeName>) {
+        self.discovery.set_former_owners(owners);
+    }
+
     /// The links that integration and quorum need, and the link to the primary.
     pub(super) fn want(&mut self, now: Instant) {
         let mut wants = self.needs.clone();

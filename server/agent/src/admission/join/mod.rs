@@ -113,7 +113,11 @@ pub fn run(args: &JoinArgs) -> Result<(), AgentError> {
     certified(&stored.joining_key, answer.chain.clone()).map_err(AgentError::runtime)?;
     (stored.key, stored.chain, stored.registry) = (stored.joining_key.clone(), answer.chain, answer.registry);
     file::write(folder, FILE, &stored)?;
-    peers::save(folder, &invitation.addresses.iter().map(|address| Address::new(address)).collect())?;
+    peers::save(
+        folder,
+        &invitation.addresses.iter().map(|address| Address::new(address)).collect(),
+        &peers::Owners::new(),
+    )?;
 
     if configuration.write(own)? {
         println!("{}: written", args.file.display());
