@@ -1,7 +1,11 @@
 //! Ready means ready (C5): a rolling restart that waits for the readiness checks loses no lock and no quorum.
 
-use quorate::v1::{self, value_service_client::ValueServiceClient};
+use quorate::v1::{
+    self, membership_service_client::MembershipServiceClient, quorum_service_client::QuorumServiceClient,
+    value_service_client::ValueServiceClient,
+};
 use quorate_tests::{Agent, Cluster, Lab, Plan, Probe, wait_until};
+use tonic::Code;
 
 use super::{QUICK, staleness::assert_stale};
 
@@ -81,4 +85,31 @@ async fn c5_a_new_node_is_not_ready_while_the_names_of_its_seeds_have_no_address
     let cluster = Plan::new(1).flags(&[&dns, "--seed=n2.quorate.test:7501", "--bootstrap-expect=3"]).start();
     cluster.agree(&["n1"]).await;
     assert!(!cluster.agent("n1").is_ready().await);
+}
+
+#[tokio::test]
+async fn c5_q7_voters_that_talk_through_a_third_node_do_not_survive_its_departure() {
+    let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start();
+    cluster.quorum_all().await;
+    cluster.so_many_voters("n1", 3).await;
+    cluster.agent("n3").sigterm();
+    cluster.agent_mut("n3").exit().await;
+    cluster.lab().part(0, [2, 3]);
+    cluster.agent_mut("n3").restart();
+    cluster.agree(&["n1", "n2", "n3"]).await;
+    cluster.so_many_voters("n1", 3).await;
+    let n1 = QuorumServiceClient::new(cluster.agent("n1").channel());
+    let request = v1::ExplainQuorumRequest { failing_nodes: vec!["n1".into()], ..<_>::default() };
+    wait_until("n1 to be needed", async || {
+        !n1.clone().explain_quorum(request.clone()).await.unwrap().into_inner().kept
+    })
+    .await;
+    cluster.quorum_all().await;
+    assert!(!cluster.agent("n3").is_ready().await);
+    let leave = v1::LeaveRequest { end_quorum: false };
+    let refusal = MembershipServiceClient::new(cluster.agent("n1").channel()).leave(leave).await.unwrap_err();
+    assert_eq!(refusal.code(), Code::FailedPrecondition, "{refusal:?}");
+
+    cluster.lab().join(0, [2, 3]);
+    wait_until("n3 to be ready", async || cluster.agent("n3").is_ready().await).await;
 }

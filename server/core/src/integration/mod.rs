@@ -564,6 +564,12 @@ impl Integration {
         self.reports.iter()
     }
 
+    /// Whether one of two nodes reports that it has no direct link to the other.
+    pub fn is_broken(&self, a: &NodeName, b: &NodeName) -> bool {
+        let denies = |from, to| self.report(from).is_some_and(|report| names_unreached(report, to));
+        denies(a, b) || denies(b, a)
+    }
+
     /// The evictions.
     pub fn evictions(&self) -> &Evictions {
         &self.evictions

@@ -204,7 +204,8 @@ impl Integration {
         self.expected.get(name).copied().filter(|_| self.peers.get(name).is_some_and(|peer| peer.up))
     }
 
-    fn is_trusted(&self, name: &NodeName) -> bool {
+    /// Whether this node has a direct link to a peer, and the link counts.
+    pub fn is_trusted(&self, name: &NodeName) -> bool {
         self.peers.get(name).is_some_and(|peer| peer.trusted)
     }
 

@@ -11,7 +11,8 @@ use crate::{
 const GRACE: Duration = Duration::from_millis(500);
 /// Age at which a voter's copy of the database is no longer current.
 const MAX_LAG: Duration = Duration::from_secs(2);
-/// How long a new node that is alone waits for silent seeds. It cannot tell machines that do not exist yet from a network that is late.
+/// How long a node waits for silent seeds, or for direct links to the voters. It cannot tell a network that is late from machines that
+/// do not exist yet, or from a path that was broken before.
 const SEARCH: Duration = Duration::from_secs(30);
 
 /// The reason why the data of a node may be out of date.
@@ -205,7 +206,14 @@ impl Node {
         let since = (is_current && self.is_settled()).then(|| self.progress.settled_since.unwrap_or(now.at));
         self.progress.settled_since = since;
         let report_of = |name: &NodeName| self.integration.report(name).cloned();
-        since.is_some_and(|since| !self.quorum.awaits_vote(now, since, &report_of))
+        since.is_some_and(|since| {
+            !self.quorum.awaits_vote(now, since, &report_of) && (self.reaches_voters() || now.at.since(since) >= SEARCH)
+        })
+    }
+
+    /// Whether this node, if it votes, has a direct link to each other voter of the view. The node that relays may be the next to stop.
+    fn reaches_voters(&self) -> bool {
+        self.kin.iter().all(|voter| self.integration.is_trusted(voter))
     }
 }
 

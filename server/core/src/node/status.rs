@@ -4,7 +4,7 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use super::Node;
 use crate::{
-    quorum::{self, Candidate, Explanation, NotRefounded, QuorumStatus, tally::Configs},
+    quorum::{self, Candidate, Explanation, NotRefounded, QuorumStatus, connectivity, tally::Configs},
     status::{NodeStatus, Standing, ViewStatus},
     types::{ClusterUid, Duration, Epoch, History, NodeName, Now, ViewId, Voter, service::LossTimes},
 };
@@ -171,7 +171,16 @@ impl Node {
         let members = view.into_iter().flat_map(|view| &view.members);
         let reports = members.filter_map(|member| self.integration.report(&member.identity.name));
         let known: Vec<Candidate> = reports.filter_map(|report| Candidate::of(report)).collect();
-        quorum::explain(&self.quorum.status(now), &known, failing, leaving)
+        let status = self.quorum.status(now);
+        let explanation = quorum::explain(&status, &known, failing, leaving);
+        let names = view.into_iter().flat_map(|view| &view.members).map(|member| member.identity.name.clone());
+        let remaining: Vec<NodeName> =
+            names.filter(|name| !failing.contains(name) && !leaving.contains(name)).collect();
+        let cut_off = connectivity::cut_off(&explanation.left, &remaining, |a, b| self.integration.is_broken(a, b));
+        if cut_off.is_empty() {
+            return explanation;
+        }
+        quorum::explain(&status, &known, &failing.iter().chain(cut_off).cloned().collect(), leaving)
     }
 
     /// The voters, as far as known, and the index of the log entry that made them voters.

@@ -16,6 +16,7 @@
 //! more (`bid`), and all members switch at once (`switch`).
 
 mod bid;
+pub mod connectivity;
 pub mod consensus;
 mod effect;
 mod election;
