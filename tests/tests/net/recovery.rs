@@ -67,3 +67,35 @@ async fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
     serves(&cluster, "n3").await;
     cluster.quorum_all().await;
 }
+
+#[tokio::test]
+async fn q5_a_new_leader_does_not_send_large_values_to_a_voter_that_has_them() {
+    let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&quorate_tests::services::PATIENT).start();
+    cluster.quorum_all().await;
+    let (holder, file) = (cluster.holder().await, tempfile::NamedTempFile::new().unwrap());
+    std::fs::write(&file, vec![7; 900_000]).unwrap();
+    for _ in 0..8 {
+        cluster.cli(&[&holder]).stdout(&["value", "put", "big", "--file", file.path().to_str().unwrap()]).await;
+    }
+    let others: Vec<String> = cluster.others(&holder).into_iter().map(str::to_owned).collect();
+    for name in &others {
+        cluster.cli(&[name]).stdout(&["value", "put", "small", "1"]).await;
+    }
+    let sent_bytes = |cluster: &Cluster| -> u64 {
+        let of = |name: &String| {
+            let table = cluster.lab().command(name[1..].parse().unwrap(), "cat").arg("/proc/net/dev").output().unwrap();
+            let sent = |line: &str| line.split_once(':')?.1.split_whitespace().nth(8)?.parse::<u64>().ok();
+            String::from_utf8(table.stdout).unwrap().lines().filter_map(sent).sum::<u64>()
+        };
+        others.iter().map(of).sum()
+    };
+    let before = sent_bytes(&cluster);
+    cluster.agent_mut(&holder).kill_dash_nine();
+    let others: Vec<&str> = others.iter().map(String::as_str).collect();
+    cluster.agree(&others).await;
+    cluster.quorum_of(&others).await;
+    cluster.cli(&others).stdout(&["value", "put", "small", "2"]).await;
+    // One voter may have lacked the last values.
+    let sent = sent_bytes(&cluster) - before;
+    assert!(sent < 3_000_000, "{sent} bytes");
+}

@@ -4,7 +4,7 @@ use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt};
 use openraft::{
-    OptionalSend, RaftNetworkFactory,
+    EntryPayload, OptionalSend, RaftNetworkFactory,
     base::{BoxFuture, BoxStream},
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::{RPCOption, RPCTypes, stream_append_sequential, v2::RaftNetworkV2},
@@ -23,7 +23,7 @@ use crate::{
     bulk::{self, Bulk, BulkPieces},
     ids::ClusterUid,
     options::Options,
-    raft::{Label, Peer, Snapshot, Types, Vote},
+    raft::{Entry, Label, Peer, Snapshot, Types, Vote},
 };
 
 /// Makes a [`Link`] for each node.
@@ -40,13 +40,15 @@ pub(crate) struct Links {
 pub(crate) struct Link {
     links: Links,
     to: Peer,
+    /// Whether the node has taken entries that it is known to have lacked. It lacks all later ones too.
+    has_taken_news: bool,
 }
 
 impl RaftNetworkFactory<Types> for Links {
     type Network = Link;
 
     async fn new_client(&mut self, to: Peer, _: &Label) -> Link {
-        Link { links: self.clone(), to }
+        Link { links: self.clone(), to, has_taken_news: false }
     }
 }
 
@@ -64,6 +66,22 @@ impl Link {
     /// Asks what is answered at once.
     async fn call(&self, action: RPCTypes, request: &Request) -> Result<Reply, RPCError<Types>> {
         self.ask(action, request, self.links.options.request_timeout).await
+    }
+
+    async fn append(
+        &self,
+        request: AppendEntriesRequest<Types>,
+    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        let first = request.prev_log_id.is_none();
+        let request = Request::Append(request);
+        match self.call(RPCTypes::AppendEntries, &request).await? {
+            // There is nothing before the first entry that could differ.
+            Reply::Append(AppendEntriesResponse::Conflict) if first => {
+                Err(nonsense("a conflict before the first entry"))
+            }
+            Reply::Append(reply) => Ok(reply),
+            _ => Err(nonsense("another answer than one to entries")),
+        }
     }
 
     /// One step of sending a snapshot; where it stands then.
@@ -131,16 +149,23 @@ impl RaftNetworkV2<Types> for Link {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let first = request.prev_log_id.is_none();
-        let request = Request::Append(request);
-        match self.call(RPCTypes::AppendEntries, &request).await? {
-            // There is nothing before the first entry that could differ.
-            Reply::Append(AppendEntriesResponse::Conflict) if first => {
-                Err(nonsense("a conflict before the first entry"))
-            }
-            Reply::Append(reply) => Ok(reply),
-            _ => Err(nonsense("another answer than one to entries")),
+        // A new leader finds the end of a follower's log by sending entries that the follower may have. On a slow link, large
+        // ones would delay the first commit for a long time. A follower that has the last large one needs only the rest.
+        let bulk_end = if self.has_taken_news { None } else { end_of_bulk(&request.entries, self.links.options.chunk) };
+        let Some(last) = bulk_end else { return self.append(request).await };
+        let rest = AppendEntriesRequest {
+            vote: request.vote,
+            prev_log_id: Some(request.entries[last].log_id),
+            entries: request.entries[last + 1..].to_vec(),
+            leader_commit: request.leader_commit,
+        };
+        let response = self.append(rest).await?;
+        if !response.is_conflict() {
+            return Ok(response);
         }
+        let response = self.append(request).await?;
+        self.has_taken_news = response.is_success();
+        Ok(response)
     }
 
     fn stream_append<'s, S>(
@@ -202,6 +227,17 @@ impl RaftNetworkV2<Types> for Link {
             _ => Err(nonsense("another answer than one to a transfer")),
         }
     }
+}
+
+/// Returns the place of the entry after which the changes have at most `limit` bytes; none if all together have no more.
+fn end_of_bulk(entries: &[Entry], limit: usize) -> Option<usize> {
+    let mut bytes = 0;
+    entries.iter().rposition(|entry| {
+        if let EntryPayload::Normal(change) = &entry.payload {
+            bytes += change.0.len();
+        }
+        bytes > limit
+    })
 }
 
 fn disk(why: std::io::Error) -> NetworkError<Types> {
