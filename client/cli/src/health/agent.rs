@@ -37,6 +37,10 @@ impl AgentView {
         self.quorum.as_ref().is_some_and(|quorum| quorum.granted)
     }
 
+    pub fn is_stale(&self) -> bool {
+        self.nodes.header.as_ref().is_some_and(|header| header.stale)
+    }
+
     pub fn state(&self) -> String {
         let forming = v1::ViewState::Forming.into();
         word::<v1::ViewState>(self.view.as_ref().map_or(forming, |answer| answer.state))

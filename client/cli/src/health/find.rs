@@ -144,6 +144,11 @@ fn missing_voters(endpoint: &str, best: &AgentView) -> Option<Problem> {
         0 => "quorum is lost if one more fails".to_owned(),
         _ => format!("{spare} more may fail"),
     };
-    let text = format!("missing voters: {}; {here} of {all} are in the view, and {outlook}", names(&missing));
+    let pause = if best.is_stale() {
+        "; the data is not current: sessions and locks may wait for them until `voter_grace` is over"
+    } else {
+        ""
+    };
+    let text = format!("missing voters: {}; {here} of {all} are in the view, and {outlook}{pause}", names(&missing));
     Some(problem(ProblemKind::MissingVoters, text, missing, "explain", endpoint))
 }

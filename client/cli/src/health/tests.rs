@@ -112,6 +112,13 @@ fn the_side_with_quorum_speaks_for_the_cluster_whatever_its_view_id() {
 }
 
 #[test]
+fn a_missing_voter_is_named_as_a_cause_of_stale_data() {
+    let mut n1 = agent("n1", 5, &["n1", "n2"], Some(2));
+    n1.nodes.header.get_or_insert_default().stale = true;
+    assert!(health([n1]).problems[0].text.contains("sessions and locks may wait"));
+}
+
+#[test]
 fn without_quorum_the_newest_view_speaks() {
     let health = health([agent("n2", 7, &["n2"], None), agent("n3", 8, &["n3"], None)]);
     assert_eq!(health.best().node(), "n3");

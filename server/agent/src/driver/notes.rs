@@ -65,6 +65,9 @@ impl Notes {
                 let is_news = self.is_news(*reason, &remote, text);
                 warn_if!(is_news, remote, ?reason, text, "refused by a peer");
                 if !is_routine(*reason) {
+                    // A member that has dialled this node refuses it from another port each time.
+                    let host = remote.rsplit_once(':').filter(|_| *reason == Refusal::Evicted);
+                    let remote = host.map_or(remote.as_str(), |(host, _)| host).to_owned();
                     let text = format!("{remote} refuses this node: {text}");
                     let which = if *reason == Refusal::Evicted { format!("{EVICTED}{remote}") } else { remote };
                     self.problems.begin_for(REFUSED_FOR, Subject::Refused, &which, text);
@@ -176,6 +179,7 @@ mod tests {
         };
         refuse("n1:1", Refusal::Evicted);
         refuse("n2:1", Refusal::Evicted);
+        refuse("n2:2", Refusal::Evicted);
         refuse("other:1", Refusal::WrongCluster);
         assert_eq!(problems.list().len(), 3);
         let name = NodeName::new("n1").expect("a name");
