@@ -11,6 +11,7 @@ use quorate_agent::{admission::invitation, dns::Dns, tls::issued, transport::ask
 use quorate_proto::{
     peer::v1::{EndHolderRequest, peer_service_client::PeerServiceClient},
     store::v1::{AdmissionRefusal, admission_request::Kind as Asked},
+    v1::EvictNodeRequest,
 };
 use quorate_tests::{Cluster, Output, wait_until, wrong_clock};
 use tokio::net::TcpStream;
@@ -181,7 +182,9 @@ async fn a11_a_node_without_quorum_refuses_the_certificate_of_a_node_that_it_evi
     for name in ["n1", "n3"] {
         cluster.agent_mut(name).kill_dash_nine();
     }
-    cluster.agent("n2").client().evict("n3", "test").await.unwrap();
+    cluster.minority("n2").await;
+    let eviction = EvictNodeRequest { node_name: "n3".into(), reason: "test".into(), end_quorum: true };
+    cluster.agent("n2").client().evict_with(eviction).await.unwrap();
     for _ in ["before its own restart", "and after it"] {
         fs::remove_file(&cluster.agent("n3").spec().log).unwrap();
         cluster.agent_mut("n3").restart();
