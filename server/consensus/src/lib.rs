@@ -28,6 +28,7 @@ mod limits;
 mod lock;
 mod machine;
 mod net;
+mod opaque;
 mod options;
 mod raft;
 mod replica;

@@ -32,6 +32,7 @@ use crate::{
     ids::{ClusterUid, Voter},
     machine::Machine,
     net::{inbox::Inbox, link::Links},
+    opaque::Opaque,
     raft::{Label, LogId, Membership, Peer, SnapshotMeta, StoredMembership, Types, Vote, term},
     replica::Applier,
     store::{Disk, Log},
@@ -191,7 +192,7 @@ impl<M: Machine> Inner<M> {
         let beat = beat::run(raft.clone(), self.options.heartbeat);
         let _chores = [self.runtime.spawn(tidy), self.runtime.spawn(beat)].map(AbortOnDropHandle::new);
         let (observer, batches) = (AbortOnDropHandle::new(observer), Batches::start(raft.clone(), &self.runtime));
-        let running = Running { cluster, raft, inbox, batches, pass, observer, _chores };
+        let running = Running { cluster, raft: Opaque::new(raft), inbox, batches, pass, observer, _chores };
         *self.running.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(running));
         self.publish();
         Ok(())

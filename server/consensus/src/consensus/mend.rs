@@ -8,7 +8,7 @@ use tokio::{
 };
 
 use super::{Consensus, Inner};
-use crate::{bulk, error::Error, event::State, machine::Machine, raft::SnapshotMeta, store::Disk};
+use crate::{bulk, error::Error, event::State, machine::Machine, opaque::Opaque, raft::SnapshotMeta, store::Disk};
 
 /// First pause before it is tried; it doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
@@ -26,7 +26,7 @@ impl<M: Machine> Consensus<M> {
 
 impl<M: Machine> Inner<M> {
     /// Mends each failure, until the consensus is dropped or closed.
-    pub(super) async fn mend_failures(consensus: Weak<Self>, mut failures: watch::Receiver<Option<String>>) {
+    pub(super) async fn mend_failures(consensus: Weak<Opaque<Self>>, mut failures: watch::Receiver<Option<String>>) {
         let (mut pause, mut tried) = (FIRST_PAUSE, Instant::now());
         while failures.wait_for(Option::is_some).await.is_ok() {
             if tried.elapsed() > LONGEST_PAUSE * 2 {

@@ -49,6 +49,7 @@ use crate::{
         ask::Asker,
         envelope::{Envelope, Kind},
     },
+    opaque::Opaque,
     options::Options,
     replica::Replica,
     store::{Backends, Disk, DiskUse, FILE, Opened},
@@ -62,7 +63,7 @@ const EVENTS: usize = 256;
 /// the last of them is dropped, or is [closed](Self::close).
 ///
 /// The caller takes the [`Event`]s all the time; calls that wait for other nodes end only when it does.
-pub struct Consensus<M: Machine>(Arc<Inner<M>>);
+pub struct Consensus<M: Machine>(Arc<Opaque<Inner<M>>>);
 
 impl<M: Machine> fmt::Debug for Consensus<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -77,7 +78,7 @@ impl<M: Machine> Clone for Consensus<M> {
 }
 
 /// The same one, for those who do not keep it from ending.
-pub struct WeakConsensus<M: Machine>(Weak<Inner<M>>);
+pub struct WeakConsensus<M: Machine>(Weak<Opaque<Inner<M>>>);
 
 impl<M: Machine> WeakConsensus<M> {
     /// The consensus, unless it has ended.
@@ -192,7 +193,7 @@ impl<M: Machine> Consensus<M> {
         if let Some(cluster) = cluster {
             inner.start(cluster).await.map_err(|what| OpenError::Damaged { path: inner.disk.path().into(), what })?;
         }
-        let inner = Arc::new(inner);
+        let inner = Arc::new(Opaque::new(inner));
         tokio::spawn(Inner::mend_failures(Arc::downgrade(&inner), inner.news.failures()));
         Ok((Self(inner), receiver))
     }

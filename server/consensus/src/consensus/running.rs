@@ -6,13 +6,14 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{batch::Batches, state};
 use crate::{
-    event::State, ids::ClusterUid, machine::Machine, net::inbox::Inbox, raft::Types, replica::Applier, store::Pass,
+    event::State, ids::ClusterUid, machine::Machine, net::inbox::Inbox, opaque::Opaque, raft::Types, replica::Applier,
+    store::Pass,
 };
 
 /// What runs while this node takes part in a cluster.
 pub(super) struct Running<M: Machine> {
     pub cluster: ClusterUid,
-    pub raft: Raft<Types, Applier<M>>,
+    pub raft: Opaque<Raft<Types, Applier<M>>>,
     pub inbox: Inbox<M>,
     pub batches: Batches,
     pub pass: Pass,

@@ -29,6 +29,7 @@ use crate::{
     ids::ClusterUid,
     lock::lock,
     machine::Machine,
+    opaque::Opaque,
     raft::{Types, codec},
     replica::{Applier, Replica},
     warn::warn_once,
@@ -67,7 +68,7 @@ struct Queue {
 /// What requests are worked on with.
 struct Desk<M: Machine> {
     cluster: ClusterUid,
-    raft: Raft<Types, Applier<M>>,
+    raft: Opaque<Raft<Types, Applier<M>>>,
     asker: Arc<Asker>,
     arriving: Mutex<Option<Arriving>>,
     replica: Arc<Replica<M>>,
@@ -84,7 +85,7 @@ impl<M: Machine> Inbox<M> {
         (replica, bulk, blocking): (Arc<Replica<M>>, Option<Arc<dyn Bulk>>, bool),
     ) -> Self {
         let arriving = Mutex::new(None);
-        let desk = Arc::new(Desk { cluster, raft, asker, arriving, replica, bulk, blocking });
+        let desk = Arc::new(Desk { cluster, raft: Opaque::new(raft), asker, arriving, replica, bulk, blocking });
         Self { desk, runtime, queues: Mutex::new(BTreeMap::new()), signs: Signs::default() }
     }
 
