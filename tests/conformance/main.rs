@@ -21,7 +21,7 @@ use std::{
     time::Instant,
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use comfy_table::{Table, presets::ASCII_MARKDOWN};
 use futures_util::StreamExt;
@@ -40,8 +40,14 @@ struct Args {
     /// How many SDKs are played beside each other, each with agents of its own.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=64))]
     jobs: u8,
+    /// The folder with `drivers.yaml` and `scenarios`, such as that of a release.
+    #[arg(long, default_value = concat!(env!("CARGO_MANIFEST_DIR"), "/conformance"))]
+    suite: PathBuf,
+    /// Leaves out the scenarios that need root.
+    #[arg(long)]
+    unprivileged: bool,
     /// Writes the table into sdk-bindings/README.md.
-    #[arg(long, conflicts_with_all = ["only", "scenario"])]
+    #[arg(long, conflicts_with_all = ["only", "scenario", "suite", "unprivileged"])]
     write: bool,
 }
 
@@ -54,8 +60,9 @@ type Outcome = std::result::Result<(), String>;
 #[tokio::main]
 async fn main() -> Result<ExitCode> {
     let args = Args::parse();
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("conformance");
-    let scenarios = read_all(&folder.join("scenarios"), &args.scenario)?;
+    let folder = &args.suite;
+    let mut scenarios = read_all(&folder.join("scenarios"), &args.scenario)?;
+    scenarios.retain(|scenario| !(args.unprivileged && scenario.has_cables));
     let drivers = fs::read_to_string(folder.join("drivers.yaml"))?;
     let programs = std::env::current_exe()?.with_file_name("").display().to_string();
     let drivers = drivers.replace("PROGRAMS/", &programs);
@@ -64,6 +71,7 @@ async fn main() -> Result<ExitCode> {
     let chosen = drivers.iter().filter(|(name, _)| name.contains(&args.only));
     let plays = chosen.map(|(name, command)| played(name, command, &scenarios));
     let played: Vec<_> = futures_util::stream::iter(plays).buffered(usize::from(args.jobs)).collect().await;
+    ensure!(!played.is_empty() && !scenarios.is_empty(), "no driver or no scenario has such a name");
     let table = table(&scenarios, &played).to_string();
     println!("\n{table}");
     if args.write {

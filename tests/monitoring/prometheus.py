@@ -1,12 +1,10 @@
-"""Prometheus: where its programs come from, and one that runs."""
+"""A real Prometheus that scrapes the agents."""
 
 from __future__ import annotations
 
 import json
 import re
-import shutil
 import subprocess
-import sys
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -23,33 +21,16 @@ scrape_configs: [{ job_name: quorate, static_configs: [{ targets: %s }] }]
 """
 
 
-def install(folder: Path) -> Path | None:
-    """The folder with `prometheus` and `promtool`; none when they are missing and cannot be had.
-
-    Debian's package is unpacked and not installed: installing it would start a service.
-    """
-    if (found := shutil.which("prometheus")) and shutil.which("promtool"):
-        return Path(found).parent
-    programs = folder / "usr/bin"
-    if not (programs / "promtool").exists() and shutil.which("apt-get"):
-        sys.stderr.write("Fetching Debian's package of Prometheus, because it is missing\n")
-        folder.mkdir(exist_ok=True)
-        fetch = "apt-get download prometheus || { apt-get update && apt-get download prometheus; }"
-        unpack = "dpkg -x prometheus_*.deb . && rm prometheus_*.deb"
-        subprocess.run(["bash", "-c", f"{fetch}; {unpack}"], cwd=folder, capture_output=True, check=False)
-    return programs if (programs / "promtool").exists() else None
-
-
 class Prometheus:
     """A Prometheus that scrapes agents and has alerts fire after two seconds."""
 
-    def __init__(self, programs: Path, folder: Path, agents: list[Agent], rules: str) -> None:
+    def __init__(self, folder: Path, agents: list[Agent], rules: str) -> None:
         self.clusters = {agent.http: agent.cluster for agent in agents}
         self.address = free_address()
         folder.mkdir()
         (folder / "rules.yaml").write_text(re.sub(r"(?m)^( *for:).*", r"\1 2s", rules))
         (folder / "prometheus.yaml").write_text(CONFIGURATION % json.dumps(list(self.clusters)))
-        command: list[str | Path] = [programs / "prometheus", f"--config.file={folder}/prometheus.yaml"]
+        command = ["prometheus", f"--config.file={folder}/prometheus.yaml"]
         command += [f"--storage.tsdb.path={folder}/data", f"--web.listen-address={self.address}"]
         with (folder / "log").open("w") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)

@@ -75,9 +75,13 @@ fn build() -> Result<PathBuf, String> {
     let folder = profile_folder();
     let profile = folder.file_name().and_then(|name| name.to_str()).unwrap_or("debug");
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.args(["build", "--quiet", "-p", "quorate-agent", "-p", "quorate-cli", "--bins"]);
-    command.args(["--profile", if profile == "debug" { "dev" } else { profile }]);
-    command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")));
+    if profile == "debug" {
+        // These two tests depend on the programs. Cargo builds them with the features and the profile of all other tests.
+        command.args(["test", "--quiet", "--no-run", "--test", "process", "--test", "cli"]);
+    } else {
+        command.args(["build", "--quiet", "-p", "quorate-agent", "-p", "quorate-cli", "--bins", "--profile", profile]);
+    }
+    command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
     // The build script of ring watches what cargo has set for this test. Each change would compile most libraries again.
     let is_of_test = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
     for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_test)) {

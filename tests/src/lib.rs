@@ -8,8 +8,8 @@
 //! Agents on a busy machine may lose quorum or each other for a moment. Where a test would notice that, and is not about the
 //! defaults, its agents have the flags [`PATIENT`](services::PATIENT).
 //!
-//! `cargo test -p quorate-tests` builds the programs and runs everything; the tests of failing networks need root and
-//! `ip netns`. `QUORATE_TEST_PROGRAMS` names a folder with `quorated` and `quorate` to test instead of fresh ones.
+//! `make check-tests` runs everything; the tests of failing networks need root and `ip netns`.
+//! `QUORATE_TEST_PROGRAMS` names a folder with `quorated` and `quorate` to test instead of fresh ones.
 //!
 //! ```text
 //!   tests/*.rs --> Cluster --> Agent --> quorated (process) --> its log in a file

@@ -1,7 +1,7 @@
 //! Names with compare-and-set, locks with tokens, durable values, and barriers, under clients at all agents, while agents are killed, frozen,
 //! cut off and started anew: all that was answered can have come about one after the other (S1, S2, B1, D1).
 //!
-//! `QUORATE_TEST_SECONDS=1800 cargo test -p quorate-tests --test linearizable -- --nocapture` does so for half an hour.
+//! `QUORATE_TEST_SECONDS=1800 cargo test --workspace --test linearizable -- --nocapture` does so for half an hour.
 
 #![allow(clippy::unwrap_used)]
 

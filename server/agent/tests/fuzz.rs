@@ -1,5 +1,5 @@
 //! Runs the fuzzing functions of `server/fuzz` on their corpora and on seeded mutations of them. This needs no other
-//! compiler and takes seconds; `make fuzz` looks for new inputs.
+//! compiler and takes seconds; `make check-fuzz` looks for new inputs.
 //!
 //! `QUORATE_FUZZ_SEED=2` tries the mutations of another seed. The default is 1.
 //!

@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 
 import bom
 from bom import Component
-from shell import ROOT, TOOLS, ReleaseError, output
+from shell import ReleaseError, output
 
+RUSTSEC = "https://github.com/RustSec/advisory-db"
 OSV_ECOSYSTEMS = {"npm": "npm", "pypi": "PyPI", "golang": "Go", "maven": "Maven"}
 """The name that OSV has for each kind of component."""
 
@@ -22,7 +23,6 @@ class Finding(NamedTuple):
 
     advisory: str
     text: str
-    is_warning: bool = False
 
 
 class Lookup(NamedTuple):
@@ -37,33 +37,21 @@ def local(name: str, day: date) -> str:
     return f"local copy of {name} from {day}, {(date.today() - day).days} days old"
 
 
-def parse_audit(report: Any, components: list[Component]) -> list[Finding]:
-    """Reads the report of cargo-audit. It covers all of Cargo.lock, so crates that are not shipped are left out here."""
-    shipped = {(one.name, one.version) for one in components}
-    findings = []
-    for entry in [*report["vulnerabilities"]["list"], *(one for kind in report["warnings"].values() for one in kind)]:
-        name, version = entry["package"]["name"], entry["package"]["version"]
-        if (name, version) in shipped:
-            advisory = entry["advisory"] or {"id": entry["kind"], "title": entry["kind"]}
-            fixed = ", ".join((entry["versions"] or {}).get("patched", [])) or "no version"
-            text = f"{name} {version}: {advisory['title']}; fixed in {fixed}"
-            findings.append(Finding(advisory["id"], text, is_warning="kind" in entry))
-    return findings
-
-
-def rustsec(components: list[Component], database: Path | None) -> Lookup:
-    """Checks crates. `database` is a clone of the RustSec database; without one cargo-audit fetches it."""
-    described, flags = "RustSec, fetched now", []
+def rustsec(database: Path | None) -> str:
+    """Has cargo-deny check the crates, and describes the database. `database` is a clone of RustSec's, to fetch from."""
+    described, env = "RustSec, fetched now", {}
     if database:
         if not (database / "crates").is_dir() or not (database / ".git").exists():
             raise ReleaseError(f"RUSTSEC_DB={database} is not a clone of the RustSec database")
         described = local("RustSec", date.fromisoformat(output("git", "log", "-1", "--format=%cs", cwd=database)))
-        flags = [f"--db={database}", "--no-fetch", "--stale"]
-    # The code 1 means findings, and also some failures. Only findings come with a report.
-    text = output(TOOLS / "cargo-audit", "audit", "--json", f"--file={ROOT}/Cargo.lock", *flags, codes=(0, 1))
-    if not text or not (report := json.loads(text))["database"]["advisory-count"]:
-        raise ReleaseError("cargo-audit could not load the RustSec database; RUSTSEC_DB selects a local clone")
-    return Lookup(described, parse_audit(report, components))
+        env = {"GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": f"url.{database}.insteadOf", "GIT_CONFIG_VALUE_0": RUSTSEC}
+    deny("advisories", env)
+    return described
+
+
+def deny(check: str, env: dict[str, str]) -> None:
+    """Runs a check of cargo-deny, with the policy of deny.toml."""
+    output("cargo", "deny", "--locked", "check", "--hide-inclusion-graph", check, env=env)
 
 
 def parse_osv(report: Any) -> list[Finding]:
@@ -100,7 +88,7 @@ def osv(kind: str, components: list[Component], database: Path | None) -> Lookup
         file.write_text(json.dumps(bom.document("quorate", "0", components)))
         # The code 1 means findings. Failures have codes from 127.
         command = ["scan", "source", "--format=json", "--all-packages", f"--lockfile={file}", *flags]
-        report = json.loads(output(TOOLS / "osv-scanner", *command, env=env, codes=(0, 1)))
+        report = json.loads(output("osv-scanner", *command, env=env, codes=(0, 1)))
     if (count := sum(len(result["packages"]) for result in report["results"] or [])) < len(components):
         raise ReleaseError(f"osv-scanner recognised only {count} of {len(components)} packages")
     return Lookup(described, parse_osv(report))

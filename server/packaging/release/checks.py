@@ -18,7 +18,7 @@ import advisories
 import inventory
 import licences
 from bom import Component
-from shell import ReleaseError
+from shell import ROOT, ReleaseError
 
 ADVISORIES = {
     "advisories-rust": "cargo",
@@ -31,6 +31,7 @@ ADVISORIES = {
 PROGRAM_VERSION = "program-version"
 NAMES = ["licences", *ADVISORIES, PROGRAM_VERSION]
 POLICY = tomllib.loads(Path(__file__).with_name("policy.toml").read_text())
+LICENCES = tomllib.loads((ROOT / "deny.toml").read_text())["licenses"]["allow"]
 
 
 class Result(NamedTuple):
@@ -60,27 +61,27 @@ def judge(lookup: advisories.Lookup, accepted: Mapping[str, str]) -> tuple[bool,
         if reason := accepted.get(finding.advisory):
             lines.append(f"accepted: {finding.advisory} {finding.text} ({reason})")
         else:
-            lines.append(f"{'warning: ' if finding.is_warning else ''}{finding.advisory} {finding.text}")
-            is_failure |= not finding.is_warning
+            lines.append(f"{finding.advisory} {finding.text}")
+            is_failure = True
     return is_failure, lines
 
 
 def check(name: str, components: list[Component]) -> Result:
     """Runs one check. A check that cannot run fails."""
-    if name == "licences":
-        lines = licences.refused(components, POLICY["licences"])
-        is_failure, basis = bool(lines), "allow list"
-    else:
-        kind = ADVISORIES[name]
-        components = [one for one in components if one.kind == kind]
-        try:
-            if kind == "cargo":
-                lookup = advisories.rustsec(components, folder("RUSTSEC_DB"))
-            else:
-                lookup = advisories.osv(kind, components, folder("OSV_DB"))
-        except ReleaseError as error:
-            return Result(True, f"FAILED, could not run: {error}")
-        (is_failure, lines), basis = judge(lookup, POLICY["accepted"]), lookup.database
+    if name != "licences":
+        components = [one for one in components if one.kind == ADVISORIES[name]]
+    try:
+        if name == "licences":
+            advisories.deny("licenses", {})
+            lines = licences.refused([one for one in components if one.kind != "cargo"], LICENCES)
+            is_failure, basis = bool(lines), "allow list"
+        elif name == "advisories-rust":
+            is_failure, lines, basis = False, [], advisories.rustsec(folder("RUSTSEC_DB"))
+        else:
+            lookup = advisories.osv(ADVISORIES[name], components, folder("OSV_DB"))
+            (is_failure, lines), basis = judge(lookup, POLICY["accepted"]), lookup.database
+    except ReleaseError as error:
+        return Result(True, f"FAILED: {error}")
     summary = f"{'FAILED' if is_failure else 'passed'} ({len(components)} components; {basis})"
     return Result(is_failure, "\n  ".join([summary, *lines]))
 

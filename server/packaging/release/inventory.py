@@ -12,7 +12,7 @@ from pathlib import Path
 
 import bom
 from bom import Component
-from shell import ROOT, TOOLS, ReleaseError, output
+from shell import ROOT, ReleaseError, output
 
 SDKS = ROOT / "sdk-bindings"
 MAVEN_PLUGIN = "org.cyclonedx:cyclonedx-maven-plugin:2.9.1"
@@ -59,7 +59,7 @@ def page(work: Path) -> list[Component]:
 def syft(source: str, cwd: Path = ROOT, **env: str) -> list[Component]:
     """The packages that syft finds."""
     env["SYFT_CHECK_FOR_APP_UPDATE"] = "false"
-    return bom.read(json.loads(output(TOOLS / "syft", source, "--output=cyclonedx-json", cwd=cwd, env=env)))
+    return bom.read(json.loads(output("syft", source, "--output=cyclonedx-json", cwd=cwd, env=env)))
 
 
 def python(work: Path) -> list[Component]:

@@ -10,8 +10,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 """The checkout that contains this file."""
-TOOLS = ROOT / ".tools/release/bin"
-"""The programs of tools.yml."""
+TOOLS = ROOT / ".tools/bin"
+"""The programs that .ci/need installs."""
 
 
 class ReleaseError(Exception):
@@ -26,6 +26,7 @@ def say(step: str) -> None:
 def _run(command: list[str], cwd: Path, env: Mapping[str, str] | None, codes: Container[int], pipe: int | None) -> str:
     # A nested make must not inherit the variables of `make release`.
     inherited = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "MFLAGS", "MAKELEVEL")}
+    inherited["PATH"] = f"{TOOLS}:{inherited.get('PATH', os.defpath)}"
     try:
         done = subprocess.run(
             command,

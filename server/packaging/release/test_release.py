@@ -120,29 +120,18 @@ def test_all_listed_licences_apply() -> None:
     assert bom.read({"components": [entry, {"name": "a file"}]}) == [("maven", "g/a", "1", "(A) AND (B OR C)")]
 
 
-def test_only_unaccepted_vulnerabilities_of_shipped_crates_fail() -> None:
-    def entry(name: str) -> dict[str, object]:
-        return {
-            "package": {"name": name, "version": "1"},
-            "advisory": {"id": name, "title": "t"},
-            "versions": {"patched": ["2"]},
-        }
-
-    report = {
-        "vulnerabilities": {"list": [entry("a"), entry("dev")]},
-        "warnings": {"unsound": [entry("b") | {"kind": "unsound"}]},
-    }
-    lookup = advisories.Lookup("", advisories.parse_audit(report, [Component("cargo", name, "1", "") for name in "ab"]))
-    assert checks.judge(lookup, {}) == (True, ["a a 1: t; fixed in 2", "warning: b b 1: t; fixed in 2"])
-    assert not checks.judge(lookup, {"a": "a reason"})[0]
+def test_only_unaccepted_vulnerabilities_fail() -> None:
+    lookup = advisories.Lookup("", [advisories.Finding("ID", "a 1: title")])
+    assert checks.judge(lookup, {}) == (True, ["ID a 1: title"])
+    assert not checks.judge(lookup, {"ID": "a reason"})[0]
 
 
 def test_a_missing_database_fails_unless_the_check_is_skipped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("RUSTSEC_DB", str(tmp_path))
     monkeypatch.setenv("OSV_DB", str(tmp_path))
     with pytest.raises(ReleaseError, match=f"SKIP={','.join(checks.ADVISORIES)}$"):
-        checks.check_all({}, set())
-    assert "advisories-go: SKIPPED on request" in checks.check_all({}, set(checks.ADVISORIES))
+        checks.check_all({}, {"licences"})
+    assert "advisories-go: SKIPPED on request" in checks.check_all({}, set(checks.NAMES))
     with pytest.raises(ReleaseError, match="no check all"):
         checks.parse_skipped("licences,all")
 

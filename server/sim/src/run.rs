@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// How large and how long random runs are, and how patient the agents.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Size {
     /// Least number of hosts.
     pub least: usize,
@@ -80,7 +80,7 @@ impl Size {
         .concat();
         let eager = if *eager { " --eager" } else { "" };
         let flags = format!("--seed {seed} --least {least} --most {most} --faults {faults}{eager}{quorum} --trace");
-        format!("replay: cargo run -p quorate-sim -- {flags}")
+        format!("replay: cargo run --profile test -p quorate-sim -- {flags}")
     }
 }
 
@@ -90,7 +90,7 @@ impl Default for Size {
     }
 }
 
-/// The random runs of every check of the project: how many seeds, from 1, of each size. They must notice each mutant in
+/// The random runs of `make check-seeds`: how many seeds, from 1, of each size. They must notice each mutant in
 /// `server/sim/mutants`.
 const CHECKED: [(u64, Size); 10] = [
     (24, Size::NESTED),

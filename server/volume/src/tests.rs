@@ -235,8 +235,18 @@ fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
 
 #[test]
 fn a_database_keeps_what_it_acknowledged_when_the_shelf_fails() {
+    check_failures(0..6);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_database_keeps_what_it_acknowledged_with_more_seeds() {
+    check_failures(6..40);
+}
+
+fn check_failures(seeds: std::ops::Range<u64>) {
     for in_two_phases in [true, false] {
-        for seed in 0..40 {
+        for seed in seeds.clone() {
             let shelf = Memory::default();
             for part in 0..3 {
                 let (found, acknowledged) = life(&shelf, in_two_phases, seed * 7 + part * 13);

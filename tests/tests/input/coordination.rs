@@ -1,6 +1,6 @@
 //! What is wrong or too much of sessions, names, locks and barriers: each is refused with its reason, and nobody else is hurt (L1).
 //!
-//! `QUORATE_TEST_FLOOD=100000 cargo test -p quorate-tests --test input coordination::` has a client ask for so many sessions, of
+//! `QUORATE_TEST_FLOOD=100000 cargo test --workspace --test input coordination::` has a client ask for so many sessions, of
 //! which it may have a tenth.
 
 use std::time::{Duration, Instant};

@@ -11,7 +11,7 @@ use quorate_tests::{Cluster, LIMIT, Plan, Probe, seeded, services::PATIENT, wait
 
 use super::copy;
 
-/// How many returns are tried; `make returns` tries two hundred.
+/// How many returns are tried, unless `QUORATE_RETURNS` says otherwise.
 const RETURNS: &str = "QUORATE_RETURNS";
 const DAY: i64 = 24 * 3600;
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];

@@ -1,13 +1,12 @@
 //! What nodes say to each other survives the way through bytes: shown with all that simulated nodes say under faults.
 
+use std::ops::RangeInclusive;
+
 use prost::Message;
 use quorate_agent::wire::{decode, encode};
 use quorate_core::wire::{Frame, Payload};
 use quorate_proto::peer::v1 as pb;
 use quorate_sim::run::{Size, weighed};
-
-/// Runs with sessions, names and barriers, and nodes that come back and need the whole state.
-const SEEDS: std::ops::RangeInclusive<u64> = 1..=12;
 
 fn there_and_back(frame: &Frame) -> u64 {
     let bytes = encode(frame).encode_to_vec();
@@ -22,7 +21,18 @@ fn there_and_back(frame: &Frame) -> u64 {
 
 #[test]
 fn whatever_simulated_nodes_say_survives_the_wire() {
-    for seed in SEEDS {
+    check(1..=2);
+}
+
+#[test]
+#[ignore = "slow"]
+fn messages_of_more_seeds_survive_the_wire() {
+    check(3..=12);
+}
+
+/// Checks runs with sessions, names and barriers, and with nodes that come back and need the whole state.
+fn check(seeds: RangeInclusive<u64>) {
+    for seed in seeds {
         let outcome = weighed(seed, Size::QUORATE, false, Some(there_and_back));
         assert_eq!(outcome.violation, None, "{}", Size::QUORATE.replay(seed));
         assert!(outcome.coordinated.news > 0, "seed {seed} has no sessions");

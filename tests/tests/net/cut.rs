@@ -64,6 +64,7 @@ async fn v6_one_bad_pair_of_5_is_no_view_change() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn v6_one_bad_pair_of_10_is_no_view_change() {
     one_bad_pair(10).await;
 }

@@ -19,6 +19,7 @@ const OTHERS: [&str; 3] = ["n1", "n2", "n3"];
 
 /// The networks of n4 fail and heal in turn for two minutes.
 #[tokio::test]
+#[ignore = "slow"]
 async fn v6_a_node_that_flaps_for_two_minutes_is_out_once() {
     let trial = Trial::of(4, &CALM, &OTHERS).await;
     let (_, mut random) = seeded("flaps");

@@ -5,9 +5,9 @@
 //! may wait while one epoch follows the other, but must not be no.
 //!
 //! ```sh
-//! cargo test -p quorate-tests --test net gap::q4_three -- --nocapture
-//! QUORATE_TEST_FAULT=freeze cargo test -p quorate-tests --test net gap::q4_three -- --nocapture
-//! QUORATE_TEST_SECONDS=600 cargo test -p quorate-tests --test net gap:: -- --nocapture --test-threads 1
+//! cargo test --workspace --test net gap::q4_three -- --nocapture
+//! QUORATE_TEST_FAULT=freeze cargo test --workspace --test net gap::q4_three -- --nocapture
+//! QUORATE_TEST_SECONDS=600 cargo test --workspace --test net gap:: -- --include-ignored --nocapture --test-threads 1
 //! ```
 //!
 //! The last one goes on with random faults, asks again a millisecond after each answer, and leaves all timers on their
@@ -263,6 +263,7 @@ async fn q4_five() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn q4_nine() {
     no_gap(9, &[Fault::Freeze, Fault::Kill]).await;
 }

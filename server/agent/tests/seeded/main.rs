@@ -9,7 +9,7 @@
 //!   network    streams between the machines
 //! ```
 //!
-//! A seed that failed is run again with `SEED=<number> cargo test -p quorate-agent --test seeded`; with `TRACE=info` the agents
+//! A seed that failed is run again with `SEED=<number> cargo test --test seeded`; with `TRACE=info` the agents
 //! tell what they do. `SEEDS=<number>` runs more of them. Tokio leaves something to chance, and a run repeats exactly only
 //! with `RUSTFLAGS="--cfg tokio_unstable"`.
 
@@ -69,7 +69,7 @@ fn run_all(seeds: Range<u64>) -> Vec<Outcome> {
     let one = |seed| catch_unwind(|| world::run(seed)).map_err(|_| (seed, NOW.get()));
     let outcomes: Vec<_> = on_all_processors(seeds, one).into_iter().map(|(_, outcome)| outcome).collect();
     for (seed, time) in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {
-        eprintln!("failed at {time} ms: SEED={seed} TRACE=info cargo test -p quorate-agent --test seeded");
+        eprintln!("failed at {time} ms: SEED={seed} TRACE=info cargo test --test seeded");
     }
     outcomes.into_iter().map(|outcome| outcome.expect("a seed failed, see above")).collect()
 }

@@ -2,7 +2,7 @@
 //! acknowledged must be there in the end, once, and in the same order everywhere.
 //!
 //! The clock is simulated and everything runs on one thread. A seed that failed is run again with
-//! `SEED=<number> cargo test -p quorate-consensus --test consensus soak`.
+//! `SEED=<number> cargo test --test consensus soak`.
 
 // `tokio_unstable` is known to Tokio only.
 #![allow(unexpected_cfgs)]
@@ -251,7 +251,7 @@ fn what_was_acknowledged_is_there_in_the_end() {
 }
 
 /// Message by message; what chance Tokio leaves can only be taken from it with
-/// `RUSTFLAGS="--cfg tokio_unstable" cargo test -p quorate-consensus --test consensus soak`.
+/// `RUSTFLAGS="--cfg tokio_unstable" cargo test --test consensus soak`.
 #[cfg(tokio_unstable)]
 #[test]
 fn the_same_seed_is_the_same_life() {

@@ -37,7 +37,7 @@
 //!
 //! That the interesting grants come about at all is checked too, or a check of nothing would pass.
 //!
-//! `cargo test -p quorate-sim --test lease -- --nocapture` prints how much each check explored; with
+//! `cargo test --test lease -- --nocapture` prints how much each check explored; with
 //! `--include-ignored` larger bounds are checked, for some minutes.
 
 mod consensus;
@@ -159,27 +159,32 @@ fn links_fail() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_fail_and_come_up() {
     check(Bounds { ticks: 2, partings: 2, ..SHORT }, vec![others_go_on(), primary_goes_on()]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_fail_and_a_heartbeat_comes_late() {
     check(Bounds { ticks: 2, partings: 1, late: 1, ..SHORT }, vec![others_go_on()]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_fail_and_messages_are_late() {
     check(Bounds { partings: 1, stalls: 1, ..SHORT }, vec![others_go_on()]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_fail_and_grants_are_not_answered() {
     let bounds = Bounds { partings: 1, unanswered: 1, epoch: 3, term: 3, ..SHORT };
     check(bounds, vec![others_go_on(), primary_goes_on()]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_fail_between_heartbeats() {
     check(Bounds { partings: 1, beats: 1, ..SHORT }, vec![others_go_on(), primary_goes_on()]);
 }
@@ -190,17 +195,19 @@ fn a_crash() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_crash_while_links_fail() {
     check(Bounds { ticks: 2, partings: 1, crashes: 1, ..SHORT }, vec![others_go_on()]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_machine_sleeps() {
     check(Bounds { naps: 1, ..SHORT }, vec![others_go_on(), primary_goes_on()]);
 }
 
 #[test]
-#[ignore = "takes minutes: make model"]
+#[ignore = "slow"]
 fn larger_bounds() {
     check(Bounds { ticks: 2, partings: 2, crashes: 1, ..SHORT }, vec![others_go_on(), all_go_on()]);
     check(Bounds { ticks: 2, partings: 2, incarnation: 3, ..SHORT }, vec![all_go_on()]);

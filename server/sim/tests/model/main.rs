@@ -30,7 +30,7 @@
 //! where nodes are blamed for not answering and kept out, since no step ends that. That the interesting views come
 //! about at all is checked too, or a check of nothing would pass.
 //!
-//! `cargo test -p quorate-sim --test model -- --nocapture` prints how much each check explored; with
+//! `cargo test --test model -- --nocapture` prints how much each check explored; with
 //! `--include-ignored` larger bounds are checked, for some minutes.
 
 mod host;
@@ -135,11 +135,13 @@ fn check(begin: Begin, bounds: Bounds, comes_about: Property<Protocol>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_meet() {
     check(Begin::Apart, Bounds { timeouts: 1, incarnation: 1, ..Bounds::default() }, all_form());
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_crash_while_they_form() {
     check(Begin::Linked, Bounds { crashes: 1, incarnation: 1, ..Bounds::default() }, two_form());
 }
@@ -155,23 +157,26 @@ fn links_fail() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sides_meet_and_news_are_late() {
     check(Begin::Parted, Bounds { late: 2, incarnation: 3, ..Bounds::default() }, both_sides_meet());
 }
 
 #[test]
+#[ignore = "slow"]
 fn sides_meet_while_a_link_fails() {
     check(Begin::Parted, Bounds { cuts: 1, incarnation: 3, ..Bounds::default() }, both_sides_meet());
 }
 
 #[test]
+#[ignore = "slow"]
 fn sides_meet_and_limits_run_out() {
     let bounds = Bounds { timeouts: 1, incarnation: 4, blame: true, ..Bounds::default() };
     check(Begin::Parted, bounds, both_sides_meet());
 }
 
 #[test]
-#[ignore = "takes minutes: make model"]
+#[ignore = "slow"]
 fn larger_bounds() {
     let bounds = |crashes, cuts, splits, late, timeouts, incarnation| Bounds {
         crashes,

@@ -1,4 +1,4 @@
-//! The fixed set of random runs that every check of the project goes through. A longer one: `make campaign`.
+//! Random runs with fixed seeds. `make check-seeds` runs more of them, and `make campaign` new ones.
 
 use std::{
     sync::{
@@ -266,16 +266,26 @@ fn all(runs: &[(u64, Size)]) {
     assert!(failures.is_empty(), "{} of {} runs failed\n{}", failures.len(), runs.len(), failures.join("\n"));
 }
 
-#[test]
-fn seeds_that_once_found_a_bug() {
-    all(FOUND);
+/// Returns the seeds that found a bug: those of short runs, or the others.
+fn found(is_short: bool) -> Vec<(u64, Size)> {
+    FOUND.iter().copied().filter(|(_, size)| [SMALL, QUORATE].contains(size) == is_short).collect()
 }
 
-/// Every twelfth one, for its time; `make seeds` runs them all.
 #[test]
-fn a_twelfth_of_the_checked_set() {
-    let some: Vec<_> = checked().into_iter().step_by(12).collect();
-    all(&some);
+fn short_seeds_that_once_found_a_bug() {
+    all(&found(true));
+}
+
+#[test]
+#[ignore = "slow"]
+fn long_seeds_that_once_found_a_bug() {
+    all(&found(false));
+}
+
+#[test]
+fn the_first_seed_of_each_size() {
+    let first: Vec<_> = checked().into_iter().filter(|(seed, _)| *seed == 1).collect();
+    all(&first);
 }
 
 #[test]
