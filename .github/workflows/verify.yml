@@ -1,0 +1,58 @@
+name: verify
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  verify:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The slow checks run at night and on request.
+        target: ${{ fromJSON(contains('schedule workflow_dispatch', github.event_name) && '["verify", "verify-slow"]' || '["verify"]') }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The checks build the released SDKs and programs from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: sdk-bindings/go/go.mod
+          cache: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: mamba-org/setup-micromamba@v2
+      - name: make ${{ matrix.target }}
+        env:
+          CHROMIUM: /usr/bin/google-chrome
+          GOAL: ${{ matrix.target }}
+        # Network namespaces need root.
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make "$GOAL"
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.target }}
+          path: target/checks
