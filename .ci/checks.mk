@@ -76,12 +76,13 @@ node-modules:
 	cd sdk-bindings/typescript
 	[ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts --no-audit --no-fund
 
-# The compiler has a low priority, because the unit tests of the SDKs run meanwhile. An optimised agent halves the processor time
-# of tests with clusters. Its test `process` makes cargo build it with the libraries of the other tests.
+# The compiler has a low priority, because the unit tests of the SDKs run meanwhile. Tests with clusters spend most of their time in
+# the agent, so they get an optimised one; at level 1 it would call the unoptimised generics of its libraries.
+# Its test `process` makes cargo build it with the libraries of the other tests.
 programs:
 	mkdir -p $(BIN)/examples
 	nice cargo test $(CRATES) --no-run --test process \
-	  --config 'profile.test.package.quorate-agent.opt-level=1' --config 'profile.test.package.quorate-agent.debug-assertions=false'
+	  --config 'profile.test.package.quorate-agent.opt-level=2' --config 'profile.test.package.quorate-agent.debug-assertions=false'
 	ln -f $(TARGET)/debug/quorated $(BIN)
 	nice cargo test $(CRATES) --no-run
 	ln -f $(TARGET)/debug/quorate{,-conformance,-conformance-rust,-sim} $(BIN)

@@ -127,13 +127,15 @@ impl Plan {
         cluster
     }
 
-    /// The same, and the first agent is the controller, also when the machine is busy: it is there before the others.
+    /// The same, and the first two agents have the first two ranks, also on a busy machine: each joins before the next ones.
     pub async fn form_around_first(self) -> Cluster {
         let names: Vec<String> = self.specs.iter().map(|spec| spec.name.clone()).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let (first, others) = names.split_first().expect("there are agents");
-        let mut cluster = self.start_without(others);
+        let [first, second, others @ ..] = names.as_slice() else { panic!("there are fewer than two agents") };
+        let mut cluster = self.start_without(&names[1..]);
         cluster.agree(&[first]).await;
+        cluster.agent_mut(second).restart();
+        cluster.agree(&[first, second]).await;
         others.iter().for_each(|name| cluster.agent_mut(name).restart());
         cluster.agree_all().await;
         cluster

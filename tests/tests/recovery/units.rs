@@ -135,7 +135,8 @@ async fn s1_a_unit_is_over_before_it_starts_elsewhere() {
     }
     let mut cluster = plan.form().await;
     cluster.quorum_all().await;
-    let db = unit_service("db", "db.service");
+    // It must have time to stop by itself, also on a busy machine.
+    let db = v1::Service { loss_timeout: millis(3_000), ..unit_service("db", "db.service") };
     let with = v1::Placement { with: "db".to_owned(), ..<_>::default() };
     let deaf = v1::Service { placement: Some(with), ..unit_service("deaf", "deaf.service") };
     let every = v1::Placement { count: Some(Count::EveryMember(v1::EveryMember {})), ..<_>::default() };

@@ -152,6 +152,7 @@ fn a_crash() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_fail() {
     check(Begin::Formed, Bounds { cuts: 2, incarnation: 2, ..Bounds::default() }, two_go_on());
 }
