@@ -77,8 +77,7 @@ node-modules:
 	[ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts --no-audit --no-fund
 
 # The compiler has a low priority, because the unit tests of the SDKs run meanwhile. Tests with clusters spend most of their time in
-# the agent, so they get an optimised one; at level 1 it would call the unoptimised generics of its libraries.
-# Its test `process` makes cargo build it with the libraries of the other tests.
+# the agent, so they get an optimised one. Its test `process` makes cargo build it with the libraries of the other tests.
 programs:
 	mkdir -p $(BIN)/examples
 	nice cargo test $(CRATES) --no-run --test process \
