@@ -108,7 +108,9 @@ impl Node {
             let wanted = targets.get(address).and_then(Option::as_ref).filter(|name| self.wants.contains_key(*name));
             (address.clone(), wanted.or_else(|| self.discovery.lost_at(address)).cloned())
         };
-        self.channels.gate.seeds = targets.keys().filter(is_configured).map(member_at).collect();
+        // A seed stays when it is no target any more: a handshake with it may be under way.
+        let dialled = targets.keys().chain(self.channels.gate.seeds.keys());
+        self.channels.gate.seeds = dialled.filter(is_configured).map(member_at).collect();
         self.channels.gate.wanted = self.wants.values().map(|want| want.identity.id).collect();
         self.integration.set_sought(sought);
         self.channel(|channels, out| channels.set_targets(now, &targets, out));

@@ -388,3 +388,17 @@ fn q4_a_node_far_away_costs_no_quorum() {
         assert_eq!(lacks, 0, "n{far} is far away");
     }
 }
+
+/// A node can learn of its seed from others before the seed has answered it.
+#[test]
+fn a_slow_seed_is_not_taken_for_a_stranger() {
+    for seed in 0..40 {
+        let network = Network::new(1, Duration::from_micros(50), Duration::from_millis(40));
+        let mut world = World::new(seed, 12, network, |_| ());
+        world.trace = Some(Vec::new());
+        world.start_all();
+        world.run_for(S * 3);
+        let trace = world.trace.unwrap_or_default();
+        assert_eq!(trace.iter().find(|line| line.contains("Stranger")), None, "seed {seed}");
+    }
+}
