@@ -105,10 +105,13 @@ const CHECKED: [(u64, Size); 10] = [
     (20, Size { quorum: true, services: true, ..Size::LARGE }),
 ];
 
-/// The seeds of the checked set, each with the size of its cluster.
+/// The seeds of the checked set, each with the size of its cluster. The sizes take turns, so that a fault of any of them shows early.
 #[must_use]
 pub fn checked() -> Vec<(u64, Size)> {
-    CHECKED.into_iter().flat_map(|(seeds, size)| (1..=seeds).map(move |seed| (seed, size))).collect()
+    let with_progress = |(seeds, size)| (1..=seeds).map(move |seed| (seed * 1000 / seeds, seed, size));
+    let mut runs: Vec<_> = CHECKED.into_iter().flat_map(with_progress).collect();
+    runs.sort_by_key(|(progress, ..)| *progress);
+    runs.into_iter().map(|(_, seed, size)| (seed, size)).collect()
 }
 
 /// How long the cluster may take to come together once all is well: the longest hold, the longest pause between two
