@@ -66,7 +66,7 @@ tools: check-tools ## Installs buf and the tools of the SDKs, as pinned
 
 bench: ## Benchmarks beside other systems (root; an hour); ARGS=--quick
 	@.ci/need root
-	$(if $(findstring --no-peers,$(ARGS)),,tests/benchmark/install-peers)
+	$(if $(findstring --no-peers,$(ARGS)),,.ci/need corosync etcd keepalived pacemaker serf zookeeper || echo The benchmarks leave these out.)
 	cargo run --locked --release -p quorate-benchmark --bin quorate-benchmark -- --out $(TARGET)/benchmark $(ARGS)
 
 bench-sdks: tools ## Measures each SDK beside the bare stub of its language; ARGS=--write

@@ -50,7 +50,6 @@ doc-tests: | bare-core
 $(SDKS:%=conformance-%): conformance-%: | package-%
 $(SDKS:%=released-api-%): released-api-%: | sdk-%
 build-java: | sdk-java
-build-typescript: | sdk-typescript
 browser: | package-typescript
 endif
 
@@ -81,7 +80,7 @@ node-modules:
 programs:
 	mkdir -p $(BIN)/examples
 	nice cargo test $(CRATES) --no-run --test process \
-	  --config 'profile.test.package.quorate-agent.opt-level=2' --config 'profile.test.package.quorate-agent.debug-assertions=false'
+	  --config 'profile.test.package.quorate-agent.opt-level=1' --config 'profile.test.package.quorate-agent.debug-assertions=false'
 	ln -f $(TARGET)/debug/quorated $(BIN)
 	nice cargo test $(CRATES) --no-run
 	ln -f $(TARGET)/debug/quorate{,-conformance,-conformance-rust,-sim} $(BIN)
@@ -110,8 +109,9 @@ format:
 clippy:
 	nice cargo clippy --locked --workspace --all-targets -- -D warnings
 
+# With examples, cargo selects the features that Clippy has checked, and checks no library again.
 rustdoc:
-	RUSTDOCFLAGS='-D warnings' nice cargo doc --locked --workspace --no-deps
+	RUSTDOCFLAGS='-D warnings' nice cargo doc --locked --workspace --no-deps --lib --examples
 
 # This target has neither sockets nor a clock.
 bare-core:
@@ -183,10 +183,10 @@ sdk-go:
 	go tool -modfile=tools/go.mod staticcheck . ./benchmark ./conformance ./examples/... ./tests
 	go test .
 
-sdk-typescript: node-modules
+sdk-typescript: build-typescript
 	needs node
 	cd sdk-bindings/typescript
-	for script in format lint build types build:tests test docs; do npm run --silent "$$script"; done
+	for script in format lint types test docs; do npm run --silent "$$script"; done
 	npm run --silent page | cmp - ../../server/agent/src/http/page/page.js
 
 sdk-java:

@@ -10,7 +10,8 @@ const MOST: usize = 200;
 
 /// Measures how long members of Quorate, Corosync and Serf take to agree and to notice failures, what they cost while
 /// idle, how long Quorate is without quorum after a fault, how fast its database and etcd take writes, how long nobody
-/// answers at an address that moves, and how long services are gone whose node or site is killed. Needs root, network namespaces and, for the peers, what `tests/benchmark/install-peers` installs.
+/// answers at an address that moves, and how long services are gone whose node or site is killed. Needs root and network namespaces.
+/// `make bench` installs the peers.
 #[derive(Debug, Parser)]
 #[command(name = "quorate-benchmark", args_override_self = true)]
 pub(crate) struct Args {

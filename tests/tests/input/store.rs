@@ -111,65 +111,6 @@ fn newer() -> Vec<u8> {
     [&b"QUORATE\n"[..], &version, &length, &(!sum).to_le_bytes()].concat()
 }
 
-/// Runs an agent where its data folder is a small disk of its own, which goes when the agent does.
-fn mounted(data: &Path, options: &str) -> Vec<String> {
-    let script = format!("mount -t tmpfs -o {options} tmpfs '{}' && exec \"$@\"", data.display());
-    ["unshare", "--mount", "sh", "-c", &script, "sh"].map(str::to_owned).to_vec()
-}
-
-/// Room for little in the data folder.
-fn give_small_disk(spec: &mut Spec) {
-    fs::create_dir(&spec.data).unwrap();
-    spec.launcher = mounted(&spec.data, "size=256k");
-}
-
-/// A file that takes all the room there is on the agent's disk.
-fn fill(agent: &Agent) -> PathBuf {
-    let path = PathBuf::from(format!("/proc/{}/root", agent.pid()));
-    let path = path.join(agent.spec().data.strip_prefix("/").unwrap()).join("ballast");
-    let mut ballast = OpenOptions::new().create(true).append(true).open(&path).unwrap();
-    while ballast.write_all(&[0; 512]).is_ok() {}
-    path
-}
-
-/// A disk that takes nothing for a while is waited for.
-#[tokio::test]
-async fn an_agent_starts_as_soon_as_its_disk_has_room() {
-    let mut cluster = Cluster::form(2).await;
-    let calm = Calm::before(&cluster).await;
-    let mut disk = None;
-    let third = cluster.add("n3", |spec| {
-        let small = SmallDisk::under(spec, "2m");
-        small.fill();
-        disk = Some(small);
-    });
-    third.logged(&["ERROR", "cannot write", "No space left on device", "starts as soon as it can"]).await;
-    calm.after(&cluster).await;
-    disk.unwrap().free();
-    wait_for("three members", LIMIT, async || {
-        let members = third.view().await.ok().and_then(|answer| answer.view).map_or(0, |view| view.members.len());
-        if members == 3 { Ok(()) } else { Err(members) }
-    })
-    .await;
-}
-
-/// A member whose disk is full still keeps its promises: the room of the last one is there for the next.
-#[tokio::test]
-async fn a_member_whose_disk_is_full_takes_part_in_new_views() {
-    let mut plan = Plan::new(3).flags(&PATIENT);
-    give_small_disk(&mut plan.specs()[1]);
-    let mut cluster = plan.form().await;
-    let ballast = fill(cluster.agent("n2"));
-    for _ in 0..3 {
-        cluster.agent_mut("n3").kill_dash_nine();
-        cluster.agree(&["n1", "n2"]).await;
-        cluster.agent_mut("n3").restart();
-        cluster.agree_all().await;
-    }
-    fs::remove_file(ballast).unwrap();
-    cluster.history().await;
-}
-
 /// A member whose disk is broken cannot promise a view, so there is none with it until it works again: it says so, the others go
 /// on without it, and then it comes back.
 #[tokio::test]
@@ -234,4 +175,68 @@ async fn v5_nobody_waits_for_a_controller_whose_disk_is_broken() {
     checker.all_told(&last).await;
     cluster.history().await;
     checker.verify(&cluster, &[]).await;
+}
+
+/// Tests that mount a small disk.
+mod as_root {
+    use super::*;
+
+    /// Runs an agent where its data folder is a small disk of its own, which goes when the agent does.
+    fn mounted(data: &Path, options: &str) -> Vec<String> {
+        let script = format!("mount -t tmpfs -o {options} tmpfs '{}' && exec \"$@\"", data.display());
+        ["unshare", "--mount", "sh", "-c", &script, "sh"].map(str::to_owned).to_vec()
+    }
+
+    /// Room for little in the data folder.
+    fn give_small_disk(spec: &mut Spec) {
+        fs::create_dir(&spec.data).unwrap();
+        spec.launcher = mounted(&spec.data, "size=256k");
+    }
+
+    /// A file that takes all the room there is on the agent's disk.
+    fn fill(agent: &Agent) -> PathBuf {
+        let path = PathBuf::from(format!("/proc/{}/root", agent.pid()));
+        let path = path.join(agent.spec().data.strip_prefix("/").unwrap()).join("ballast");
+        let mut ballast = OpenOptions::new().create(true).append(true).open(&path).unwrap();
+        while ballast.write_all(&[0; 512]).is_ok() {}
+        path
+    }
+
+    /// A disk that takes nothing for a while is waited for.
+    #[tokio::test]
+    async fn an_agent_starts_as_soon_as_its_disk_has_room() {
+        let mut cluster = Cluster::form(2).await;
+        let calm = Calm::before(&cluster).await;
+        let mut disk = None;
+        let third = cluster.add("n3", |spec| {
+            let small = SmallDisk::under(spec, "2m");
+            small.fill();
+            disk = Some(small);
+        });
+        third.logged(&["ERROR", "cannot write", "No space left on device", "starts as soon as it can"]).await;
+        calm.after(&cluster).await;
+        disk.unwrap().free();
+        wait_for("three members", LIMIT, async || {
+            let members = third.view().await.ok().and_then(|answer| answer.view).map_or(0, |view| view.members.len());
+            if members == 3 { Ok(()) } else { Err(members) }
+        })
+        .await;
+    }
+
+    /// A member whose disk is full still keeps its promises: the room of the last one is there for the next.
+    #[tokio::test]
+    async fn a_member_whose_disk_is_full_takes_part_in_new_views() {
+        let mut plan = Plan::new(3).flags(&PATIENT);
+        give_small_disk(&mut plan.specs()[1]);
+        let mut cluster = plan.form().await;
+        let ballast = fill(cluster.agent("n2"));
+        for _ in 0..3 {
+            cluster.agent_mut("n3").kill_dash_nine();
+            cluster.agree(&["n1", "n2"]).await;
+            cluster.agent_mut("n3").restart();
+            cluster.agree_all().await;
+        }
+        fs::remove_file(ballast).unwrap();
+        cluster.history().await;
+    }
 }

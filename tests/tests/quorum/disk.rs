@@ -61,18 +61,6 @@ async fn goes_on(mut cluster: Cluster, failing: &str, fail: impl FnOnce(), mend:
 }
 
 #[tokio::test]
-async fn d1_a_voter_whose_disk_is_full_goes_on_and_votes_again() {
-    let (cluster, disk) = quorate(2, |spec| SmallDisk::under(spec, "4m")).await;
-    goes_on(cluster, "n3", || disk.fill(), || disk.free(), "No space left on device").await;
-}
-
-#[tokio::test]
-async fn d1_a_leader_whose_disk_is_full_is_followed_by_another() {
-    let (cluster, disk) = quorate(0, |spec| SmallDisk::under(spec, "4m")).await;
-    goes_on(cluster, "n1", || disk.fill(), || disk.free(), "No space left on device").await;
-}
-
-#[tokio::test]
 async fn d1_a_leader_whose_fsync_fails_is_followed_by_another() {
     let (cluster, disk) = quorate(0, BrokenDisk::under).await;
     goes_on(cluster, "n1", || disk.break_down(), || disk.mend(), "Input/output error").await;
@@ -91,4 +79,21 @@ async fn a_voter_whose_copy_lags_changes_services_as_the_leader_has_them() {
 
     assert_eq!(lagging.undrain_node("n1").await.unwrap().revision, before + 1);
     assert_eq!(lagging.drain_node("n2", "new disk").await.unwrap().revision, before + 2);
+}
+
+/// Tests that mount a small disk.
+mod as_root {
+    use super::*;
+
+    #[tokio::test]
+    async fn d1_a_voter_whose_disk_is_full_goes_on_and_votes_again() {
+        let (cluster, disk) = quorate(2, |spec| SmallDisk::under(spec, "4m")).await;
+        goes_on(cluster, "n3", || disk.fill(), || disk.free(), "No space left on device").await;
+    }
+
+    #[tokio::test]
+    async fn d1_a_leader_whose_disk_is_full_is_followed_by_another() {
+        let (cluster, disk) = quorate(0, |spec| SmallDisk::under(spec, "4m")).await;
+        goes_on(cluster, "n1", || disk.fill(), || disk.free(), "No space left on device").await;
+    }
 }

@@ -171,43 +171,6 @@ async fn u3_what_failed_everywhere_runs_within_a_minute_after_its_cause_is_gone(
 }
 
 #[tokio::test]
-async fn u2_services_are_started_again_though_the_disk_is_full() {
-    let stage = Stage::default();
-    let mut plan = Plan::new(3).quorate().flags(&PATIENT);
-    let disk = SmallDisk::under(&mut plan.specs()[2], "24m");
-    let cluster = plan.start();
-    cluster.quorum_all().await;
-    let (n1, sleeps) = (cluster.agent("n1"), "exec sleep 100000");
-    let every = v1::Placement { count: Some(Count::EveryMember(v1::EveryMember {})), ..<_>::default() };
-    let services = || {
-        let every = v1::Service { placement: Some(every.clone()), ..noted(&stage, "every", sleeps) };
-        let preferred = v1::Placement { preferred: vec!["n3".to_owned()], ..<_>::default() };
-        vec![every, v1::Service { placement: Some(preferred), ..noted(&stage, "one", sleeps) }]
-    };
-    apply(n1, services()).await.unwrap();
-    cluster.recovered(&["n1", "n2", "n3"], runs(&["every", "one"])).await;
-    stage.wrote(4).await;
-    disk.fill();
-    for round in 1..4 {
-        let on_n3 = |name: &str| {
-            let lines = stage.lines();
-            let of = lines.into_iter().filter(|line| line.starts_with(name) && line.ends_with("n3"));
-            of.map(|line| line.split(' ').nth(1).unwrap().parse::<i32>().unwrap()).collect::<Vec<_>>()
-        };
-        kill(*on_n3("every").last().unwrap());
-        kill(*starts(&stage, "one").last().unwrap());
-        wait_for("both to run again", MINUTE, async || {
-            let starts = (on_n3("every").len(), starts(&stage, "one").len());
-            if starts == (round + 1, round + 1) { Ok(()) } else { Err(format!("they were started {starts:?} times")) }
-        })
-        .await;
-    }
-    disk.free();
-    cluster.recovered(&["n1", "n2", "n3"], runs(&["every", "one"])).await;
-    end(&stage, &cluster).await;
-}
-
-#[tokio::test]
 async fn u2_what_is_unwell_on_one_node_only_goes_to_another() {
     let stage = Stage::default();
     let cluster = cluster(2).await;
@@ -232,4 +195,50 @@ async fn u2_what_is_unwell_on_one_node_only_goes_to_another() {
     })
     .await;
     end(&stage, &cluster).await;
+}
+
+/// Tests that mount a small disk.
+mod as_root {
+    use super::*;
+
+    #[tokio::test]
+    async fn u2_services_are_started_again_though_the_disk_is_full() {
+        let stage = Stage::default();
+        let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+        let disk = SmallDisk::under(&mut plan.specs()[2], "24m");
+        let cluster = plan.start();
+        cluster.quorum_all().await;
+        let (n1, sleeps) = (cluster.agent("n1"), "exec sleep 100000");
+        let every = v1::Placement { count: Some(Count::EveryMember(v1::EveryMember {})), ..<_>::default() };
+        let services = || {
+            let every = v1::Service { placement: Some(every.clone()), ..noted(&stage, "every", sleeps) };
+            let preferred = v1::Placement { preferred: vec!["n3".to_owned()], ..<_>::default() };
+            vec![every, v1::Service { placement: Some(preferred), ..noted(&stage, "one", sleeps) }]
+        };
+        apply(n1, services()).await.unwrap();
+        cluster.recovered(&["n1", "n2", "n3"], runs(&["every", "one"])).await;
+        stage.wrote(4).await;
+        disk.fill();
+        for round in 1..4 {
+            let on_n3 = |name: &str| {
+                let lines = stage.lines();
+                let of = lines.into_iter().filter(|line| line.starts_with(name) && line.ends_with("n3"));
+                of.map(|line| line.split(' ').nth(1).unwrap().parse::<i32>().unwrap()).collect::<Vec<_>>()
+            };
+            kill(*on_n3("every").last().unwrap());
+            kill(*starts(&stage, "one").last().unwrap());
+            wait_for("both to run again", MINUTE, async || {
+                let starts = (on_n3("every").len(), starts(&stage, "one").len());
+                if starts == (round + 1, round + 1) {
+                    Ok(())
+                } else {
+                    Err(format!("they were started {starts:?} times"))
+                }
+            })
+            .await;
+        }
+        disk.free();
+        cluster.recovered(&["n1", "n2", "n3"], runs(&["every", "one"])).await;
+        end(&stage, &cluster).await;
+    }
 }
