@@ -15,7 +15,7 @@ CRATES := --locked --workspace --exclude quorate-benchmark
 NEXTEST := cargo nextest run --no-fail-fast --tool-config-file retries:$(abspath .config/retries.toml)
 COMMITS := $(file <tests/released/commits)
 RELEASES ?= $(lastword $(COMMITS))
-FROM_COMMITS ?= $(file <tests/upgrade/previous)
+FROM_COMMITS ?= $(strip $(file <tests/upgrade/previous))
 
 export PATH := $(abspath .tools/bin):$(PATH)
 export QUORATE_TEST_PROGRAMS := $(BIN)
@@ -300,7 +300,9 @@ packages:
 
 dependencies: node-modules
 	needs cargo-deny osv-scanner syft python node go java
-	wants 'the known vulnerabilities' advisories || export SKIP=$$(echo advisories-{rust,npm,python,go,java})
+	export SKIP
+	wants 'the vulnerabilities of crates' rustsec || SKIP+=' advisories-rust'
+	wants 'the vulnerabilities of other packages' osv || SKIP+=$$(printf ' advisories-%s' npm python go java)
 	$(RELEASE)/checks.py
 
 seeds: programs
