@@ -5,46 +5,51 @@ use quorate_tests::{Cli, wait_until, web::http};
 
 use crate::support::*;
 
-#[tokio::test]
-async fn a14_changes_name_their_caller_and_a_flood_of_refusals_displaces_none() {
-    let mut cluster = enforced(1, RULES).await;
-    let n1 = cluster.agent("n1");
-    let (secret, bob, cli) = (key(n1, "admin").await, client(n1, "bob").await, Cli::new([n1.socket()]));
-    let admin = with_key(n1, &secret);
-    admin.set_setting("voter_grace", "2m").await.unwrap();
-    admin.end_session(session(&bob).await.id(), true).await.unwrap();
-    let changes = async || cli.stdout(&["history", "--kind=setting", "--kind=action"]).await;
-    wait_until("the end of the session is recorded", async || changes().await.contains(" ended\n")).await;
-    let before = changes().await;
-    assert_eq!(
-        before.matches(&format!("by admin (key:{}) from 127.0.0.1 at n1", &secret[3..15])).count(),
-        2,
-        "{before}"
-    );
-    assert!(before.contains("mode enforced confirmed\n    by root (os:root) from socket at n1"), "{before}");
+/// Tests whose caller is `os:root`.
+mod as_root {
+    use super::*;
 
-    let refusals = EventWatchOptions::new().kinds([v1::EventKind::Refusal]);
-    let mut events = admin.watch_events(refusals.clone()).unwrap();
-    until(&mut events, "Snapshot").await.unwrap();
-    for number in 0..500 {
-        denied(bob.value(&format!("secret/{number}")).await);
+    #[tokio::test]
+    async fn a14_changes_name_their_caller_and_a_flood_of_refusals_displaces_none() {
+        let mut cluster = enforced(1, RULES).await;
+        let n1 = cluster.agent("n1");
+        let (secret, bob, cli) = (key(n1, "admin").await, client(n1, "bob").await, Cli::new([n1.socket()]));
+        let admin = with_key(n1, &secret);
+        admin.set_setting("voter_grace", "2m").await.unwrap();
+        admin.end_session(session(&bob).await.id(), true).await.unwrap();
+        let changes = async || cli.stdout(&["history", "--kind=setting", "--kind=action"]).await;
+        wait_until("the end of the session is recorded", async || changes().await.contains(" ended\n")).await;
+        let before = changes().await;
+        assert_eq!(
+            before.matches(&format!("by admin (key:{}) from 127.0.0.1 at n1", &secret[3..15])).count(),
+            2,
+            "{before}"
+        );
+        assert!(before.contains("mode enforced confirmed\n    by root (os:root) from socket at n1"), "{before}");
+
+        let refusals = EventWatchOptions::new().kinds([v1::EventKind::Refusal]);
+        let mut events = admin.watch_events(refusals.clone()).unwrap();
+        until(&mut events, "Snapshot").await.unwrap();
+        for number in 0..500 {
+            denied(bob.value(&format!("secret/{number}")).await);
+        }
+        until(&mut events, "ValueService/GetValue without read access to secret").await.unwrap();
+        n1.logged(&["access denied", "bob"]).await;
+        let metrics = http(n1.http(), "GET /metrics", &[("Host", "localhost")]).await;
+        assert!(metrics.contains(r#"quorate_access_decisions_total{right="see",result="refused"} 500"#), "{metrics}");
+        denied(until(&mut bob.watch_events(refusals).unwrap(), "Snapshot").await);
+        denied(
+            bob.list_history(v1::ListHistoryRequest { kinds: vec![v1::HistoryKind::Refusal.into()], ..<_>::default() })
+                .await,
+        );
+        let refused = async || cli.json_lines(&["history", "--kind=refusal"]).await;
+        wait_until("the refusal is recorded", async || !refused().await.is_empty()).await;
+
+        cluster.agent_mut("n1").kill_dash_nine();
+        cluster.agent_mut("n1").restart();
+        admin.put_value("up", "").await.unwrap();
+        let refused = refused().await;
+        assert!(refused.len() < 5 && refused[0]["caller"]["account"] == "bob", "{refused:?}");
+        assert_eq!(changes().await, before);
     }
-    until(&mut events, "ValueService/GetValue without read access to secret").await.unwrap();
-    n1.logged(&["access denied", "bob"]).await;
-    let metrics = http(n1.http(), "GET /metrics", &[("Host", "localhost")]).await;
-    assert!(metrics.contains(r#"quorate_access_decisions_total{right="see",result="refused"} 500"#), "{metrics}");
-    denied(until(&mut bob.watch_events(refusals).unwrap(), "Snapshot").await);
-    denied(
-        bob.list_history(v1::ListHistoryRequest { kinds: vec![v1::HistoryKind::Refusal.into()], ..<_>::default() })
-            .await,
-    );
-    let refused = async || cli.json_lines(&["history", "--kind=refusal"]).await;
-    wait_until("the refusal is recorded", async || !refused().await.is_empty()).await;
-
-    cluster.agent_mut("n1").kill_dash_nine();
-    cluster.agent_mut("n1").restart();
-    admin.put_value("up", "").await.unwrap();
-    let refused = refused().await;
-    assert!(refused.len() < 5 && refused[0]["caller"]["account"] == "bob", "{refused:?}");
-    assert_eq!(changes().await, before);
 }

@@ -15,24 +15,6 @@ async fn is_reader(client: Client) {
 }
 
 #[tokio::test]
-async fn local_users_are_known_over_the_socket_and_over_tcp() {
-    let mut plan = Plan::new(2).quorate();
-    let spec = &mut plan.specs()[0];
-    spec.flags.push(format!("--api-socket={}/api.sock", spec.data.display()));
-    let cluster = form(plan).await;
-    let (n1, n2) = (cluster.agent("n1"), cluster.agent("n2"));
-    apply(n1, "accounts.reader = { shows = ['os:nobody'], may = ['see'] }\naccounts.admin = { shows = ['os:root'], may = ['root'] }").await;
-    enforce(&root(n1)).await;
-    as_nobody(&n1.socket(), is_reader).await;
-    as_nobody(n1.api(), is_reader).await;
-    as_nobody(&n2.socket(), async |client| assert!(matches!(client.view().await, Err(Error::Unavailable { .. }))))
-        .await;
-    n1.client().put_value("a", "1").await.unwrap();
-    assert!(denied(n1.client().backup().await).contains("Unix socket"));
-    root(n1).backup().await.unwrap();
-}
-
-#[tokio::test]
 async fn a_certificate_counts_by_its_alternative_names_or_its_key_and_never_by_its_common_name() {
     let (certificates, folder) = (Certificates::new("ours"), tempfile::tempdir().unwrap());
     let script = r#"
@@ -96,4 +78,27 @@ async fn a_session_works_only_for_its_account() {
     denied(client(n1, "bob").await.resume_session(opened.token()).await);
     let resumed = client(n1, "alice").await.resume_session(opened.token()).await.unwrap();
     assert_eq!(root(n1).session(resumed.id()).await.unwrap().session.unwrap().account, "alice");
+}
+
+/// Tests that call as another user.
+mod as_root {
+    use super::*;
+
+    #[tokio::test]
+    async fn local_users_are_known_over_the_socket_and_over_tcp() {
+        let mut plan = Plan::new(2).quorate();
+        let spec = &mut plan.specs()[0];
+        spec.flags.push(format!("--api-socket={}/api.sock", spec.data.display()));
+        let cluster = form(plan).await;
+        let (n1, n2) = (cluster.agent("n1"), cluster.agent("n2"));
+        apply(n1, "accounts.reader = { shows = ['os:nobody'], may = ['see'] }\naccounts.admin = { shows = ['os:root'], may = ['root'] }").await;
+        enforce(&root(n1)).await;
+        as_nobody(&n1.socket(), is_reader).await;
+        as_nobody(n1.api(), is_reader).await;
+        as_nobody(&n2.socket(), async |client| assert!(matches!(client.view().await, Err(Error::Unavailable { .. }))))
+            .await;
+        n1.client().put_value("a", "1").await.unwrap();
+        assert!(denied(n1.client().backup().await).contains("Unix socket"));
+        root(n1).backup().await.unwrap();
+    }
 }

@@ -101,21 +101,6 @@ async fn a3_a4_open_refuses_nobody_and_reports_exactly_whom_enforcement_refuses(
 }
 
 #[tokio::test]
-async fn guarded_checks_only_calls_that_need_root_or_define() {
-    let cluster = form(Plan::new(1).quorate().flags(&["--access-mode=guarded"])).await;
-    let n1 = cluster.agent("n1");
-    n1.client().set_access_mode(AccessMode::Open, None).await.unwrap();
-    with_key(n1, "the-token-of-a-proxy").backup().await.unwrap();
-    as_nobody(n1.api(), async |client| {
-        assert_eq!(refused(&[("", client.clone())]).await, BTreeSet::new());
-        denied(client.backup().await);
-        denied(client.apply_services(<_>::default()).await);
-        denied(client.values("_quorate/").await);
-    })
-    .await;
-}
-
-#[tokio::test]
 async fn a5_nobody_locks_themselves_out() {
     let cluster = form(Plan::new(1).quorate()).await;
     let n1 = cluster.agent("n1");
@@ -149,4 +134,24 @@ async fn a_trial_ends_although_the_leader_that_started_it_is_gone() {
     })
     .await;
     fails(other.confirm_access_mode().await, Reason::ClusterState);
+}
+
+/// Tests that call as another user.
+mod as_root {
+    use super::*;
+
+    #[tokio::test]
+    async fn guarded_checks_only_calls_that_need_root_or_define() {
+        let cluster = form(Plan::new(1).quorate().flags(&["--access-mode=guarded"])).await;
+        let n1 = cluster.agent("n1");
+        n1.client().set_access_mode(AccessMode::Open, None).await.unwrap();
+        with_key(n1, "the-token-of-a-proxy").backup().await.unwrap();
+        as_nobody(n1.api(), async |client| {
+            assert_eq!(refused(&[("", client.clone())]).await, BTreeSet::new());
+            denied(client.backup().await);
+            denied(client.apply_services(<_>::default()).await);
+            denied(client.values("_quorate/").await);
+        })
+        .await;
+    }
 }

@@ -172,21 +172,6 @@ async fn a6_a_waiter_that_loses_the_space_never_gets_the_lock() {
 }
 
 #[tokio::test]
-async fn a2_only_root_sees_rules_and_credentials_in_the_history() {
-    let cluster = enforced(1, RULES).await;
-    let n1 = cluster.agent("n1");
-    root(n1).set_setting("voter_grace", "2m").await.unwrap();
-    let history =
-        async |account| format!("{:?}", client(n1, account).await.list_history(<_>::default()).await.unwrap());
-    // No space is hidden from alice.
-    let (all, filtered) = (history("admin").await, history("alice").await);
-    for word in ["account bob added", "os:root"] {
-        assert!(all.contains(word) && !filtered.contains(word), "{word}: {filtered}");
-    }
-    assert!(filtered.contains("voter_grace") && filtered.contains("filtered: true"), "{filtered}");
-}
-
-#[tokio::test]
 async fn an_operator_frees_all_reserved_names_only_with_access_to_all_spaces() {
     let cluster = enforced(1, &format!("{RULES}accounts.carl.may = ['operate']")).await;
     let free = |a: Attempt| async move { a.names().end_reservation(a.request(<_>::default())).await };
@@ -285,4 +270,24 @@ async fn a13_an_owner_shares_only_what_is_inside_its_space() {
         refusals += &format!("{:?}", impatient.as_ref().unwrap().set_space(for_bob("secret/bob")).await);
     }
     assert!(refusals.contains("changes of spaces per hour"), "{refusals}");
+}
+
+/// Tests whose caller is `os:root`.
+mod as_root {
+    use super::*;
+
+    #[tokio::test]
+    async fn a2_only_root_sees_rules_and_credentials_in_the_history() {
+        let cluster = enforced(1, RULES).await;
+        let n1 = cluster.agent("n1");
+        root(n1).set_setting("voter_grace", "2m").await.unwrap();
+        let history =
+            async |account| format!("{:?}", client(n1, account).await.list_history(<_>::default()).await.unwrap());
+        // No space is hidden from alice.
+        let (all, filtered) = (history("admin").await, history("alice").await);
+        for word in ["account bob added", "os:root"] {
+            assert!(all.contains(word) && !filtered.contains(word), "{word}: {filtered}");
+        }
+        assert!(filtered.contains("voter_grace") && filtered.contains("filtered: true"), "{filtered}");
+    }
 }

@@ -12,7 +12,7 @@ use quorate_proto::v1::{
     name_service_client::NameServiceClient, observe_leader_response, session_service_client::SessionServiceClient,
     watch_names_response::Message,
 };
-use quorate_tests::{Agent, Cluster, Plan, wait_until};
+use quorate_tests::{Agent, Cluster, Plan, wait_for, wait_until};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
@@ -200,9 +200,14 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
     granted.unwrap();
     assert_eq!(reason(&waited.unwrap_err()), "SESSION_ENDED");
     assert!(begun.elapsed() > Duration::from_secs(10), "{:?}", begun.elapsed());
-    let get = GetSessionRequest { session_id: silent.session_id, require_quorum: false };
     let mut sessions = SessionServiceClient::new(cluster.agent("n3").channel());
-    assert_eq!(reason(&sessions.get_session(get).await.unwrap_err()), "SESSION_ENDED");
+    // n3 reads its own copy, which can lag behind those of n1 and n2.
+    let ended = wait_for("n3 to learn of the end", LIMIT, async || {
+        let get = GetSessionRequest { session_id: silent.session_id.clone(), require_quorum: false };
+        sessions.clone().get_session(get).await.err().ok_or("the session lives")
+    })
+    .await;
+    assert_eq!(reason(&ended), "SESSION_ENDED");
     let get = GetSessionRequest { session_id: alive.session_id, require_quorum: false };
     let found = sessions.get_session(get).await.unwrap().into_inner().session.unwrap();
     assert_eq!((found.paths, found.label.as_str()), (vec!["lock".to_owned(), "other".to_owned()], "test"));
