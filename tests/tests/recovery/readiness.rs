@@ -70,33 +70,38 @@ async fn the_commands_that_look_at_a_service_run_as_its_user() {
     stage.empty().await;
 }
 
-/// What can never be ready is refused where it is defined, or says why it is not.
-#[tokio::test]
-async fn what_cannot_be_ready_is_told() {
-    let stage = Stage::default();
-    let mut plan = Plan::new(1);
-    let above = plan.specs()[0].data.parent().unwrap().to_owned();
-    let cluster = plan.quorate().form().await;
-    cluster.quorum_all().await;
-    let n1 = cluster.agent("n1");
-    let mut web = stage.script("web", "exec sleep 100000");
-    let https = v1::Check { kind: Some(check::Kind::Http("https://127.0.0.1/".to_owned())), ..<_>::default() };
-    web.readiness = Some(v1::Readiness { kind: Some(readiness::Kind::Check(https)), ..<_>::default() });
-    let refused = apply(n1, vec![web.clone()]).await.unwrap_err();
-    assert!(refused.message().contains("do not speak TLS: use a command"), "{refused}");
+/// Tests that run a service as another user.
+mod as_root {
+    use super::*;
 
-    if let Some(Kind::Program(program)) = &mut web.kind {
-        program.user = "nobody".to_owned();
+    /// A service that can never be ready is refused where it is defined, or reports the reason.
+    #[tokio::test]
+    async fn what_cannot_be_ready_is_told() {
+        let stage = Stage::default();
+        let mut plan = Plan::new(1);
+        let above = plan.specs()[0].data.parent().unwrap().to_owned();
+        let cluster = plan.quorate().form().await;
+        cluster.quorum_all().await;
+        let n1 = cluster.agent("n1");
+        let mut web = stage.script("web", "exec sleep 100000");
+        let https = v1::Check { kind: Some(check::Kind::Http("https://127.0.0.1/".to_owned())), ..<_>::default() };
+        web.readiness = Some(v1::Readiness { kind: Some(readiness::Kind::Check(https)), ..<_>::default() });
+        let refused = apply(n1, vec![web.clone()]).await.unwrap_err();
+        assert!(refused.message().contains("do not speak TLS: use a command"), "{refused}");
+
+        if let Some(Kind::Program(program)) = &mut web.kind {
+            program.user = "nobody".to_owned();
+        }
+        web.readiness = Some(v1::Readiness { kind: Some(readiness::Kind::Notify(<_>::default())), ..<_>::default() });
+        fs::set_permissions(&above, fs::Permissions::from_mode(0o700)).unwrap();
+        apply(n1, vec![web]).await.unwrap();
+        let wanted = format!("user nobody cannot pass through {}", above.display());
+        let says = |now: &v1::Recovery| {
+            let whys: Vec<_> = now.instances.iter().map(|one| one.reason.clone()).collect();
+            if whys.iter().any(|why| why.starts_with(&wanted)) { Ok(()) } else { Err(format!("{whys:?}")) }
+        };
+        wait_for("the reason", LIMIT, async || says(&recovery(n1).await.unwrap_or_default())).await;
+        apply(n1, Vec::new()).await.unwrap();
+        stage.empty().await;
     }
-    web.readiness = Some(v1::Readiness { kind: Some(readiness::Kind::Notify(<_>::default())), ..<_>::default() });
-    fs::set_permissions(&above, fs::Permissions::from_mode(0o700)).unwrap();
-    apply(n1, vec![web]).await.unwrap();
-    let wanted = format!("user nobody cannot pass through {}", above.display());
-    let says = |now: &v1::Recovery| {
-        let whys: Vec<_> = now.instances.iter().map(|one| one.reason.clone()).collect();
-        if whys.iter().any(|why| why.starts_with(&wanted)) { Ok(()) } else { Err(format!("{whys:?}")) }
-    };
-    wait_for("the reason", LIMIT, async || says(&recovery(n1).await.unwrap_or_default())).await;
-    apply(n1, Vec::new()).await.unwrap();
-    stage.empty().await;
 }
