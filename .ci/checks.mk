@@ -109,9 +109,8 @@ format:
 clippy:
 	nice cargo clippy --locked --workspace --all-targets -- -D warnings
 
-# With examples, cargo selects the features that Clippy has checked, and checks no library again.
 rustdoc:
-	RUSTDOCFLAGS='-D warnings' nice cargo doc --locked --workspace --no-deps --lib --examples
+	RUSTDOCFLAGS='-D warnings' nice cargo doc --locked --workspace --no-deps
 
 # This target has neither sockets nor a clock.
 bare-core:
