@@ -1,11 +1,7 @@
 //! Bad data folders: not to be written, full, damaged, somebody else's. The agent says which and why, loses nothing that is in
 //! them, and never acts on what it could not write down.
 
-use std::{
-    fs::{self, OpenOptions},
-    io::Write,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
 use quorate_tests::{
     Agent, BrokenDisk, Calm, Cluster, LIMIT, Plan, SmallDisk, Spec, StreamChecker, id_of, metrics, services::PATIENT,
@@ -181,27 +177,6 @@ async fn v5_nobody_waits_for_a_controller_whose_disk_is_broken() {
 mod as_root {
     use super::*;
 
-    /// Runs an agent where its data folder is a small disk of its own, which goes when the agent does.
-    fn mounted(data: &Path, options: &str) -> Vec<String> {
-        let script = format!("mount -t tmpfs -o {options} tmpfs '{}' && exec \"$@\"", data.display());
-        ["unshare", "--mount", "sh", "-c", &script, "sh"].map(str::to_owned).to_vec()
-    }
-
-    /// Room for little in the data folder.
-    fn give_small_disk(spec: &mut Spec) {
-        fs::create_dir(&spec.data).unwrap();
-        spec.launcher = mounted(&spec.data, "size=256k");
-    }
-
-    /// A file that takes all the room there is on the agent's disk.
-    fn fill(agent: &Agent) -> PathBuf {
-        let path = PathBuf::from(format!("/proc/{}/root", agent.pid()));
-        let path = path.join(agent.spec().data.strip_prefix("/").unwrap()).join("ballast");
-        let mut ballast = OpenOptions::new().create(true).append(true).open(&path).unwrap();
-        while ballast.write_all(&[0; 512]).is_ok() {}
-        path
-    }
-
     /// A disk that takes nothing for a while is waited for.
     #[tokio::test]
     async fn an_agent_starts_as_soon_as_its_disk_has_room() {
@@ -227,16 +202,16 @@ mod as_root {
     #[tokio::test]
     async fn a_member_whose_disk_is_full_takes_part_in_new_views() {
         let mut plan = Plan::new(3).flags(&PATIENT);
-        give_small_disk(&mut plan.specs()[1]);
+        let disk = SmallDisk::under(&mut plan.specs()[1], "256k");
         let mut cluster = plan.form().await;
-        let ballast = fill(cluster.agent("n2"));
+        disk.fill();
         for _ in 0..3 {
             cluster.agent_mut("n3").kill_dash_nine();
             cluster.agree(&["n1", "n2"]).await;
             cluster.agent_mut("n3").restart();
             cluster.agree_all().await;
         }
-        fs::remove_file(ballast).unwrap();
+        disk.free();
         cluster.history().await;
     }
 }
