@@ -155,7 +155,7 @@ protoc:
 
 # The scripts are commands, so they may print (T201).
 scripts: venv
-	needs python
+	needs python cargo-deny
 	PATH=$(VENV)/bin:$$PATH
 	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/monitoring tests/pages $(RELEASE)
 	(cd tests/monitoring && mypy --strict check *.py)

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import bom
 from bom import Component
-from shell import ReleaseError, output
+from shell import ROOT, ReleaseError, output
 
 RUSTSEC = "https://github.com/RustSec/advisory-db"
 OSV_ECOSYSTEMS = {"npm": "npm", "pypi": "PyPI", "golang": "Go", "maven": "Maven"}
@@ -49,9 +49,9 @@ def rustsec(database: Path | None) -> str:
     return described
 
 
-def deny(check: str, env: dict[str, str]) -> None:
-    """Runs a check of cargo-deny, with the policy of deny.toml."""
-    output("cargo", "deny", "--locked", "check", "--hide-inclusion-graph", check, env=env)
+def deny(check: str, env: dict[str, str], workspace: Path = ROOT) -> None:
+    """Runs a check of cargo-deny, with the policy in the workspace's deny.toml."""
+    output("cargo", "deny", "--locked", "check", "--hide-inclusion-graph", check, cwd=workspace, env=env)
 
 
 def parse_osv(report: Any) -> list[Finding]:

@@ -20,7 +20,7 @@ import plan
 import pytest
 import versions
 from bom import Component
-from shell import ROOT, ReleaseError
+from shell import ROOT, ReleaseError, output
 from versions import Version
 
 DAY = date(2030, 1, 2)
@@ -102,6 +102,20 @@ def test_allowed_licences(expression: str) -> None:
 @pytest.mark.parametrize("expression", ["", "X", "A AND X", "(A OR B) AND X", "A WITH e", "A OR", "(A", "A)", "A B"])
 def test_refused_licences(expression: str) -> None:
     assert not licences.is_allowed(expression, ["A", "B"])
+
+
+def test_the_policy_refuses_a_crate_with_a_copyleft_licence(tmp_path: Path) -> None:
+    def check_crate(licence: str) -> None:
+        (tmp_path / "Cargo.toml").write_text(f'[package]\nname = "sample"\nversion = "1.0.0"\nlicense = "{licence}"\n')
+        output("cargo", "generate-lockfile", cwd=tmp_path)
+        advisories.deny("licenses", {}, tmp_path)
+
+    shutil.copy(ROOT / "deny.toml", tmp_path)
+    (tmp_path / "src").mkdir()
+    (tmp_path / "src/lib.rs").touch()
+    check_crate("MIT")
+    with pytest.raises(ReleaseError, match="license is not explicitly allowed"):
+        check_crate("GPL-3.0-only")
 
 
 def test_crates_are_read_once_and_without_our_own() -> None:
