@@ -175,3 +175,25 @@ impl Replica {
         self.committed >= self.state.revision()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::sync::Arc;
+
+    use super::{Replica, State};
+    use crate::{
+        types::{Epoch, Instant, Revision},
+        wire::{Entry, EntryKind},
+    };
+
+    #[test]
+    fn s2_a_member_applies_only_committed_entries() {
+        let mut replica = Replica::new(State::default(), Revision(0));
+        for revision in [1, 2].map(Revision) {
+            assert!(replica.take(&Arc::new(Entry { revision, epoch: Epoch(1), kind: EntryKind::HoldOffOver })));
+        }
+        replica.committed = Revision(1);
+        let mut next = || replica.next(Instant::ZERO).map(|(entry, _)| entry.revision);
+        assert_eq!([next(), next()], [Some(Revision(1)), None]);
+    }
+}

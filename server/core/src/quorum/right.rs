@@ -177,3 +177,28 @@ impl Right {
         Some(channel::Lease { epoch: grant.epoch, until, audience, hops })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::{collections::BTreeSet, vec::Vec};
+
+    use super::{REMEMBERED, Right};
+    use crate::types::{Boot, Duration, Identity, Incarnation, Instant, Members, NodeId, NodeName, ViewId, ViewRecord};
+
+    /// The names of a lost node stay reserved for their delay less this time, so it must never be too long.
+    #[test]
+    fn s1_a_lost_node_has_had_time_to_stop_only_since_its_last_lease_ended() {
+        let at = |millis| Instant::ZERO + Duration::from_millis(millis);
+        let name = NodeName::new("n1").unwrap();
+        let lost = Identity { name: name.clone(), id: NodeId([1; 16]), boot: Boot { count: 1, id: [1; 16] } };
+        let view =
+            ViewRecord::plain(ViewId { incarnation: Incarnation(1), controller: name }, Members::default(), Vec::new());
+        let mut right = Right::default();
+        right.on_given(at(1000), &lost, at(1400));
+        let over = |millis| right.given(at(millis), &view, &BTreeSet::new()).over;
+        assert_eq!(
+            [1200, 1400, 2000, 60_000].map(over),
+            [0, 0, 600, REMEMBERED.as_millis() as u64].map(Duration::from_millis)
+        );
+    }
+}

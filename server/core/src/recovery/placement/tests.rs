@@ -105,6 +105,15 @@ fn u1_what_fails_drives_nobody_away_from_whom_it_is_to_be_apart() {
 }
 
 #[test]
+fn u1_nothing_moves_because_its_follower_must_be_apart_from_a_neighbour() {
+    let mut web = service("web", &[]);
+    (web.placement.with, web.placement.apart) = (Some(name("vip")), vec![name("db")]);
+    let catalog = catalog(vec![service("db", &[]), service("vip", &[]), web]);
+    let running = ["db", "vip"].map(|text| (Slot { service: name(text), index: 0 }, node("n1"))).into();
+    assert_eq!(hosts(&placed(&catalog, &Facts { running, ..facts() }), "vip"), ["n1"]);
+}
+
+#[test]
 fn u1_what_cannot_run_takes_no_place() {
     let (mut web, mut shy) = (service("web", &[]), service("shy", &[]));
     web.placement.with = Some(name("vip"));
