@@ -2,6 +2,7 @@
 
 mod coordination;
 mod gap;
+mod outsider;
 mod recovery;
 mod seats;
 
@@ -9,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use coordination::{Belief, Coordinated, Follower, PARTIES, Seen};
 pub use gap::Gaps;
+use outsider::Outsiders;
 pub use recovery::{Launch, Recovered, Recoveries};
 pub use seats::Seats;
 
@@ -86,6 +88,7 @@ pub struct Checkers {
     epochs: BTreeMap<Epoch, ViewId>,
     /// What has disturbed whom, for Q4.
     pub gaps: Gaps,
+    outsiders: Outsiders,
     /// What is known of sessions, names and barriers.
     pub coordinated: Coordinated,
     /// What is known of services and programs.
@@ -114,6 +117,7 @@ impl Checkers {
             told: vec![None; hosts],
             epochs: BTreeMap::new(),
             gaps: Gaps::default(),
+            outsiders: Outsiders::default(),
             coordinated: Coordinated::default(),
             recovered: Recovered::new(hosts),
             seats: Seats::default(),
@@ -358,6 +362,13 @@ impl Checkers {
     pub fn gaps(&mut self, time: Time, hosts: &[Host], network: &Network) {
         if let Some(what) = self.gaps.look(time, hosts, network) {
             self.fail(time, "Q4", what);
+        }
+    }
+
+    /// Ten times a second: a node outside the views of all others has no quorum.
+    pub fn outsiders(&mut self, time: Time, hosts: &[Host]) {
+        if let Some(what) = self.outsiders.check(time, hosts) {
+            self.fail(time, "outsider", what);
         }
     }
 

@@ -90,8 +90,8 @@ impl Default for Size {
     }
 }
 
-/// The random runs of `make check-seeds`: how many seeds, from 1, of each size. They must notice each mutant in
-/// `server/sim/mutants`.
+/// The random runs of `make check-seeds`: how many seeds, from 1, of each size. Most mutants in
+/// `server/sim/mutants` name one of these runs.
 const CHECKED: [(u64, Size); 10] = [
     (24, Size::NESTED),
     (150, Size::SITES),

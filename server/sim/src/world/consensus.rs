@@ -380,6 +380,7 @@ impl World {
                 self.tick();
                 if self.checks_all_hosts {
                     self.look_for_quorum();
+                    self.check.outsiders(self.time, &self.hosts);
                 }
             }
         }

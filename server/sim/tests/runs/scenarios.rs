@@ -1,0 +1,23 @@
+//! Repeats faults that random runs rarely bring at the right moment. The checkers judge, and `server/sim/mutants/run` relies on that.
+
+use quorate_core::types::Duration;
+use quorate_sim::{network::Network, run, world::World};
+
+use crate::common::{S, clean};
+
+/// The restart loses all sessions, and their clients still rely on their locks.
+#[test]
+fn s1_all_agents_restart_while_clients_hold_locks() {
+    for seed in 0..4 {
+        let network = Network::new(1, Duration::from_micros(50), Duration::from_millis(1));
+        let mut world = World::new(seed, 3, network, run::tune);
+        world.enfranchise();
+        world.employ(9);
+        for _ in 0..20 {
+            world.start_all();
+            world.run_for(S * 15);
+            (0..3).for_each(|host| world.crash(host));
+        }
+        clean(&world);
+    }
+}
