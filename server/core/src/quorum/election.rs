@@ -2,7 +2,8 @@
 //! fails.
 //!
 //! The library never starts an election by itself. In a stable view with a majority of the voters and without a leader,
-//! the voters campaign in the order of their rank, at intervals. A leader that does not rank first hands over the lead.
+//! the voters campaign in the order of their rank, at intervals. The last leader campaigns at once, because the others
+//! may not know that it has stepped down. A leader that does not rank first hands over the lead.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -57,6 +58,11 @@ impl Election {
         self.seen.as_ref().is_some_and(|(_, leader)| leader == member)
     }
 
+    /// Whether a member was the leader of a term.
+    fn has_led(&self, term: u64, member: &Identity) -> bool {
+        self.seen.as_ref().is_some_and(|(seen, leader)| *seen == term && leader == member)
+    }
+
     /// A member gives up the lead in this view.
     pub fn on_resigned(&mut self, name: &NodeName) {
         self.resigned.insert(name.clone());
@@ -102,6 +108,7 @@ impl Quorum {
             order.iter().find(|identity| self.state.leader == Some(identity.id)).map(|leader| (*leader).clone());
         if self.state.leading {
             (self.election.vacant, self.election.again) = (None, None);
+            self.election.seen = Some((self.state.term, self.me.clone()));
             return self.hand_over(now, &view, first.filter(|first| *first != self.me), out);
         }
         let served = self.right.grant().is_some_and(|grant| grant.view == view.id);
@@ -116,7 +123,9 @@ impl Quorum {
         let vacant = *self.election.vacant.get_or_insert(now.at);
         let Some(turn) = turn.filter(|_| hopeful) else { return };
         let (again, pause) = self.election.again.unwrap_or((now.at, self.heartbeat));
-        if now.at.since(vacant) >= self.heartbeat * TURN * turn as u32 && again <= now.at {
+        let is_expected = self.election.has_led(self.state.term, &self.me) && !self.is_resigned();
+        let wait = if is_expected { Duration::ZERO } else { self.heartbeat * TURN * turn as u32 };
+        if now.at.since(vacant) >= wait && again <= now.at {
             // An attempt ends those under way, of this node and of others. On a busy machine one attempt takes longer
             // than a heartbeat, so the pauses grow, and the first choice has the shortest.
             self.election.again = Some((now.at + pause * (turn as u32 + 1), (pause * 2).min(self.heartbeat * CALMEST)));

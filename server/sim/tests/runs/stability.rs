@@ -339,6 +339,34 @@ fn a_crashed_agent_is_noticed_at_once_and_a_silent_one_after_the_limit() {
     clean(&world);
 }
 
+/// The other voters still take it for the leader, and do not campaign.
+#[test]
+fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
+    let time_to_quorum = |seed| {
+        let mut world = quorate(seed, 5);
+        // The restarts make n4 the leader. After the cut it ranks last.
+        for host in 0..4 {
+            world.crash(host);
+            world.run_for(S * 3);
+            world.start(host);
+            world.run_for(S * 10);
+        }
+        (0..5).for_each(|host| Fault::CutNetwork(host, 0).apply(&mut world));
+        world.run_for(S * 10);
+        [2, 3].into_iter().for_each(|host| world.crash(host));
+        world.heal();
+        assert!(world.run_while(S * 10, |world| world.agree(&[0, 1, 4])));
+        let (agreed, host) = (world.time, |world: &World| world.hosts[0].now(world.time));
+        assert!(world.run_while(S * 5, |world| world.hosts[0].node.as_ref().unwrap().granted(host(world)).is_some()));
+        clean(&world);
+        world.time.since(agreed)
+    };
+    // The model of consensus refuses some campaigns by chance.
+    let mut times = [1, 2, 3, 4, 5].map(time_to_quorum);
+    times.sort();
+    assert!(times[2] < S / 2, "{times:?}");
+}
+
 /// Two of five voters are cut off just before the cluster is formed. Once they are back they have the log, too:
 /// otherwise nothing could be recorded any more when another voter loses its disk.
 #[test]
@@ -392,13 +420,16 @@ fn q4_a_node_far_away_costs_no_quorum() {
 /// A node can learn of its seed from others before the seed has answered it.
 #[test]
 fn a_slow_seed_is_not_taken_for_a_stranger() {
-    for seed in 0..40 {
-        let network = Network::new(1, Duration::from_micros(50), Duration::from_millis(40));
-        let mut world = World::new(seed, 12, network, |_| ());
+    for delay in [20, 50, 100, 200].map(Duration::from_millis) {
+        let network = Network::new(1, Duration::from_micros(50), Duration::from_micros(100));
+        let mut world = World::new(1, 24, network, |_| ());
+        for (from, to) in (3..24).flat_map(|host| [(2, host), (host, 2)]) {
+            world.network.change_all(from, to, |way| way.delay = delay);
+        }
         world.trace = Some(Vec::new());
         world.start_all();
         world.run_for(S * 3);
         let trace = world.trace.unwrap_or_default();
-        assert_eq!(trace.iter().find(|line| line.contains("Stranger")), None, "seed {seed}");
+        assert_eq!(trace.iter().find(|line| line.contains("Stranger")), None, "{delay:?}");
     }
 }
