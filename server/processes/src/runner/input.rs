@@ -2,7 +2,7 @@
 
 use std::os::unix::net::UnixStream;
 
-use crate::{event::Notice, wire::Order};
+use crate::wire::Order;
 
 /// Inputs that wait for the loop.
 pub(super) const QUEUE: usize = 256;
@@ -19,8 +19,8 @@ pub(super) enum Input {
     Order(u64, Order),
     /// This connection has ended.
     Disconnected(u64),
-    /// The service said something.
-    Notice(Notice),
+    /// The service has sent datagrams.
+    Notices,
     /// Somebody asks the runner itself to end.
     Terminate,
 }

@@ -12,6 +12,7 @@ use super::{
     complain::complain,
     input::{Input, QUEUE},
     log::Log,
+    notify::Notices,
     state::{Agent, Frozen, Job, Phase},
     timer::Timer,
 };
@@ -40,6 +41,7 @@ pub(super) struct Parts {
     pub spawner: Spawner,
     pub log: Log,
     pub children: Children,
+    pub notices: Notices,
     pub timer: Timer,
     pub lock: File,
     pub sender: SyncSender<Input>,
@@ -52,6 +54,7 @@ pub(super) struct Machine {
     pub(super) spawner: Spawner,
     pub(super) log: Option<Log>,
     pub(super) children: Children,
+    notices: Notices,
     timer: Timer,
     _lock: File,
     pub(super) sender: SyncSender<Input>,
@@ -80,7 +83,7 @@ pub(super) struct Machine {
 
 impl Machine {
     pub(super) fn new(parts: Parts) -> io::Result<Self> {
-        let Parts { launch, spawner, log, children, timer, lock, sender, inputs } = parts;
+        let Parts { launch, spawner, log, children, notices, timer, lock, sender, inputs } = parts;
         let facts = Facts::new(&launch)?;
         let says_begun = matches!(launch.program.kind, crate::Kind::Commands { says_begun: true, .. });
         Ok(Self {
@@ -89,6 +92,7 @@ impl Machine {
             spawner,
             log: Some(log),
             children,
+            notices,
             timer,
             _lock: lock,
             sender,
@@ -140,7 +144,7 @@ impl Machine {
             }
             let Ok(input) = self.inputs.recv() else { break };
             self.take(input);
-            // What was said before somebody ended comes before the end: it may be the reason.
+            // An order that came before the end of a process may be its reason.
             for _ in 0..QUEUE {
                 let Ok(input) = self.inputs.try_recv() else { break };
                 self.take(input);
@@ -171,7 +175,10 @@ impl Machine {
             Input::Disconnected(number) => self.on_disconnected(number),
             Input::Order(number, order) if self.agent.is(number) => self.on_order(order),
             Input::Order(..) => {}
-            Input::Notice(notice) => self.on_notice(notice),
+            Input::Notices => {
+                self.read_notices();
+                self.notices.watch();
+            }
             Input::Terminate => self.end(Why::Terminated, self.launch.program.stop_timeout),
         }
     }
@@ -191,6 +198,10 @@ impl Machine {
                 }
             }
         }
+    }
+
+    fn read_notices(&mut self) {
+        self.notices.read().into_iter().for_each(|notice| self.on_notice(notice));
     }
 
     fn on_notice(&mut self, notice: Notice) {
@@ -286,7 +297,11 @@ impl Machine {
     pub(super) fn reap(&mut self) {
         loop {
             match self.children.next() {
-                Next::Ended(pid, exit) => self.on_exit(pid, exit),
+                Next::Ended(pid, exit) => {
+                    // Its last datagram may give the reason, or name the process that takes its place.
+                    self.read_notices();
+                    self.on_exit(pid, exit);
+                }
                 Next::Running => return self.children.watch(),
                 Next::None => return self.on_nothing_left(),
             }

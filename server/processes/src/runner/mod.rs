@@ -130,12 +130,13 @@ fn prepare(launch: Launch, spawner: Spawner, lock: File) -> io::Result<Machine> 
     rustix::stdio::dup2_stdin(&null)?;
     let (sender, inputs) = sync_channel(QUEUE);
     connection::listen(spawner.folder(), sender.clone())?;
-    notify::start(spawner.folder(), spawner.account(), sender.clone())?;
+    let notices = notify::Notices::start(spawner.folder(), spawner.account(), sender.clone())?;
     listen_to_signals(sender.clone())?;
     Machine::new(Parts {
         log: Log::start(spawner.folder(), launch.program.log)?,
         children: Children::start(sender.clone())?,
         timer: Timer::start(sender.clone())?,
+        notices,
         spawner,
         launch,
         lock,

@@ -4,10 +4,15 @@
 
 use std::{
     fs::{self, Permissions},
-    io,
+    io, iter,
     os::unix::{fs::PermissionsExt as _, fs::chown, net::UnixDatagram},
-    sync::mpsc::SyncSender,
+    sync::mpsc::{SyncSender, sync_channel},
     time::Duration,
+};
+
+use rustix::{
+    io::retry_on_intr,
+    net::{RecvFlags, recv},
 };
 
 use super::{input::Input, thread::thread};
@@ -15,27 +20,51 @@ use crate::{account::Account, event::Notice, folder::Folder};
 
 /// Bytes of a datagram.
 const MAX_DATAGRAM: usize = 8 * 1024;
+/// Datagrams that are read at once, so that a flood does not hold up the loop. Linux queues 10 by default, and 512 under systemd.
+const MAX_BATCH: usize = 1024;
 /// Longest span that a service can ask for.
 const LONGEST: Duration = Duration::from_secs(3600);
 /// Bytes of a status.
 const MAX_STATUS: usize = 1024;
 
-pub(super) fn start(folder: &Folder, account: &Account, inputs: SyncSender<Input>) -> io::Result<()> {
-    let path = folder.notify();
-    let socket = UnixDatagram::bind(&path)?;
-    fs::set_permissions(&path, Permissions::from_mode(0o600))?;
-    chown(&path, account.user, account.group)?;
-    thread("notify", move || {
-        let mut buffer = [0; MAX_DATAGRAM];
-        loop {
-            let Ok(count) = socket.recv(&mut buffer) else { return };
-            for notice in parse(&buffer[..count]) {
-                if inputs.send(Input::Notice(notice)).is_err() {
+/// The socket of the service. A thread waits for datagrams, and only the runner's loop reads them: so the loop can read
+/// all that a process has sent before it handles the end of that process.
+pub(super) struct Notices {
+    socket: UnixDatagram,
+    watch: SyncSender<()>,
+}
+
+impl Notices {
+    pub(super) fn start(folder: &Folder, account: &Account, inputs: SyncSender<Input>) -> io::Result<Self> {
+        let path = folder.notify();
+        let socket = UnixDatagram::bind(&path)?;
+        fs::set_permissions(&path, Permissions::from_mode(0o600))?;
+        chown(&path, account.user, account.group)?;
+        let (watched, (watch, watches)) = (socket.try_clone()?, sync_channel(1));
+        thread("notify", move || {
+            while retry_on_intr(|| recv(&watched, &mut [0], RecvFlags::PEEK)).is_ok() {
+                if inputs.send(Input::Notices).is_err() || watches.recv().is_err() {
                     return;
                 }
             }
-        }
-    })
+        })?;
+        Ok(Self { socket, watch })
+    }
+
+    /// Reads the datagrams that wait, without blocking.
+    pub(super) fn read(&self) -> Vec<Notice> {
+        let mut buffer = [0; MAX_DATAGRAM];
+        let next = || {
+            let (count, _) = recv(&self.socket, &mut buffer, RecvFlags::DONTWAIT).ok()?;
+            Some(parse(&buffer[..count]))
+        };
+        iter::from_fn(next).take(MAX_BATCH).flatten().collect()
+    }
+
+    /// Has the thread wait for the next datagram.
+    pub(super) fn watch(&self) {
+        let _ = self.watch.try_send(());
+    }
 }
 
 fn parse(datagram: &[u8]) -> Vec<Notice> {

@@ -174,6 +174,23 @@ async fn a_daemon_says_how_long_it_takes_and_which_process_counts() {
     assert!(live.seen.contains(&Event::Notify(Notice::Status("clean".into()))), "{:?}", live.seen);
 }
 
+/// The runner is stopped meanwhile, so it finds the datagrams and the end of their sender together.
+#[tokio::test]
+async fn a_daemon_that_names_its_main_process_just_before_it_exits_runs_on() {
+    let script = r#"until [ -e go ]; do sleep 0.01; done
+        (until grep -q zombie /proc/$$/status; do sleep 0.01; done; kill -CONT $PPID; exec sleep 1000) &
+        kill -STOP $PPID
+        for step in 1 2 3 4 5 6; do "$TOOL" notify STATUS=$step; done
+        "$TOOL" notify "MAINPID=$!"; "$TOOL" notify READY=1"#;
+    for _ in 0..20 {
+        let place = Place::new();
+        let mut live = place.launch(place.daemon(script), Right::Forever).await;
+        fs::write(place.file("go"), "").unwrap();
+        live.event(Event::Ready).await;
+        assert_eq!(live.stop().await.why, Why::Stopped, "{:?}", live.seen);
+    }
+}
+
 #[tokio::test]
 async fn a_daemon_sets_its_watchdog_and_pulls_it() {
     let place = Place::new();
