@@ -228,6 +228,12 @@ impl<M: Machine> Consensus<M> {
         self.0.running().map_or(0, |running| running.applied_index())
     }
 
+    /// Returns the index of the last entry that was removed from the log because a snapshot covers it.
+    #[must_use]
+    pub fn purged_index(&self) -> Option<u64> {
+        self.0.running()?.purged_index()
+    }
+
     /// Looks at the machine, as far as changes were applied here. It is not changed meanwhile, so be quick.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         self.0.replica.read(look)

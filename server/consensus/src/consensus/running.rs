@@ -35,4 +35,8 @@ impl<M: Machine> Running<M> {
     pub(crate) fn applied_index(&self) -> u64 {
         self.raft.metrics().borrow_watched().last_applied.as_ref().map_or(0, |applied| applied.index)
     }
+
+    pub(super) fn purged_index(&self) -> Option<u64> {
+        self.raft.metrics().borrow_watched().purged.map(|purged| purged.index)
+    }
 }

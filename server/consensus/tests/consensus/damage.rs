@@ -19,16 +19,11 @@ async fn closed() -> (Cluster, PathBuf) {
         cluster.propose(1, &format!("change {number}")).await.unwrap();
     }
     let file = cluster.folder(1).join("database.redb");
-    support::until("there is a snapshot, and the log was cut off", || !cluster_is_cutting(&cluster)).await;
     let node = cluster.nodes[&1].clone();
+    support::until("there is a snapshot, and the log was cut off", || node.purged_index().is_some()).await;
     cluster.kill(1);
     node.close().await;
     (cluster, file)
-}
-
-/// One more change gives the library the occasion to cut the log off.
-fn cluster_is_cutting(cluster: &Cluster) -> bool {
-    cluster.nodes[&1].state().last.1 < 25
 }
 
 /// Tries to open it; what is said, when the file is still what it was.
