@@ -12,7 +12,7 @@ use quorate_proto::v1::{
     event::Kind, event_service_client::EventServiceClient, name_change, session_change, watch_events_response::Message,
 };
 use quorate_tests::{Cluster, LIMIT, Plan, wait_for, wait_until};
-use tokio::task::JoinHandle;
+use tokio::{sync::watch, task::JoinHandle};
 
 /// What a reader was told of sessions, names and barriers.
 #[derive(Debug, Default)]
@@ -57,24 +57,22 @@ impl Told {
     }
 }
 
-/// A reader that goes from agent to agent with its cursor, whatever becomes of them.
-fn read(endpoints: Vec<String>, kinds: Vec<EventKind>) -> (Arc<Mutex<Told>>, JoinHandle<()>) {
+/// A reader that goes from agent to agent with its cursor, whatever becomes of them. It skips the `excluded` endpoint.
+fn read(endpoints: Vec<String>, excluded: watch::Receiver<Option<String>>) -> (Arc<Mutex<Told>>, JoinHandle<()>) {
     let told = Arc::new(Mutex::new(Told::default()));
     let shared = Arc::clone(&told);
-    let kinds: Vec<i32> = kinds.into_iter().map(Into::into).collect();
     let reader = tokio::spawn(async move {
-        for endpoint in endpoints.iter().cycle() {
+        for endpoint in endpoints.iter().cycle().filter(|&endpoint| excluded.borrow().as_ref() != Some(endpoint)) {
             let Ok(mut client) = EventServiceClient::connect(format!("http://{endpoint}")).await else {
                 tokio::task::yield_now().await;
                 continue;
             };
             let cursor = shared.lock().unwrap().cursor.clone();
-            let request =
-                WatchEventsRequest { cursor, kinds: kinds.clone(), path_prefix: String::new(), require_quorum: false };
+            let request = WatchEventsRequest { cursor, ..<_>::default() };
             let Ok(answer) = client.watch_events(request).await else { continue };
             let mut stream = answer.into_inner();
             // It moves on of its own will as well.
-            for _ in 0..40 {
+            for _ in 0..10 {
                 let Ok(Some(message)) = stream.message().await else { break };
                 let mut told = shared.lock().unwrap();
                 match message.message.unwrap() {
@@ -125,9 +123,9 @@ async fn caught_up(cluster: &Cluster, readers: &[&Arc<Mutex<Told>>]) {
 async fn e1_one_cursor_goes_through_views_sessions_names_and_barriers() {
     let mut cluster = Plan::new(3).quorate().form().await;
     cluster.quorum_all().await;
-    let all = vec![];
-    let (first, reader_one) = read(cluster.endpoints("n1"), all.clone());
-    let (second, reader_two) = read(cluster.endpoints("n3"), all);
+    let excluded = watch::Sender::new(None);
+    let (first, reader_one) = read(cluster.endpoints("n1"), excluded.subscribe());
+    let (second, reader_two) = read(cluster.endpoints("n3"), excluded.subscribe());
     wait_until("both have begun", async || {
         [&first, &second].iter().all(|told| told.lock().unwrap().snapshots.len() == 1)
     })
@@ -137,11 +135,16 @@ async fn e1_one_cursor_goes_through_views_sessions_names_and_barriers() {
         let victim = ["n1", "n2", "n3"][round as usize % 3];
         cluster.agent_mut(victim).kill_dash_nine();
         live(&cluster, 100 + round).await;
-        // An agent that comes back knows the changes from then on, and tells who is behind that it does not know the others.
+        // The history of a restarted agent begins with its new copy, and an older cursor rightly gets a snapshot there.
+        // So the readers stay away until they have passed that point.
+        excluded.send_replace(Some(cluster.agent(victim).api().to_owned()));
         caught_up(&cluster, &[&first, &second]).await;
         cluster.agent_mut(victim).restart();
         cluster.agree_all().await;
         cluster.quorum_all().await;
+        wait_for("the new copy", LIMIT, async || cluster.agent(victim).client().sessions().await).await;
+        caught_up(&cluster, &[&first, &second]).await;
+        excluded.send_replace(None);
     }
     let client = Client::connect(cluster.endpoints("n2")).await.unwrap();
     wait_until("all sessions are over", async || client.sessions().await.is_ok_and(|all| all.sessions.is_empty()))
