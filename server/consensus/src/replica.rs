@@ -156,7 +156,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
             tracing::error!(size, limit = MAX_SNAPSHOT, "the snapshot is too large to be sent to other nodes");
         }
         // After a power cut the log must not end before the snapshot does, nor the bulk before the log begins.
-        self.pass.settled().await;
+        self.pass.flushed_through(snapshot.meta.last_log_id.map_or(0, |id| id.index)).await;
         bulk::with(&self.bulk, self.pass.blocking(), |bulk| bulk.settle()).await?;
         self.pass
             .run(move |disk, era| {

@@ -39,7 +39,7 @@ pub(crate) struct Pass {
 /// What is on its way, of one pass.
 pub(super) struct Tail {
     state: Mutex<State>,
-    /// Whether a write is under way.
+    /// Whether a write is under way. Receivers also wake between two writes.
     writing: watch::Sender<bool>,
 }
 
@@ -143,8 +143,8 @@ impl Pass {
     /// What the next write takes; none when there is nothing.
     fn next_batch(&self) -> Option<Batch> {
         let mut state = lock(&self.tail.state);
+        self.tail.writing.send_replace(!state.flushed.is_empty());
         if state.flushed.is_empty() {
-            self.tail.writing.send_replace(false);
             return None;
         }
         let fresh = state.entries.range(state.next..);
@@ -178,7 +178,17 @@ impl Pass {
         }
     }
 
-    /// Waits until nothing is on its way.
+    /// Waits until the entries up to `index` are on the disk, or their write has failed. Later entries do not prolong the wait.
+    pub(crate) async fn flushed_through(&self, index: u64) {
+        let mut writing = self.tail.writing.subscribe();
+        let is_pending = || lock(&self.tail.state).entries.range(..=index).next().is_some();
+        while *writing.borrow_and_update() && is_pending() {
+            // The sender lives as long as this pass.
+            let _ = writing.changed().await;
+        }
+    }
+
+    /// Waits until nothing is on its way. The caller must keep new entries away, or the wait may never end.
     pub(crate) async fn settled(&self) {
         // It lives as long as this pass.
         let _ = self.tail.writing.subscribe().wait_for(|writing| !writing).await;

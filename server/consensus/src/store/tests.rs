@@ -1,11 +1,11 @@
 //! The library's own tests of what it is stored in.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use openraft::{
-    EntryPayload, RaftLogReader, StorageError,
+    EntryPayload, RaftLogReader, RaftSnapshotBuilder, StorageError,
     impls::leader_id_std::LeaderId,
-    storage::{IOFlushed, RaftLogStorage},
+    storage::{IOFlushed, RaftLogStorage, RaftStateMachine},
     testing::log::{StoreBuilder, Suite},
     type_config::{TypeConfigExt, alias::CommittedLeaderIdOf},
 };
@@ -160,4 +160,36 @@ async fn whoever_brings_much_waits_for_a_disk_that_hangs() {
     assert_eq!(disk.last().unwrap(), None);
     log.append([entry(2, 1)], IOFlushed::noop()).await.unwrap();
     assert_eq!(disk.last().unwrap().map(|id| id.index), Some(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_on_a_busy_disk_waits_only_for_its_own_entries() {
+    let options = Options { write_delay: Duration::from_millis(10), ..direct() };
+    let backends = backends(Arc::new(InMemoryBackend::new()));
+    let disk = Arc::new(Opened::on_backends(backends, NodeId::default(), &options, &mut |_| Ok(())).unwrap().disk);
+    let (pass, replica) = (disk.new_pass(), Arc::new(Replica::new(Counter(0))));
+    let era = replica.new_era();
+    // Entries arrive faster than a write ends, so the disk is never idle.
+    let append = async |index| {
+        let log_id = LogId::new(CommittedLeaderIdOf::<Types>::new(1), index);
+        let entry = Entry { log_id, payload: EntryPayload::Blank };
+        replica.apply(era, &entry).unwrap();
+        pass.append(vec![entry], IOFlushed::noop()).unwrap();
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    };
+    append(0).await;
+    append(1).await;
+    let mut applier =
+        Applier { replica: replica.clone(), era, pass: pass.clone(), cluster: ClusterUid::default(), bulk: None };
+    let mut builder = applier.get_snapshot_builder().await;
+    let load = async {
+        for index in 2..1000 {
+            append(index).await;
+        }
+    };
+    let snapshot = tokio::select! {
+        snapshot = builder.build_snapshot() => snapshot.unwrap(),
+        () = load => panic!("the snapshot waits for later entries"),
+    };
+    assert!(disk.last().unwrap() >= snapshot.meta.last_log_id, "the log ends before the snapshot");
 }
