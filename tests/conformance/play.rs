@@ -1,7 +1,7 @@
 //! Plays a scenario: one step after the other, on a cluster of three agents.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
@@ -63,6 +63,9 @@ pub async fn play(scenario: &Scenario, command: &[String]) -> Result<()> {
         enforced: None,
         filled: Vec::new(),
     };
+    for name in scenario.steps.iter().filter_map(|step| step.text("on")).collect::<BTreeSet<_>>() {
+        stage.start(name).await?;
+    }
     for (number, step) in scenario.steps.iter().enumerate() {
         stage.step(step).await.with_context(|| format!("step {}: {}", number + 1, step.shown()))?;
     }
@@ -73,6 +76,24 @@ pub async fn play(scenario: &Scenario, command: &[String]) -> Result<()> {
 }
 
 impl Stage<'_> {
+    /// Starts a program, and waits until it has made a call to the first agent.
+    ///
+    /// A JVM loads its network code during the first call. On a busy machine, that takes longer than the default call timeout.
+    async fn start(&mut self, name: &str) -> Result<()> {
+        let program = Program::start(self.command)?;
+        let endpoints = [self.endpoint(&json!(1))];
+        for step in [
+            json!({"op": "connect", "client": "first", "endpoints": endpoints, "call_timeout": LIMIT.as_secs()}),
+            json!({"op": "agent", "client": "first"}),
+            json!({"op": "close_client", "client": "first"}),
+        ] {
+            let answer = answer(program.tell(serde_json::from_value(step)?).await?).await?;
+            ensure!(answer.contains_key("ok"), "the first call of {name} failed: {answer:?}");
+        }
+        self.programs.insert(name.to_owned(), program);
+        Ok(())
+    }
+
     async fn step(&mut self, step: &Step) -> Result<()> {
         if let Some(watch) = step.text("read") {
             return self.read(step, watch).await;
@@ -125,7 +146,7 @@ impl Stage<'_> {
         let whom = ["kill", "start", "freeze", "thaw"].into_iter().find_map(|word| Some((word, step.0.get(word)?)));
         match whom {
             Some((word, Value::Number(number))) => self.befall_agent(word, &format!("n{number}")).await,
-            Some((word, Value::String(program))) => self.befall_program(word, program),
+            Some((word, Value::String(program))) => self.befall_program(word, program).await,
             _ => bail!("there is no such step"),
         }
     }
@@ -146,11 +167,8 @@ impl Stage<'_> {
         }
     }
 
-    async fn tell(&mut self, step: &Step) -> Result<oneshot::Receiver<Answer>> {
-        let name = step.text("on").context("a step is on a program")?.to_owned();
-        if !self.programs.contains_key(&name) {
-            self.programs.insert(name.clone(), Program::start(self.command)?);
-        }
+    async fn tell(&self, step: &Step) -> Result<oneshot::Receiver<Answer>> {
+        let program = self.program(step.text("on").context("a step is on a program")?)?;
         let mut told: Answer = step.0.clone();
         told.retain(|key, _| !OWN.contains(&key.as_str()));
         let mut told = match filled(&Value::Object(told), &self.kept) {
@@ -162,7 +180,7 @@ impl Stage<'_> {
             let endpoints: Vec<String> = endpoints.iter().map(|endpoint| self.endpoint(endpoint)).collect();
             told.insert("endpoints".to_owned(), endpoints.into());
         }
-        self.programs[&name].tell(told).await
+        program.tell(told).await
     }
 
     fn endpoint(&self, endpoint: &Value) -> String {
@@ -172,6 +190,10 @@ impl Stage<'_> {
             Value::String(word) => self.proxies.get(word).map_or_else(|| word.clone(), Proxy::address),
             other => other.to_string(),
         }
+    }
+
+    fn program(&self, name: &str) -> Result<&Program> {
+        self.programs.get(name).with_context(|| format!("{name} does not run"))
     }
 
     fn proxy(&self, name: &str) -> Result<&Proxy> {
@@ -207,7 +229,7 @@ impl Stage<'_> {
     async fn read(&mut self, step: &Step, watch: &str) -> Result<()> {
         let paths = step.0.get("paths").and_then(Value::as_u64).context("how many")?;
         let next = json!({"on": step.text("on"), "do": "next", "watch": watch, "timeout": 30});
-        let mut known = std::collections::BTreeSet::new();
+        let mut known = BTreeSet::new();
         while (known.len() as u64) < paths {
             let Value::Object(next) = next.clone() else { bail!("a step is an object") };
             let answer = answer(self.tell(&Step(next)).await?).await?;
@@ -248,13 +270,13 @@ impl Stage<'_> {
         Ok(())
     }
 
-    fn befall_program(&mut self, word: &str, name: &str) -> Result<()> {
+    async fn befall_program(&mut self, word: &str, name: &str) -> Result<()> {
         match word {
             "kill" => drop(self.programs.remove(name)),
-            "start" => drop(self.programs.insert(name.to_owned(), Program::start(self.command)?)),
+            "start" => self.start(name).await?,
             word => {
                 let signal = if word == "freeze" { Signal::STOP } else { Signal::CONT };
-                self.programs.get(name).with_context(|| format!("{name} does not run"))?.signal(signal)?;
+                self.program(name)?.signal(signal)?;
             }
         }
         Ok(())
