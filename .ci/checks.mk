@@ -32,8 +32,10 @@ MAKEFLAGS += --always-make --no-builtin-rules
 
 ## Phases
 
+# A new JVM needs half a second of processor time within the timeout of its first call. So package-java runs beside the compiler,
+# which has a low priority, and not beside other clusters.
 sources: programs clippy rustdoc bare-core doc-tests format version mutant-patches licences shell workflows api stubs protoc \
-  scripts $(SDKS:%=sdk-%) $(SDKS:%=released-api-%)
+  scripts $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
 rust: tests simulation
 clusters: pages $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
 slow: slow-tests upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
@@ -50,6 +52,7 @@ doc-tests: | bare-core
 $(SDKS:%=conformance-%): conformance-%: | package-%
 $(SDKS:%=released-api-%): released-api-%: | sdk-%
 build-java: | sdk-java
+package-java: | released-api-java
 browser: | package-typescript
 endif
 
