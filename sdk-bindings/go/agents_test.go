@@ -201,6 +201,32 @@ func TestWhatNeverArrivedIsWithdrawnUnlessItWouldBeRefused(t *testing.T) {
 	})
 }
 
+func TestARepeatedRequestWithoutAnAnswerIsNotGrantedOnlyIfOthersHoldTheLock(t *testing.T) {
+	for _, holders := range [][]*v1.Binding{nil, {{SessionId: "1-3"}}} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &agents{}
+			session := a.session(t, nil)
+			a.answers["AcquireLock"] = func() (proto.Message, error) {
+				time.Sleep(settling)
+				return nil, status.Error(codes.DeadlineExceeded, "")
+			}
+			a.answers["ReleaseLock"] = func() (proto.Message, error) {
+				if a.count("ReleaseLock") == 1 {
+					return nil, refusal(codes.FailedPrecondition, "not held", "NAME_NOT_HELD", errorDomain)
+				}
+				return nil, nil
+			}
+			a.answers["GetLock"] = func() (proto.Message, error) { return &v1.GetLockResponse{Holders: holders}, nil }
+			short, cancel := context.WithTimeout(t.Context(), settling)
+			defer cancel()
+			_, err := session.Lock("x", LockOptions{}).Acquire(short)
+			if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrNotGranted) != (holders != nil) {
+				t.Error(holders, err)
+			}
+		})
+	}
+}
+
 func TestAllMayComeToABarrierAtTheMomentWhenTheTimeIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		entered := 0

@@ -47,8 +47,13 @@ func (e *Election) campaign(ctx context.Context, one *entry, how visit[granted])
 	how.ask = func(ctx context.Context, stubs *Stubs) (granted, error) {
 		return stubs.Elections.Campaign(ctx, request)
 	}
-	how.leave = withdraw(how.ask, e.resign(Token{}))
+	how.leave = withdraw(how.ask, e.resign(Token{}), e.isFree)
 	return e.take(ctx, one, how)
+}
+
+func (e *Election) isFree(ctx context.Context, stubs *Stubs) bool {
+	election, err := stubs.Elections.GetLeader(ctx, &v1.GetLeaderRequest{Path: e.at.path, Consistency: Latest})
+	return err == nil && election.GetLeader() == nil
 }
 
 func (e *Election) resign(Token) withdrawal {

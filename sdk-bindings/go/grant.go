@@ -130,8 +130,11 @@ const settling = 100 * time.Millisecond
 // withdraw leaves the queue, also if the request to join it has not yet arrived: an agent that was suspended may still
 // forward it. So if the session is not in the queue, withdraw repeats the request, and leaves again. The agents then
 // know the request id, and the late request has no effect. The result is nil if the session was in the queue, because
-// another session held the path.
-func withdraw(queue func(context.Context, *Stubs) (granted, error), leave withdrawal) withdrawal {
+// another session held the path. A repeated request without an answer is in the queue, or its grant is late: isFree
+// then reads from an agent whether no session holds the path.
+func withdraw(
+	queue func(context.Context, *Stubs) (granted, error), leave withdrawal, isFree func(context.Context, *Stubs) bool,
+) withdrawal {
 	return func(ctx context.Context, stubs *Stubs) error {
 		first := leave(ctx, stubs)
 		isGone := func(err error) bool { return failed(stubs.Endpoint, err).Reason == ErrNameNotHeld }
@@ -143,7 +146,7 @@ func withdraw(queue func(context.Context, *Stubs) (granted, error), leave withdr
 				// The agents would also refuse the late request.
 				return first
 			}
-			if err = leave(ctx, stubs); !isGone(err) && (err != nil || why != nil) {
+			if err = leave(ctx, stubs); !isGone(err) && (err != nil || why != nil && !isFree(ctx, stubs)) {
 				return err
 			}
 		}

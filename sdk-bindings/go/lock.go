@@ -98,8 +98,13 @@ func (l *Lock) acquire(ctx context.Context, one *entry, how visit[granted]) (Tok
 	}
 	how.why = "others hold the lock"
 	how.ask = request(how.try)
-	how.leave = withdraw(request(false), l.release(Token{}))
+	how.leave = withdraw(request(false), l.release(Token{}), l.isFree)
 	return l.take(ctx, one, how)
+}
+
+func (l *Lock) isFree(ctx context.Context, stubs *Stubs) bool {
+	lock, err := stubs.Locks.GetLock(ctx, &v1.GetLockRequest{Path: l.at.path, Consistency: Latest})
+	return err == nil && len(lock.GetHolders()) == 0 && !lock.GetDelayed()
 }
 
 // release makes the call that releases a grant with this token. The zero token releases any grant.

@@ -49,6 +49,29 @@ async def it_is_told_whether_an_agent_answers(_: list[str]) -> None:
                 await session.detach()
 
 
+async def a_free_lock_is_not_reported_as_held(_: list[str]) -> None:
+    asked: list[str] = []
+
+    def acquire(_: bytes, context: ServicerContext) -> v1.AcquireLockResponse:
+        if "not held" not in asked:
+            next(hang(context), None)
+        return v1.AcquireLockResponse(token=v1.Token(epoch=1, counter=2))
+
+    def release(_: bytes, context: ServicerContext) -> v1.ReleaseLockResponse:
+        asked.append("released" if asked else "not held")
+        if len(asked) == 1:
+            refuse(context, StatusCode.FAILED_PRECONDITION, "NAME_NOT_HELD")
+        return v1.ReleaseLockResponse()
+
+    with Mute(AcquireLock=acquire, ReleaseLock=release) as agent:
+        async with Client([agent.endpoint]) as client:
+            session = opened(client)
+            with pytest.raises(DeadlineExceeded) as caught:
+                await session.lock("a").acquire(timeout=0.2)
+            assert type(caught.value) is DeadlineExceeded
+            await session.detach()
+
+
 async def a_barrier_that_was_passed_at_the_last_moment_is_passed(_: list[str]) -> None:
     entered: list[str] = []
 
@@ -72,6 +95,14 @@ async def a_barrier_that_was_passed_at_the_last_moment_is_passed(_: list[str]) -
             await session.detach()
 
 
-@pytest.mark.parametrize("scenario", [signs_of_life_move_on, it_is_told_whether_an_agent_answers], ids=lambda s: s.__name__)
+SCENARIOS = [
+    signs_of_life_move_on,
+    it_is_told_whether_an_agent_answers,
+    a_free_lock_is_not_reported_as_held,
+    a_barrier_that_was_passed_at_the_last_moment_is_passed,
+]
+
+
+@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda s: s.__name__)
 def test_aio(scenario) -> None:  # type: ignore[no-untyped-def]
     run(scenario, [])

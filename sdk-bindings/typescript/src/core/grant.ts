@@ -39,6 +39,9 @@ interface Granted {
   readonly token?: v1.Token | undefined;
 }
 
+/** Whether other sessions held a path when a wait for it ended. */
+type PathState = "taken" | "free" | "unknown";
+
 /** The calls of a lock or an election. Each function makes one request, which all attempts repeat. */
 export interface Asks {
   /** The kind, for errors. */
@@ -252,7 +255,10 @@ export class Grant {
       return waitedForOthers(this.#session, this.#asks.isTaken());
     }
     if (!queues.end(hold)) return true;
-    return (await soon(this.#inBackground(hold, this.#leaveQueue(take)))) ?? false;
+    const isTaken = this.#inBackground(hold, this.#leaveQueue(take)).then((state) =>
+      state === "unknown" ? waitedForOthers(this.#session, this.#asks.isTaken()) : state === "taken",
+    );
+    return (await soon(isTaken)) ?? false;
   }
 
   /** Continues a release in the background, and then removes the hold from the local queue. */
@@ -262,11 +268,12 @@ export class Grant {
     return over;
   }
 
-  async #leaveQueue(take: Invoke<Granted>): Promise<boolean> {
-    for (let wasFree = false; ; ) {
+  /** Leaves the queue, and returns what the answers say about the path. */
+  async #leaveQueue(take: Invoke<Granted>): Promise<PathState> {
+    for (let state: PathState = "taken"; ; ) {
       try {
         await insist(this.#session, this.#asks.giveUp());
-        return !wasFree;
+        return state;
       } catch (error) {
         if (!(error instanceof NameNotHeld)) throw error;
       }
@@ -274,9 +281,11 @@ export class Grant {
       // repetition has no effect.
       try {
         await this.#session.ask(take, KNOWN_MS);
-        wasFree = true;
+        state = "free";
       } catch (error) {
         if (!(error instanceof NoAnswer)) throw error;
+        // The request is in the queue, or its grant is late.
+        state = "unknown";
       }
     }
   }

@@ -105,6 +105,35 @@ test("a request that may still come is made known to agents, and withdrawn after
   );
 });
 
+for (const [name, holders] of [
+  ["DeadlineExceeded", []],
+  ["NotGranted", [{ sessionId: "1-3" }]],
+] as const) {
+  test(`a repeated request without an answer is ${name} at a lock with ${holders.length} holders`, LIMIT, async () => {
+    let releases = 0;
+    const late = () => {
+      throw new ConnectError("too late", Code.DeadlineExceeded);
+    };
+    const server = agent((router) => {
+      router.service(v1.SessionService, { openSession: () => OPENED, closeSession: () => ({}) });
+      router.service(v1.LockService, {
+        acquireLock: late,
+        releaseLock: () => {
+          if (++releases === 1) throw refusal("NAME_NOT_HELD");
+          return {};
+        },
+        getLock: () => ({ holders: [...holders] }),
+      });
+    });
+    await serving(server, async (endpoint) => {
+      await using client = new Client([endpoint]);
+      await using session = await client.openSession();
+      await assert.rejects(session.lock("a").acquire({ timeoutMs: 200 }), { name });
+      assert.equal(releases, 2);
+    });
+  });
+}
+
 test("a barrier that is passed at the very moment when its time is over is passed", LIMIT, async () => {
   const asked: string[] = [];
   const server = agent((router) => {

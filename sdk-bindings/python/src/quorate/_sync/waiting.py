@@ -44,6 +44,8 @@ class Withdrawal:
         """The response of the agent; ``None`` after a refusal, or while there is no answer."""
         self.refused: Refused | None = None
         """The refusal of the agent, such as NameNotHeld."""
+        self.was_free = False
+        """Whether the repeated call was granted, so that the session had not waited for others."""
         self._worker = io.Worker(self._run, f"quorate session {session.id} releases {hold.key[1]}")
         session._add(self._worker)
 
@@ -104,6 +106,7 @@ class Withdrawal:
         self._again = None
         with suppress(grpc.RpcError):
             again(self._session._pool.stubs[index], GRACE)
+            self.was_free = True
         return self._attempt(index, GRACE)
 
 
@@ -143,7 +146,7 @@ def wait_for_others(
             others_have_it = isinstance(error, DeadlineExceeded) and session._pool.answers(error)
         elif session._queues.end(hold):
             withdrawal = withdraw(lambda stubs, limit: method(stubs)(request, timeout=limit))
-            others_have_it = withdrawal.wait(GRACE) and withdrawal.answer is not None
+            others_have_it = withdrawal.wait(GRACE) and withdrawal.answer is not None and not withdrawal.was_free
         else:
             # Other holds of the session still use the place.
             others_have_it = True
