@@ -2,11 +2,14 @@
 //!
 //! With a cursor the watch goes on after it. Without one (there was no history yet) the watch starts now, and the
 //! history is read once more up to its first snapshot. A snapshot after a reconnection may hold a view that follows as
-//! an event too, or does not: it is held back ([`Held`]) until the next message tells.
+//! an event too, or does not: it is held back ([`Held`]) until the next message tells. Agents do not repeat
+//! changes of quorum, so a snapshot with another quorum becomes an event ([`LastQuorum`]).
+
+use std::time::SystemTime;
 
 use futures_util::StreamExt;
 use quorate::EventWatchOptions;
-use quorate::v1::{self, SnapshotReason, event::Kind, watch_events_response::Message};
+use quorate::v1::{self, EventKind, SnapshotReason, event::Kind, watch_events_response::Message};
 
 use super::selection::Selection;
 use crate::app::App;
@@ -40,9 +43,11 @@ pub async fn run(mut app: App, selection: Selection, end: End) -> Result<(), Fai
     }
     let mut watch = app.client.watch_events(options)?;
     let mut held = Held { view: None, newest: end.newest };
+    let mut quorum = LastQuorum::default();
     let mut recovery_told = false;
     while let Some(message) = watch.next().await {
         let v1::WatchEventsResponse { cursor, message, .. } = message?;
+        let missed = quorum.update(&cursor, message.as_ref()).filter(|_| selection.has(EventKind::Quorum));
         let ready = match message {
             Some(Message::Snapshot(snapshot)) => match snapshot.reason() {
                 SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged => {
@@ -70,7 +75,7 @@ pub async fn run(mut app: App, selection: Selection, end: End) -> Result<(), Fai
             }
             Some(Message::Bookmark(_)) | None => held.view.take().into_iter().collect(),
         };
-        for event in ready {
+        for event in ready.into_iter().chain(missed) {
             show(&mut app, &event)?;
         }
     }
@@ -116,6 +121,28 @@ fn show_recovery_gap(app: &mut App, cursor: &str, snapshot: &v1::RecoverySnapsho
     Ok(app.out.show_line(&json::Event::recovery_gap(cursor, snapshot), |paint| {
         text::event::recovery_gap(snapshot.recovery.as_ref(), paint)
     })?)
+}
+
+/// Whether the stream last reported quorum, and in which epoch; none before the first snapshot.
+#[derive(Default)]
+struct LastQuorum(Option<(bool, u64)>);
+
+impl LastQuorum {
+    /// Records the quorum in a message. Returns an event if a snapshot shows a change that no event has reported.
+    fn update(&mut self, cursor: &str, message: Option<&Message>) -> Option<v1::Event> {
+        let (quorum, is_snapshot) = match message? {
+            Message::Snapshot(snapshot) => (snapshot.quorum.as_ref()?, true),
+            Message::Event(v1::Event { kind: Some(Kind::Quorum(quorum)), .. }) => (quorum, false),
+            _ => return None,
+        };
+        let now = (quorum.granted, quorum.epoch);
+        let before = self.0.replace(now)?;
+        (is_snapshot && before != now).then(|| v1::Event {
+            cursor: cursor.to_owned(),
+            observed_time: Some(SystemTime::now().into()),
+            kind: Some(Kind::Quorum(quorum.clone())),
+        })
+    }
 }
 
 /// The view of a snapshot that has not been shown as an event yet, if it is a new one at all.

@@ -30,7 +30,12 @@ impl Selection {
 
     /// True when views are to be shown; nothing else is kept as history.
     pub fn has_views(&self) -> bool {
-        self.kinds.is_empty() || self.kinds.contains(&EventKind::View)
+        self.has(EventKind::View)
+    }
+
+    /// True when events of this kind are to be shown.
+    pub fn has(&self, kind: EventKind) -> bool {
+        self.kinds.is_empty() || self.kinds.contains(&kind)
     }
 }
 

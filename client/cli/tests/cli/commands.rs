@@ -182,6 +182,32 @@ async fn following_goes_on_after_the_history_and_over_a_broken_stream() {
 }
 
 #[tokio::test]
+async fn following_shows_a_change_of_quorum_between_two_streams() {
+    let quorum = |granted, epoch| v1::Quorum { granted, epoch, ..v1::Quorum::default() };
+    let snapshot = |reason: SnapshotReason, granted, epoch| {
+        let quorum = Some(quorum(granted, epoch));
+        let snapshot = v1::EventSnapshot { reason: reason.into(), quorum, ..v1::EventSnapshot::default() };
+        Step::Send(data::event_message(12, Message::Snapshot(snapshot)))
+    };
+    let granted = |epoch| {
+        let event = v1::Event { kind: Some(v1::event::Kind::Quorum(quorum(true, epoch))), ..data::event(12) };
+        Step::Send(data::event_message(12, Message::Event(event)))
+    };
+    let agent = MockAgent::start("n1").await;
+    agent.watch_events(vec![snapshot(SnapshotReason::Start, true, 3), granted(4), Step::End]);
+    agent.watch_events(vec![snapshot(SnapshotReason::Resumed, true, 4), Step::End]);
+    agent.watch_events(vec![snapshot(SnapshotReason::Resumed, true, 5), Step::End]);
+    agent.watch_events(vec![snapshot(SnapshotReason::Resumed, false, 5), granted(6), Step::Hang]);
+
+    let mut following = Following::start(&[&agent.address], "events --follow --kind quorum -o json");
+    for (granted, epoch) in [(true, 4), (true, 5), (false, 5), (true, 6)] {
+        let shown = &following.json().await["quorum"];
+        assert_eq!((&shown["granted"], &shown["epoch"]), (&granted.into(), &epoch.into()));
+    }
+    assert_eq!(following.interrupt().await, Some(0));
+}
+
+#[tokio::test]
 async fn following_an_empty_history_shows_the_view_it_starts_with() {
     let agent = MockAgent::start("n1").await;
     let start = Step::Send(data::event_snapshot(12, SnapshotReason::Start));
