@@ -1,14 +1,9 @@
 //! Resource agents of the Open Cluster Framework (API 1.1): programs with one argument that find their parameters in the
 //! environment.
 
-use std::{
-    collections::BTreeMap,
-    env,
-    path::{Path, PathBuf},
-    time::{Duration, SystemTime},
-};
+use std::{collections::BTreeMap, env, path::PathBuf, time::Duration};
 
-use quorate_processes::{Kind as RunKind, output};
+use quorate_processes::Kind as RunKind;
 use quorate_proto::v1::{self, placement::Count};
 
 use super::{circumstances::Circumstances, fault::Fault};
@@ -25,10 +20,6 @@ pub const LONGEST: Duration = Duration::from_secs(300);
 const MONITOR_EVERY: Duration = Duration::from_secs(10);
 /// With this a resource agent says that what it needs is not installed on this node.
 pub(crate) const NOT_INSTALLED: i32 = 5;
-/// What a resource agent writes before the reason of a failure.
-const REASON: &str = "ocf-exit-reason:";
-/// Bytes of output in which reasons are looked for.
-const REASONS_IN: u64 = 64 * 1024;
 
 /// How long actions may take, and how often it is looked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -72,14 +63,6 @@ pub(crate) fn root() -> String {
 pub(crate) fn path(agent: &str) -> Result<PathBuf, Fault> {
     let (provider, kind) = name(agent)?;
     Ok([root().as_str(), "resource.d", provider, kind].iter().collect())
-}
-
-/// The reasons for failures that a resource agent has printed since a moment, the oldest one first. Blocks.
-pub(crate) fn reasons(folder: &Path, since: SystemTime) -> Vec<String> {
-    let printed = output::last(folder, usize::MAX, REASONS_IN).unwrap_or_default();
-    let new = printed.lines.iter().filter(|line| line.at >= since);
-    let reason = |line: &output::Line| Some(line.text.strip_prefix(REASON)?.trim().to_owned());
-    new.filter_map(reason).filter(|reason| !reason.is_empty()).collect()
 }
 
 /// What is run. What did not stop may still be there, whatever has become of processes, so `stop` is called until it succeeds.

@@ -5,7 +5,7 @@ use std::{
     ffi::OsString,
     path::{Path, PathBuf},
     sync::Arc,
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use quorate_core::{
@@ -225,7 +225,7 @@ impl Supervisor {
         let (allow, right) = watch::channel(right);
         let (folder, facts) = (self.folder(&slot), self.facts.clone());
         let key = key.map(|key| self.place.keys.add(key, slot.service.as_str()));
-        let unit = Unit { slot: slot.clone(), run, folder, service, since: SystemTime::now(), facts, _key: key };
+        let unit = Unit { slot: slot.clone(), run, folder, service, facts, _key: key };
         self.units.insert(slot, Known { run, orders, right: allow });
         (unit, Told { orders: waiting, right })
     }

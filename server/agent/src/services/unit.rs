@@ -1,12 +1,6 @@
 //! One start of one instance: launched, looked at, and ended.
 
-use std::{
-    ffi::OsString,
-    path::PathBuf,
-    pin::Pin,
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::{ffi::OsString, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
 
 use quorate_core::{
     recovery::{ProcessFact, ProcessFactKind},
@@ -19,7 +13,6 @@ use quorate_processes::{
 use quorate_proto::v1::service::Kind;
 use tokio::{
     sync::{Semaphore, mpsc, watch},
-    task::spawn_blocking,
     time::sleep,
 };
 
@@ -66,8 +59,6 @@ pub(super) struct Unit {
     pub run: u64,
     pub folder: PathBuf,
     pub service: Arc<Service>,
-    /// When this agent began to attend to it.
-    pub since: SystemTime,
     pub facts: mpsc::Sender<ProcessFact>,
     /// Its key is valid for as long as the agent attends to it.
     pub _key: Option<ValidKey>,
@@ -111,8 +102,6 @@ struct Watch {
     failures: u32,
     /// Why it is not ready, as the core was told last.
     unready: String,
-    /// When its runner said something last.
-    heard: SystemTime,
 }
 
 /// A look at the instance, and what came of it. It is made beside everything else: orders do not wait for it.
@@ -186,8 +175,7 @@ impl Unit {
         };
         let mut told_kept = instance.kept();
         let kept = *told_kept.borrow_and_update();
-        let mut watch =
-            Watch { looks, signal, ready, kept, look: None, failures: 0, unready: String::new(), heard: self.since };
+        let mut watch = Watch { looks, signal, ready, kept, look: None, failures: 0, unready: String::new() };
         watch.plan();
         if let (false, Ready::Told, Some(Kind::Program(program))) = (ready, &watch.looks.readiness, &message.kind)
             && let Some(why) = kept_out(&self.folder, &program.user).filter(|_| !program.user.is_empty())
@@ -213,7 +201,7 @@ impl Unit {
                 event = events.recv() => match event.unwrap_or(Event::Lost) {
                     Event::Gone(end) => {
                         let _ = instance.bye();
-                        return self.tell(self.over(&end).await).await;
+                        return self.tell(end_fact(&end)).await;
                     }
                     Event::Lost => match self.find().await {
                         Ok(found) => {
@@ -229,10 +217,7 @@ impl Unit {
                         }
                         Err(over) => return self.tell(over).await,
                     },
-                    event => {
-                        self.on_event(&mut watch, event).await;
-                        watch.heard = SystemTime::now();
-                    }
+                    event => self.on_event(&mut watch, event).await,
                 },
                 Ok(()) = told_kept.changed() => {
                     let kept = *told_kept.borrow_and_update();
@@ -248,10 +233,10 @@ impl Unit {
         loop {
             match adopt(&self.folder).await {
                 Ok(Found::Running(instance, events)) => return Ok((*instance, events)),
-                Ok(Found::Gone(end)) => return Err(self.over(&end).await),
+                Ok(Found::Gone(end)) => return Err(end_fact(&end)),
                 Ok(Found::Nothing) => return Err(ProcessFactKind::Gone("its runtime folder is gone".to_owned())),
                 Ok(Found::Remains(remains)) => match remains.clean(CLEAN).await {
-                    Ok(end) => return Err(self.over(&end).await),
+                    Ok(end) => return Err(end_fact(&end)),
                     Err(why) => self.tell(ProcessFactKind::Stuck(why.to_string())).await,
                 },
                 Err(why @ (AdoptError::Silent { .. } | AdoptError::Folder(_))) => {
@@ -270,7 +255,7 @@ impl Unit {
                 if matches!(event, Event::Gone(_) | Event::Lost) {
                     break;
                 }
-                if let Some(why) = self.stuck(&event, self.since).await {
+                if let Some(why) = stop_failure(&event) {
                     self.tell(ProcessFactKind::Stuck(format!("{EARLIER}: {why}"))).await;
                 }
             }
@@ -283,58 +268,17 @@ impl Unit {
             Event::Started { .. } if watch.looks.readiness == Ready::Started => self.ready(watch).await,
             Event::Ready if watch.looks.readiness == Ready::Told => self.ready(watch).await,
             Event::Monitor(Health::NotRunning) => self.unwell("the program does not run".to_owned()).await,
-            Event::Monitor(Health::Failed(why)) => {
-                let reason = self.reasons(watch.heard).await.pop();
-                self.unwell(reason.unwrap_or(why)).await;
-            }
+            Event::Monitor(Health::Failed(why)) => self.unwell(why).await,
             Event::Unhealthy { silent } => {
                 self.unwell(format!("its watchdog was silent for {}", humantime::format_duration(silent))).await;
             }
             Event::Notify(Notice::Extend(more)) => self.tell(ProcessFactKind::Extended(more)).await,
             event => {
-                if let Some(why) = self.stuck(&event, watch.heard).await {
+                if let Some(why) = stop_failure(&event) {
                     self.tell(ProcessFactKind::Stuck(why)).await;
                 }
             }
         }
-    }
-
-    /// What keeps it from ending, if an event says that.
-    async fn stuck(&self, event: &Event, since: SystemTime) -> Option<String> {
-        match event {
-            Event::NotKilled(why) => {
-                let reason = self.reasons(since).await.pop();
-                Some(format!("it cannot be stopped: {}", reason.as_ref().unwrap_or(why)))
-            }
-            Event::Stuck { pid } => Some(format!("process {pid} is still there although it was killed")),
-            _ => None,
-        }
-    }
-
-    /// How it ended, as the core is told: with the reason that its resource agent gave.
-    async fn over(&self, end: &End) -> ProcessFactKind {
-        let reason = match &end.why {
-            Why::Lapsed => return ProcessFactKind::Lapsed,
-            // What `stop` complains of comes later.
-            Why::StartFailed(_) => self.reasons(self.since).await.into_iter().next(),
-            _ => None,
-        };
-        let more = reason.map_or_else(String::new, |reason| format!(": {reason}"));
-        let unfit = [i32::from(UNAVAILABLE), ocf::NOT_INSTALLED].map(|code| Some(Exit::Code(code)));
-        let kind = match end.why {
-            Why::StartFailed(_) if unfit.contains(&end.exit) => ProcessFactKind::Unfit,
-            _ => ProcessFactKind::Gone,
-        };
-        kind(in_words(end) + &more)
-    }
-
-    /// The reasons for failures that its resource agent has given since a moment, if it has one.
-    async fn reasons(&self, since: SystemTime) -> Vec<String> {
-        if !matches!(definition::message(&self.service).kind, Some(Kind::Ocf(_))) {
-            return Vec::new();
-        }
-        let folder = self.folder.clone();
-        spawn_blocking(move || ocf::reasons(&folder, since)).await.unwrap_or_default()
     }
 
     async fn ready(&self, watch: &mut Watch) {
@@ -445,6 +389,25 @@ pub(super) async fn stop_and_wait(instance: Instance, mut events: mpsc::Receiver
     let _ = instance.stop(None);
     while !matches!(events.recv().await, Some(Event::Gone(_) | Event::Lost) | None) {}
     let _ = instance.bye();
+}
+
+/// Returns the reason why an instance does not end, if the event gives one.
+fn stop_failure(event: &Event) -> Option<String> {
+    match event {
+        Event::NotKilled(why) => Some(format!("it cannot be stopped: {why}")),
+        Event::Stuck { pid } => Some(format!("process {pid} is still there although it was killed")),
+        _ => None,
+    }
+}
+
+/// Translates the end of an instance for the core.
+fn end_fact(end: &End) -> ProcessFactKind {
+    let unfit = [i32::from(UNAVAILABLE), ocf::NOT_INSTALLED].map(|code| Some(Exit::Code(code)));
+    match end.why {
+        Why::Lapsed => ProcessFactKind::Lapsed,
+        Why::StartFailed(_) if unfit.contains(&end.exit) => ProcessFactKind::Unfit(in_words(end)),
+        _ => ProcessFactKind::Gone(in_words(end)),
+    }
 }
 
 /// How an instance ended.

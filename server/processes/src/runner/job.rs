@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{
     complain::complain,
+    log::{ExitReasons, Log},
     machine::Machine,
     signals::kill,
     state::{Job, Phase, Role},
@@ -44,6 +45,8 @@ impl Machine {
     pub(super) fn begin_job(&mut self, argv: &[String], role: Role, limit: Option<Duration>) -> Result<(), Refusal> {
         let log = self.log.as_ref().ok_or_else(|| Refusal::System("the log is closed".into()))?;
         let output = log.ends().map_err(|why| Refusal::System(why.to_string()))?;
+        // Earlier output says nothing about this job.
+        log.take_reasons();
         let pid = self.spawner.spawn(&self.launch, argv, output)?;
         self.children.watch();
         self.job =
@@ -68,23 +71,27 @@ impl Machine {
     /// A child has ended: a job, or something that was forked away.
     pub(super) fn on_exit(&mut self, pid: i32, exit: Exit) {
         let Some(job) = self.job.take_if(|job| job.pid == pid) else { return };
-        let said = job.said;
+        let ExitReasons { first, last } = self.exit_reasons();
         match job.role {
             Role::Daemon | Role::Task | Role::Start => {
                 self.exit = Some(exit);
                 self.silent_at = None;
                 self.tell(Event::Exited(exit));
                 if !matches!(self.phase, Phase::Ending(_)) {
-                    self.on_program_ended(job.role, exit, said);
+                    self.on_program_ended(job.role, exit, job.said, first);
                 }
             }
             Role::Monitor => {
                 self.kill_group(pid);
-                self.on_looked(health(exit, said));
+                self.on_looked(health(exit, last.or(job.said)));
             }
-            Role::Stop => self.on_stop_ended(self.outcome(exit, said)),
-            Role::Kill => self.on_kill_ended(self.outcome(exit, said)),
+            Role::Stop => self.on_stop_ended(self.outcome(exit, last.or(job.said))),
+            Role::Kill => self.on_kill_ended(self.outcome(exit, last.or(job.said))),
         }
+    }
+
+    fn exit_reasons(&self) -> ExitReasons {
+        self.log.as_ref().map(Log::take_reasons).unwrap_or_default()
     }
 
     /// What came of a command that ends the instance. An agent that is not installed or configured as it must be says so to every
@@ -97,8 +104,7 @@ impl Machine {
         }
     }
 
-    fn on_program_ended(&mut self, role: Role, exit: Exit, said: Option<String>) {
-        let timeout = self.launch.program.stop_timeout;
+    fn on_program_ended(&mut self, role: Role, exit: Exit, said: Option<String>, reason: Option<String>) {
         match (role, exit) {
             (Role::Task, Exit::Code(0)) => {
                 self.phase = Phase::Clearing(Moment::now());
@@ -110,10 +116,15 @@ impl Machine {
             }
             (Role::Start, _) => {
                 let why = said.unwrap_or_else(|| format!("the start command {exit}"));
-                self.end(Why::StartFailed(why), timeout);
+                self.on_start_failed(why, reason);
             }
-            _ => self.end(Why::Exited, timeout),
+            _ => self.end(Why::Exited, self.launch.program.stop_timeout),
         }
+    }
+
+    fn on_start_failed(&mut self, why: String, reason: Option<String>) {
+        let suffix = reason.map_or_else(String::new, |reason| format!(": {reason}"));
+        self.end(Why::StartFailed(why + &suffix), self.launch.program.stop_timeout);
     }
 
     pub(super) fn on_ready(&mut self) {
@@ -125,14 +136,13 @@ impl Machine {
     pub(super) fn on_late_job(&mut self) {
         let Some(job) = self.job.take() else { return };
         self.kill_job(job.pid);
+        let ExitReasons { first, last } = self.exit_reasons();
+        let why = |subject: &str| last.unwrap_or_else(|| format!("{subject} took too long"));
         match job.role {
-            Role::Monitor => self.on_looked(Health::Failed("the monitor command took too long".into())),
-            Role::Stop => self.on_stop_ended(StopOutcome::Failed("it took too long".into())),
-            Role::Kill => self.on_kill_ended(StopOutcome::Failed("it took too long".into())),
-            _ => {
-                let why = Why::StartFailed("the start command took too long".into());
-                self.end(why, self.launch.program.stop_timeout);
-            }
+            Role::Monitor => self.on_looked(Health::Failed(why("the monitor command"))),
+            Role::Stop => self.on_stop_ended(StopOutcome::Failed(why("it"))),
+            Role::Kill => self.on_kill_ended(StopOutcome::Failed(why("it"))),
+            _ => self.on_start_failed("the start command took too long".into(), first),
         }
     }
 

@@ -89,7 +89,8 @@ fn micros(text: &str) -> Option<Duration> {
     Some(Duration::from_micros(text.parse().ok()?).min(LONGEST))
 }
 
-fn cut(text: &str) -> &str {
+/// Shortens a text to the length of a status.
+pub(super) fn cut(text: &str) -> &str {
     let end = (0..=MAX_STATUS.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
     &text[..end.unwrap_or(0)]
 }

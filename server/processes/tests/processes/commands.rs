@@ -1,6 +1,6 @@
 //! Services that are three commands.
 
-use std::{fs, time::Duration};
+use std::{fs, process::Command, time::Duration};
 
 use quorate_processes::{Event, Exit, Health, Kind, Lapse, Moment, Program, Right, StopOutcome, Why};
 
@@ -127,6 +127,34 @@ async fn what_they_said_last_is_the_reason() {
     let end = place.launch(program, Right::Forever).await.gone().await;
     assert_eq!(end.why, Why::StartFailed("no such disk".into()));
     assert_eq!(end.stop, Some(StopOutcome::Failed("busy".into())));
+}
+
+#[tokio::test]
+async fn exit_reasons_arrive_while_the_log_hangs() {
+    let place = Place::new();
+    let fails = |text: &str| format!("printf 'ocf-exit-reason:%s\\n' first {text} >&2; exit 1");
+    let kill = format!("test -e free && exit 0; {}", fails("$(cat holder)"));
+    let monitor = format!("test -e sick || exit 0; test -e silent && exit 1; {}", fails("full"));
+    let program = with_kill(commands(&place, "exit 0", &monitor, "exit 1"), &kill);
+    let mut live = place.launch(program, Right::Forever).await;
+    live.event(Event::Ready).await;
+    // The runner opens its log for the first line, and a FIFO without a reader blocks that call.
+    assert!(Command::new("mkfifo").arg(place.folder().join("log")).status().unwrap().success());
+    fs::write(place.file("sick"), "").unwrap();
+    live.event(Event::Monitor(Health::Failed("full".into()))).await;
+    fs::write(place.file("silent"), "").unwrap();
+    live.event(Event::Monitor(Health::Failed("the monitor command exited with 1".into()))).await;
+    live.instance.stop(None).unwrap();
+    for holder in ["backup", "shell"] {
+        fs::write(place.file("holder"), holder).unwrap();
+        live.event(Event::NotKilled(holder.into())).await;
+    }
+    fs::write(place.file("free"), "").unwrap();
+    live.gone().await;
+
+    let place = Place::new();
+    let end = place.launch(commands(&place, &fails("second"), "exit 0", "exit 0"), Right::Forever).await.gone().await;
+    assert_eq!(end.why, Why::StartFailed("the start command exited with 1: first".into()));
 }
 
 /// What they manage is no process of the runner: it is not gone before the kill command says so.

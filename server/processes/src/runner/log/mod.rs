@@ -6,30 +6,31 @@
 //!
 //! The readers never wait for the disk for long: a disk that hangs costs lines, which are counted, and not the service.
 
+mod exit_reasons;
 mod file;
 mod lines;
+mod pipe;
 
 use std::{
-    io::{self, PipeReader, PipeWriter, Read as _},
+    io::{self, PipeWriter},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
         mpsc::{Receiver, SyncSender, TrySendError, channel, sync_channel},
     },
     thread::sleep,
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
+pub(super) use exit_reasons::ExitReasons;
 use file::LogFile;
-use lines::Lines;
+use pipe::{Batch, Pipe};
 
 use super::thread::thread;
 use crate::{folder::Folder, program::LogLimits};
 
-/// Batches that wait for the disk.
+/// Batches that wait for the disk. Each has the contents of a pipe: 64 KiB at most, by default.
 const QUEUE: usize = 16;
-/// Bytes that are read at once.
-const READ: usize = 32 * 1024;
 /// How often a reader looks whether there is room again, and how long it waits each time.
 const PATIENCE: (u32, Duration) = (50, Duration::from_millis(10));
 
@@ -37,14 +38,9 @@ const PATIENCE: (u32, Duration) = (50, Duration::from_millis(10));
 pub(super) struct Log {
     out: PipeWriter,
     err: PipeWriter,
+    pipes: [Arc<Pipe>; 2],
     dropped: Arc<AtomicU64>,
     done: Receiver<()>,
-}
-
-/// Some lines, ready to be written.
-struct Batch {
-    bytes: Vec<u8>,
-    lines: u64,
 }
 
 impl Log {
@@ -58,13 +54,21 @@ impl Log {
             write(file, &queue, &count);
             let _ = finished.send(());
         })?;
-        let attach = |name: &'static str| -> io::Result<PipeWriter> {
+        let attach = |name: &'static str| -> io::Result<(PipeWriter, Arc<Pipe>)> {
             let (reader, writer) = io::pipe()?;
-            let (batches, dropped) = (batches.clone(), dropped.clone());
-            thread(name, move || read(reader, name, &batches, &dropped))?;
-            Ok(writer)
+            let pipe = Arc::new(Pipe::new(name, reader)?);
+            let (source, batches, dropped) = (pipe.clone(), batches.clone(), dropped.clone());
+            thread(name, move || read(&source, &batches, &dropped))?;
+            Ok((writer, pipe))
         };
-        Ok(Self { out: attach("stdout")?, err: attach("stderr")?, dropped, done })
+        let ((out, out_pipe), (err, err_pipe)) = (attach("stdout")?, attach("stderr")?);
+        Ok(Self { out, err, pipes: [out_pipe, err_pipe], dropped, done })
+    }
+
+    /// Returns the exit reasons that were printed since the last call, and prefers those on stderr. Does not wait for the disk.
+    pub(super) fn take_reasons(&self) -> ExitReasons {
+        let [out, err] = self.pipes.each_ref().map(|pipe| pipe.take_reasons());
+        if err.last.is_some() { err } else { out }
     }
 
     /// Stdout and stderr for one more process.
@@ -74,7 +78,7 @@ impl Log {
 
     /// Waits, but not for ever, until what was said is written. How many lines were dropped in all.
     pub(super) fn close(self, limit: Duration) -> u64 {
-        let Self { out, err, dropped, done } = self;
+        let Self { out, err, dropped, done, .. } = self;
         drop((out, err));
         // The last reader ends with its pipe, and the writer with the last reader.
         let _ = done.recv_timeout(limit);
@@ -83,33 +87,14 @@ impl Log {
 }
 
 /// Reads one stream until its last writer is gone.
-fn read(mut from: PipeReader, name: &str, batches: &SyncSender<Batch>, dropped: &AtomicU64) {
-    let mut lines = Lines::default();
-    let mut buffer = vec![0; READ];
+fn read(pipe: &Pipe, batches: &SyncSender<Batch>, dropped: &AtomicU64) {
     let mut stuck = false;
     loop {
-        let count = match from.read(&mut buffer) {
-            Ok(count) => count,
-            Err(why) if why.kind() == io::ErrorKind::Interrupted => continue,
-            Err(_) => 0,
-        };
-        let stamp = format!("{} {name} ", humantime::format_rfc3339_micros(SystemTime::now()));
-        let mut batch = Batch { bytes: Vec::new(), lines: 0 };
-        let mut take = |line: &[u8]| {
-            batch.bytes.extend_from_slice(stamp.as_bytes());
-            batch.bytes.extend_from_slice(line);
-            batch.bytes.push(b'\n');
-            batch.lines += 1;
-        };
-        if count == 0 {
-            lines.end(&mut take);
-        } else {
-            lines.feed(&buffer[..count], &mut take);
-        }
+        let (batch, closed) = pipe.next_batch();
         if batch.lines > 0 {
             stuck = hand_over(batch, batches, dropped, stuck);
         }
-        if count == 0 {
+        if closed {
             return;
         }
     }
