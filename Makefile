@@ -45,6 +45,7 @@ fix: stubs page ## Formats all code, regenerates files, and applies the safe fix
 	$(BUF) format --write proto
 	cargo clippy --fix --workspace --all-targets --allow-dirty --allow-staged
 	cargo fmt --all
+	cargo update --workspace --manifest-path server/fuzz/Cargo.toml
 	cd sdk-bindings/python && .venv/bin/ruff check --quiet --fix . && .venv/bin/ruff format --quiet .
 	gofmt -w sdk-bindings/go
 	npm --prefix $(TYPESCRIPT) run --silent fix

@@ -34,8 +34,8 @@ MAKEFLAGS += --always-make --no-builtin-rules
 
 # A new JVM needs half a second of processor time within the timeout of its first call. So package-java runs beside the compiler,
 # which has a low priority, and not beside other clusters.
-sources: programs clippy rustdoc bare-core doc-tests format version mutant-patches licences shell workflows api stubs protoc \
-  scripts $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
+sources: programs clippy rustdoc bare-core doc-tests format version mutant-patches fuzz-lock licences shell workflows api stubs \
+  protoc scripts $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
 rust: tests simulation
 clusters: pages $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
 slow: slow-tests upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
@@ -127,6 +127,10 @@ version:
 mutant-patches:
 	needs git
 	printf '%s\n' server/sim/mutants/*.patch | xargs -n 1 git apply --check -C1
+
+# cargo-fuzz has no --locked, and would rewrite an outdated lock file. `make fix` updates it.
+fuzz-lock:
+	cargo update --locked --workspace --manifest-path server/fuzz/Cargo.toml
 
 licences:
 	needs cargo-deny
