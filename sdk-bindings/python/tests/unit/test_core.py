@@ -118,6 +118,13 @@ def test_a_deadline_is_told_from_an_outage() -> None:
         endless.failed(failure(LATER))
 
 
+def test_a_pause_of_the_process_does_not_cost_the_first_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("time.monotonic", lambda: 10.0)
+    call = Plan(ClientOptions(["n1:1"]), 0, limit=0.5)
+    monkeypatch.setattr("time.monotonic", lambda: 11.0)
+    assert call.step().timeout == 0.5
+
+
 def test_endpoints_share_the_time_of_a_call() -> None:
     assert Plan(ClientOptions(["n1:1", "n2:1"]), 0, limit=6).step().timeout == pytest.approx(3, abs=0.1)
     assert ClientOptions(["n1:1"] * 9).share(6) == 2

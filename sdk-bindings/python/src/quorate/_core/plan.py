@@ -35,7 +35,7 @@ class Attempt:
 
 
 class Plan:
-    """The attempts of a call that starts now. Without ``limit``, the call has no deadline."""
+    """The attempts of a call. Its ``limit`` counts from the first attempt; without one, the call has no deadline."""
 
     def __init__(
         self, options: ClientOptions, first: int, *, limit: float | None, share: bool = True, repeat: bool = True
@@ -43,7 +43,7 @@ class Plan:
         self._options = options
         self.route = Route(len(options.endpoints), first, options.require_quorum)
         self._limit = limit
-        self._end = None if limit is None else time.monotonic() + limit
+        self._end: float | None = None
         self._share = options.share(limit) if limit is not None and share else None
         self._repeat = repeat
         self._tried: dict[str, Tried] = {}
@@ -65,8 +65,10 @@ class Plan:
         """
         step = self.route.step()
         self._started = time.monotonic() + step.pause
-        if self._end is None or self._limit is None:
+        if self._limit is None:
             return Attempt(step.index, step.pause, None)
+        if self._end is None:
+            self._end = self._started + self._limit
         left = self._end - self._started
         if left <= 0 or step.rounds_done >= self._options.rounds:
             tried = tuple(self._tried.values())
