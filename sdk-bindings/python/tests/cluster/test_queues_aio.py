@@ -155,10 +155,9 @@ async def a_closed_session_takes_nothing(endpoints: list[str]) -> None:
         for waited in waiting:
             with pytest.raises(errors.SessionEnded):
                 await ahead(waited)
-        begun = time.monotonic()
-        with pytest.raises(errors.SessionEnded):
+        with pytest.raises(errors.SessionEnded) as caught:
             await session.lock("py/closed").acquire()
-        assert time.monotonic() - begun < 0.1
+        assert caught.value.answer.endpoint == "", "no agent was asked"
 
 
 async def what_a_task_has_acquired_its_with_takes_over(endpoints: list[str]) -> None:

@@ -19,7 +19,7 @@ from quorate.v1 import PHASE_PREPARE, PHASE_RECOVER, PHASE_RESUME
 from ..cluster.aio_tools import run, sleep
 from .agent import HANG, HEAR, Agent, isolated, order
 
-STORE = ParticipantOptions("store", idle_timeout=0.5)
+STORE = ParticipantOptions("store", idle_timeout=600)
 
 
 class Program(Participant):
@@ -53,12 +53,14 @@ class Program(Participant):
 
 
 @contextlib.asynccontextmanager
-async def taking_part(program: Program, *agents: Agent) -> AsyncIterator[tuple[Client, Participation]]:
+async def taking_part(
+    program: Program, *agents: Agent, options: ParticipantOptions = STORE
+) -> AsyncIterator[tuple[Client, Participation]]:
     """A client with a participant. Nothing of them may be left running after the test."""
     with contextlib.ExitStack() as running:
         for agent in agents:
             running.enter_context(agent)
-        async with Client([agent.endpoint for agent in agents]) as client, client.participate(STORE, program) as part:
+        async with Client([agent.endpoint for agent in agents]) as client, client.participate(options, program) as part:
             yield client, part
     left = [thread.name for thread in threading.enumerate() if thread.name.startswith("quorate ")]
     assert left == [], "no thread is left"
@@ -112,7 +114,8 @@ async def preparing_is_not_cut_short_and_the_next_agent_is_taken(_: list[str]) -
 
 async def a_silent_agent_is_gone(_: list[str]) -> None:
     program = Program("prepare", "recover")
-    async with taking_part(program, Agent(order(8, PHASE_RECOVER), HEAR, HANG)):
+    options = ParticipantOptions("store", idle_timeout=0.5)
+    async with taking_part(program, Agent(order(8, PHASE_RECOVER), HEAR, HANG), options=options):
         await program.was_told("away", "prepare None", "prepared")
 
 

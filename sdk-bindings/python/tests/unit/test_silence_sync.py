@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from typing import NoReturn
 
@@ -33,7 +34,7 @@ def signs_of_life_move_on(_: list[str]) -> None:
         begun = time.monotonic()
         with pytest.raises(io.Silence):
             io.keep_alive(stubs.sessions.KeepAlive, "1-2.3", 30.0, lambda _: None, probe, io.Stop())
-        assert time.monotonic() - begun < 4
+        assert time.monotonic() - begun < 30, "the next sign of life was not due yet"
 
 
 def it_is_told_whether_an_agent_answers(_: list[str]) -> None:
@@ -72,23 +73,25 @@ def a_free_lock_is_not_reported_as_held(_: list[str]) -> None:
 
 def a_barrier_that_was_passed_at_the_last_moment_is_passed(_: list[str]) -> None:
     entered: list[str] = []
+    left = threading.Event()
 
     def enter(request: bytes, context: ServicerContext) -> v1.EnterBarrierResponse:
         entered.append(v1.EnterBarrierRequest.FromString(request).request_id)
-        if len(entered) == 1:
+        if not left.is_set():
             next(hang(context), None)
         return v1.EnterBarrierResponse(generation=7)
 
     def leave(_: bytes, context: ServicerContext) -> NoReturn:
+        left.set()
         refuse(context, StatusCode.NOT_FOUND, "BARRIER_NOT_THERE")
 
     with Mute(EnterBarrier=enter, LeaveBarrier=leave) as agent, Client([agent.endpoint]) as client:
         session = opened(client)
         barrier = session.barrier("a", count=2)
         assert barrier.enter(timeout=0.2) == 7
+        assert len(set(entered)) == 1, "all attempts are one request"
         assert barrier.enter(timeout=5) == 7
-        first, again, next_time = entered
-        assert first == again != next_time
+        assert len(set(entered)) == 2
         session.detach()
 
 

@@ -131,13 +131,13 @@ async function takingPart(
   program: Participant,
   agents: Agent[],
   work: (client: Client, ended: Promise<unknown>) => Promise<void>,
-  logger?: Logger,
+  { logger, idleTimeoutMs = 600_000 }: { logger?: Logger; idleTimeoutMs?: number } = {},
 ): Promise<unknown> {
   const endpoints = await Promise.all(agents.map((agent) => agent.start()));
   try {
     await using client = new Client({ endpoints, logger });
     const stop = new AbortController();
-    const taking = client.participate({ name: "store", idleTimeoutMs: 500, signal: stop.signal }, program);
+    const taking = client.participate({ name: "store", idleTimeoutMs, signal: stop.signal }, program);
     const ended = taking.catch((error) => error);
     await work(client, ended);
     stop.abort(new RangeError("enough"));
@@ -199,8 +199,11 @@ test("preparing is not cut short, and the next agent is taken", LIMIT, async () 
 
 test("a silent agent is gone", LIMIT, async () => {
   const program = new Program("prepare", "recover");
-  await takingPart(program, [new Agent(order(8n, RECOVER), "hear", HANG)], () =>
-    program.wasTold("away", "prepare undefined", "prepared"),
+  await takingPart(
+    program,
+    [new Agent(order(8n, RECOVER), "hear", HANG)],
+    () => program.wasTold("away", "prepare undefined", "prepared"),
+    { idleTimeoutMs: 500 },
   );
 });
 
@@ -266,7 +269,7 @@ test("an error of a notice is logged, and it goes on", LIMIT, async () => {
   const agent = new Agent(order(8n, PREPARE), "hear", HANG);
   const errors: string[] = [];
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: (message: string) => errors.push(message) };
-  await takingPart(program, [agent], () => program.wasTold("prepare 8", "prepared"), logger);
+  await takingPart(program, [agent], () => program.wasTold("prepare 8", "prepared"), { logger });
   assert.match(errors[0] ?? "", /^quorate: .*notice: SyntaxError: wrong/);
 });
 

@@ -23,7 +23,7 @@ import {
   Unavailable,
   v1,
 } from "quorate";
-import { agent, serving } from "./servers.js";
+import { agent, recorder, serving } from "./servers.js";
 
 const LATER_FIELD = { no: 1000, wireType: 2, data: new Uint8Array([1, 65]) };
 
@@ -100,21 +100,16 @@ test("the first in a period is told from the others, and leaves time for clocks 
 });
 
 test("a barrier is entered by the same request only as the same participant", async () => {
-  const asked: string[][] = [];
+  const [requests, record] = recorder(v1.EnterBarrierRequestSchema);
   const server = agent((router) => {
     router.service(v1.SessionService, {
       openSession: () => ({ session: "s", sessionId: "1-1", ttl: durationFromMs(60_000) }),
       closeSession: () => ({}),
     });
-    router.service(v1.BarrierService, {
-      enterBarrier({ requestId, participant, generation }) {
-        asked.push([requestId, participant, String(generation)]);
-        return new Promise(() => {});
-      },
-    });
+    router.service(v1.BarrierService, { enterBarrier: () => new Promise(() => {}) });
   });
   await serving(server, async (endpoint) => {
-    await using client = new Client([endpoint]);
+    await using client = new Client({ endpoints: [endpoint], interceptors: [record] });
     await using session = await client.openSession();
     const barrier = session.barrier("gate", { count: 2 });
     const enter = (options: EnterOptions) =>
@@ -122,7 +117,7 @@ test("a barrier is entered by the same request only as the same participant", as
     await enter({ participant: "one" });
     await enter({ participant: "one" });
     await enter({ participant: "two", generation: 7n });
-    const [first, again, other] = asked;
+    const [first, again, other] = requests.map((one) => [one.requestId, one.participant, String(one.generation)]);
     assert.deepEqual(again, first);
     assert.notEqual(other?.[0], first?.[0]);
     assert.deepEqual(other?.slice(1), ["two", "7"]);

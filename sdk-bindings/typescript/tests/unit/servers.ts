@@ -2,7 +2,8 @@
 
 import { createServer, type Http2SecureServer, type Http2Server } from "node:http2";
 import type { AddressInfo, Server } from "node:net";
-import type { ConnectRouter } from "@connectrpc/connect";
+import { type DescMessage, isMessage, type MessageShape } from "@bufbuild/protobuf";
+import type { ConnectRouter, Interceptor } from "@connectrpc/connect";
 import { connectNodeAdapter } from "@connectrpc/connect-node";
 
 /** Runs a server during a function, which gets its address. */
@@ -19,6 +20,16 @@ export async function serving(
     for (const connection of connections) connection.destroy();
     server.close();
   }
+}
+
+/** Records the requests of one type at the client. A request with a short timeout may never reach its server. */
+export function recorder<D extends DescMessage>(schema: D): [MessageShape<D>[], Interceptor] {
+  const requests: MessageShape<D>[] = [];
+  const interceptor: Interceptor = (next) => (request) => {
+    if (isMessage(request.message, schema)) requests.push(request.message);
+    return next(request);
+  };
+  return [requests, interceptor];
 }
 
 export function agent(routes: (router: ConnectRouter) => void): Http2Server {

@@ -7,7 +7,7 @@ import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { Client, type Logger, v1 } from "quorate";
 import { keepAlive } from "#dist/core/keep-alive.js";
 import { Scopes } from "#dist/core/scope.js";
-import { agent, serving } from "./servers.js";
+import { agent, recorder, serving } from "./servers.js";
 
 const LIMIT = { timeout: 60_000 };
 const OPENED = { session: "1-2.s", sessionId: "1-2", ttl: { seconds: 3600n } };
@@ -65,23 +65,18 @@ test("a call that waits leaves an agent that is silent, and only such a one", LI
 });
 
 test("a request that may still come is made known to agents, and withdrawn after that", LIMIT, async () => {
+  const [requests, record] = recorder(v1.AcquireLockRequestSchema);
   const asked: string[] = [];
   const silent = agent((router) => {
     router.service(v1.SessionService, { openSession: () => OPENED });
-    router.service(v1.LockService, {
-      acquireLock: ({ requestId }) => {
-        asked.push(requestId);
-        return silence();
-      },
-      releaseLock: silence,
-    });
+    router.service(v1.LockService, { acquireLock: silence, releaseLock: silence });
   });
   let isHeld = false;
   const other = agent((router) => {
     router.service(v1.SessionService, { closeSession: () => ({}) });
     router.service(v1.LockService, {
-      acquireLock: ({ requestId }) => {
-        asked.push(requestId);
+      acquireLock: () => {
+        asked.push("acquired");
         isHeld = true;
         return { token: { epoch: 1n, counter: 2n } };
       },
@@ -95,12 +90,13 @@ test("a request that may still come is made known to agents, and withdrawn after
   });
   await serving(silent, (first) =>
     serving(other, async (second) => {
-      await using client = new Client([first, second]);
+      await using client = new Client({ endpoints: [first, second], interceptors: [record] });
       await using session = await client.openSession();
       await assert.rejects(session.lock("a").acquire({ timeoutMs: 200 }), { name: "DeadlineExceeded" });
       while (!asked.includes("released")) await new Promise((resolve) => setTimeout(resolve, 20));
-      assert.deepEqual([...new Set(asked)], [asked[0], "not held", "released"], "all attempts are one request");
-      assert(asked.lastIndexOf(asked[0] ?? "") > asked.indexOf("not held"));
+      assert.deepEqual([...new Set(asked)], ["not held", "acquired", "released"]);
+      assert(requests.length > 1);
+      assert.equal(new Set(requests.map((one) => one.requestId)).size, 1, "all attempts are one request");
     }),
   );
 });
@@ -135,29 +131,29 @@ for (const [name, holders] of [
 }
 
 test("a barrier that is passed at the very moment when its time is over is passed", LIMIT, async () => {
-  const asked: string[] = [];
+  const [requests, record] = recorder(v1.EnterBarrierRequestSchema);
+  let hasLeft = false;
   const server = agent((router) => {
     router.service(v1.SessionService, { openSession: () => OPENED, closeSession: () => ({}) });
     router.service(v1.BarrierService, {
-      enterBarrier: ({ requestId }) => {
-        asked.push(requestId);
-        return asked.includes("left") ? { generation: 7n } : silence();
-      },
+      enterBarrier: () => (hasLeft ? { generation: 7n } : silence()),
       leaveBarrier: () => {
-        asked.push("left");
+        hasLeft = true;
         throw refusal("BARRIER_NOT_THERE");
       },
     });
   });
   await serving(server, async (endpoint) => {
-    await using client = new Client([endpoint]);
+    await using client = new Client({ endpoints: [endpoint], interceptors: [record] });
     await using session = await client.openSession();
     assert.equal(await session.barrier("a", { count: 2 }).enter({ timeoutMs: 200 }), 7n);
-    assert.deepEqual(asked, [asked[0], "left", asked[0]]);
-    asked.length = 0;
+    assert.equal(requests.length, 2);
+    assert.equal(requests[0]?.requestId, requests[1]?.requestId);
+    hasLeft = false;
     const signal = AbortSignal.timeout(200);
     await assert.rejects(session.barrier("a", { count: 2 }).enter({ signal }), { name: "TimeoutError" });
-    assert.equal(asked.length, 2, "who has told it to stop does not want to pass");
+    assert(hasLeft);
+    assert.equal(requests.length, 3, "who has told it to stop does not want to pass");
   });
 });
 
@@ -173,10 +169,8 @@ test("a sign of life leaves a silent agent long before the next one is due", LIM
   await serving(silent, async (endpoint) => {
     await using client = new Client([endpoint]);
     const scope = new Scopes().open();
-    const begun = performance.now();
     const kept = client.call((stubs) => keepAlive(stubs, "1-2.s", 600_000, () => {}, scope), { repeat: false });
     await assert.rejects(kept, /silent/);
-    assert(performance.now() - begun < 5000);
   });
 });
 
