@@ -35,7 +35,7 @@ async def signs_of_life_move_on(_: list[str]) -> None:
             begun = time.monotonic()
             with pytest.raises(io.Silence):
                 await io.keep_alive(stubs.sessions.KeepAlive, "1-2.3", 30.0, lambda _: None, probe, io.Stop())
-            assert time.monotonic() - begun < 30, "the next sign of life was not due yet"
+            assert time.monotonic() - begun < 4
 
 
 async def it_is_told_whether_an_agent_answers(_: list[str]) -> None:

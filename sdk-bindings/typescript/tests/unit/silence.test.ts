@@ -169,8 +169,10 @@ test("a sign of life leaves a silent agent long before the next one is due", LIM
   await serving(silent, async (endpoint) => {
     await using client = new Client([endpoint]);
     const scope = new Scopes().open();
+    const begun = performance.now();
     const kept = client.call((stubs) => keepAlive(stubs, "1-2.s", 600_000, () => {}, scope), { repeat: false });
     await assert.rejects(kept, /silent/);
+    assert(performance.now() - begun < 5000);
   });
 });
 
