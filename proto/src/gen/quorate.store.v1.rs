@@ -705,7 +705,7 @@ pub struct Change {
     /// The change.
     #[prost(
         oneof = "change::Kind",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21, 22"
     )]
     pub kind: ::core::option::Option<change::Kind>,
 }
@@ -759,6 +759,9 @@ pub mod change {
         /// The cluster uses these features from now on, one bit each.
         #[prost(uint64, tag = "21")]
         Features(u64),
+        /// Compacts the history of values, forgets requests, and expires leases. Needs the feature `value-history`.
+        #[prost(message, tag = "22")]
+        ValuesCleanup(super::ValuesCleanup),
     }
 }
 impl ::prost::Name for Change {
@@ -809,7 +812,7 @@ pub struct StagedValues {
     /// Id of the restore.
     #[prost(uint64, tag = "1")]
     pub restore_id: u64,
-    /// Number of the piece, from 0.
+    /// Number of the piece, from 0. With the feature `value-history`, 2^64 - 1 discards the pieces of this restore.
     #[prost(uint64, tag = "2")]
     pub number: u64,
     /// Content of the piece.
@@ -873,6 +876,12 @@ pub struct Backup {
     /// The cluster database.
     #[prost(message, optional, tag = "5")]
     pub database: ::core::option::Option<Database>,
+    /// The part with the durable values that must follow; unset before 0.4.0.
+    #[prost(message, optional, tag = "6")]
+    pub values: ::core::option::Option<BackupValues>,
+    /// True if the agent could not confirm that its copy was current.
+    #[prost(bool, tag = "7")]
+    pub stale: bool,
 }
 impl ::prost::Name for Backup {
     const NAME: &'static str = "Backup";
@@ -882,6 +891,26 @@ impl ::prost::Name for Backup {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.Backup".into()
+    }
+}
+/// Summary of the durable values in a backup.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BackupValues {
+    /// Revision of the values.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// CRC-32 of all pieces in order.
+    #[prost(uint32, tag = "2")]
+    pub checksum: u32,
+}
+impl ::prost::Name for BackupValues {
+    const NAME: &'static str = "BackupValues";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.BackupValues".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.BackupValues".into()
     }
 }
 /// A request from another node to the leader.
@@ -1191,6 +1220,9 @@ impl ::prost::Name for DatabasePiece {
 /// The response of the leader.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaderAnswer {
+    /// With `unknown`: a fault of the answering node, which a retry does not cure. Agents before 0.4.0 ignore it.
+    #[prost(string, tag = "22")]
+    pub internal_error: ::prost::alloc::string::String,
     /// The response.
     #[prost(
         oneof = "leader_answer::Kind",
@@ -1679,6 +1711,9 @@ pub struct Database {
     /// In a snapshot: minimum revision of the durable values, which are in a file of their own.
     #[prost(uint64, tag = "13")]
     pub values_revision: u64,
+    /// In a snapshot: minimum index of the last log entry in that file.
+    #[prost(uint64, tag = "16")]
+    pub values_index: u64,
     /// The access rules.
     #[prost(message, optional, tag = "14")]
     pub access: ::core::option::Option<Access>,
@@ -1852,6 +1887,21 @@ pub struct ValuesChange {
     /// The changes.
     #[prost(message, repeated, tag = "4")]
     pub edits: ::prost::alloc::vec::Vec<ValueEdit>,
+    /// Deletes this range. This field and the following ones need the feature `value-history`.
+    #[prost(message, optional, tag = "5")]
+    pub delete_range: ::core::option::Option<PathRange>,
+    /// Grants a lease, to which all values of `edits` belong.
+    #[prost(message, optional, tag = "6")]
+    pub grant: ::core::option::Option<LeaseGrant>,
+    /// Revokes the lease with this id.
+    #[prost(uint64, tag = "7")]
+    pub revoke: u64,
+    /// True if a required name was not held. The change then fails, unless an earlier attempt was made.
+    #[prost(bool, tag = "8")]
+    pub not_held: bool,
+    /// True for a retry that may only repeat the first response.
+    #[prost(bool, tag = "9")]
+    pub late: bool,
 }
 impl ::prost::Name for ValuesChange {
     const NAME: &'static str = "ValuesChange";
@@ -1863,12 +1913,124 @@ impl ::prost::Name for ValuesChange {
         "/quorate.store.v1.ValuesChange".into()
     }
 }
+/// A range of paths.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PathRange {
+    /// Prefix of all paths.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// First path; empty for no bound.
+    #[prost(string, tag = "2")]
+    pub start: ::prost::alloc::string::String,
+    /// First path after the range; empty for no bound.
+    #[prost(string, tag = "3")]
+    pub end: ::prost::alloc::string::String,
+}
+impl ::prost::Name for PathRange {
+    const NAME: &'static str = "PathRange";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.PathRange".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.PathRange".into()
+    }
+}
+/// A new lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseGrant {
+    /// Random number from which the id is derived.
+    #[prost(uint64, tag = "1")]
+    pub seed: u64,
+    /// Time to live in milliseconds.
+    #[prost(uint64, tag = "2")]
+    pub ttl_millis: u64,
+}
+impl ::prost::Name for LeaseGrant {
+    const NAME: &'static str = "LeaseGrant";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.LeaseGrant".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.LeaseGrant".into()
+    }
+}
+/// Removes what has outlived its time, as the leader measured it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ValuesCleanup {
+    /// Compacts the history up to this revision.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// Compacts further, until the history has at most this size in bytes.
+    #[prost(uint64, tag = "2")]
+    pub history_bytes: u64,
+    /// Forgets the requests before this number.
+    #[prost(uint64, tag = "3")]
+    pub request: u64,
+    /// Ids of expired leases.
+    #[prost(uint64, repeated, tag = "4")]
+    pub leases: ::prost::alloc::vec::Vec<u64>,
+}
+impl ::prost::Name for ValuesCleanup {
+    const NAME: &'static str = "ValuesCleanup";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.ValuesCleanup".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.ValuesCleanup".into()
+    }
+}
+/// Reads or renews a lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseQuery {
+    /// Id of the lease.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// True to start its time to live again.
+    #[prost(bool, tag = "2")]
+    pub renew: bool,
+}
+impl ::prost::Name for LeaseQuery {
+    const NAME: &'static str = "LeaseQuery";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.LeaseQuery".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.LeaseQuery".into()
+    }
+}
+/// The times of a lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseTimes {
+    /// Time to live in milliseconds; 0 if there is no such lease.
+    #[prost(uint64, tag = "1")]
+    pub ttl_millis: u64,
+    /// Remaining time in milliseconds.
+    #[prost(uint64, tag = "2")]
+    pub remaining_millis: u64,
+}
+impl ::prost::Name for LeaseTimes {
+    const NAME: &'static str = "LeaseTimes";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.LeaseTimes".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.LeaseTimes".into()
+    }
+}
 /// A condition on a value.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ValueCondition {
     /// Path of the value.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
+    /// With the feature `value-history`, replaces `older_than_millis`: the last change was in another period of this length.
+    #[prost(uint64, tag = "4")]
+    pub period_millis: u64,
     /// The condition.
     #[prost(oneof = "value_condition::Kind", tags = "2, 3")]
     pub kind: ::core::option::Option<value_condition::Kind>,
@@ -1905,6 +2067,9 @@ pub struct ValueEdit {
     /// New content.
     #[prost(bytes = "vec", optional, tag = "2")]
     pub value: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    /// Id of its lease; 0 for none.
+    #[prost(uint64, tag = "3")]
+    pub lease: u64,
 }
 impl ::prost::Name for ValueEdit {
     const NAME: &'static str = "ValueEdit";
@@ -1920,7 +2085,7 @@ impl ::prost::Name for ValueEdit {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ValuesOutcome {
     /// The result.
-    #[prost(oneof = "values_outcome::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "values_outcome::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub kind: ::core::option::Option<values_outcome::Kind>,
 }
 /// Nested message and enum types in `ValuesOutcome`.
@@ -1946,6 +2111,18 @@ pub mod values_outcome {
         /// The values of the account would have more bytes than this.
         #[prost(uint64, tag = "6")]
         AccountBytes(u64),
+        /// The lease with this id does not exist.
+        #[prost(uint64, tag = "7")]
+        NoLease(u64),
+        /// The retry is late, and the first response is not stored.
+        #[prost(bool, tag = "8")]
+        Forgotten(bool),
+        /// A required name is not held.
+        #[prost(bool, tag = "9")]
+        NotHeld(bool),
+        /// A limit of the cluster is reached: 0 values, 1 bytes, 2 leases, 3 request ids, 4 disk space.
+        #[prost(uint32, tag = "10")]
+        Limit(u32),
     }
 }
 impl ::prost::Name for ValuesOutcome {
@@ -1967,6 +2144,9 @@ pub struct MadeChange {
     /// Number of values that were set or deleted.
     #[prost(uint32, tag = "2")]
     pub changed: u32,
+    /// Id of the lease that the change granted; 0 for none.
+    #[prost(uint64, tag = "3")]
+    pub lease: u64,
 }
 impl ::prost::Name for MadeChange {
     const NAME: &'static str = "MadeChange";
@@ -2008,7 +2188,7 @@ pub struct ValuesRequest {
     #[prost(message, optional, tag = "5")]
     pub author: ::core::option::Option<Author>,
     /// The request.
-    #[prost(oneof = "values_request::Kind", tags = "2, 3, 4")]
+    #[prost(oneof = "values_request::Kind", tags = "2, 3, 4, 6, 7")]
     pub kind: ::core::option::Option<values_request::Kind>,
 }
 /// Nested message and enum types in `ValuesRequest`.
@@ -2025,6 +2205,12 @@ pub mod values_request {
         /// Returns the changes after this revision. Waits a short time if there are none.
         #[prost(uint64, tag = "4")]
         AfterRevision(u64),
+        /// Reads or renews a lease.
+        #[prost(message, tag = "6")]
+        Lease(super::LeaseQuery),
+        /// Asks any voter whether its disk has space for more values.
+        #[prost(bool, tag = "7")]
+        HasSpace(bool),
     }
 }
 impl ::prost::Name for ValuesRequest {
@@ -2075,6 +2261,18 @@ pub struct ReadValues {
     /// True to leave out the content of the values.
     #[prost(bool, tag = "5")]
     pub paths_only: bool,
+    /// Revision at which to read; 0 for the current one.
+    #[prost(uint64, tag = "6")]
+    pub revision: u64,
+    /// First path; empty for no bound.
+    #[prost(string, tag = "7")]
+    pub start: ::prost::alloc::string::String,
+    /// First path after the range; empty for no bound.
+    #[prost(string, tag = "8")]
+    pub end: ::prost::alloc::string::String,
+    /// True to read the values that `revision` replaced or deleted.
+    #[prost(bool, tag = "9")]
+    pub replaced: bool,
 }
 impl ::prost::Name for ReadValues {
     const NAME: &'static str = "ReadValues";
@@ -2093,7 +2291,7 @@ pub struct ValuesAnswer {
     #[prost(uint64, tag = "1")]
     pub revision: u64,
     /// The response.
-    #[prost(oneof = "values_answer::Kind", tags = "2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "values_answer::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub kind: ::core::option::Option<values_answer::Kind>,
 }
 /// Nested message and enum types in `ValuesAnswer`.
@@ -2119,6 +2317,15 @@ pub mod values_answer {
         /// The maximum size of all values in bytes, which is reached. Nothing was changed.
         #[prost(uint64, tag = "7")]
         FullBytes(u64),
+        /// The history does not have the requested revision, and begins at this one.
+        #[prost(uint64, tag = "8")]
+        OldestRevision(u64),
+        /// The times of a lease.
+        #[prost(message, tag = "9")]
+        Lease(super::LeaseTimes),
+        /// True if the disk has space for more values.
+        #[prost(bool, tag = "10")]
+        HasSpace(bool),
     }
 }
 impl ::prost::Name for ValuesAnswer {
@@ -2169,6 +2376,9 @@ pub struct StoredValue {
     /// Time of the last change, in milliseconds since 1970.
     #[prost(uint64, tag = "5")]
     pub unix_millis: u64,
+    /// Id of its lease; 0 for none.
+    #[prost(uint64, tag = "6")]
+    pub lease: u64,
 }
 impl ::prost::Name for StoredValue {
     const NAME: &'static str = "StoredValue";
@@ -2189,6 +2399,9 @@ pub struct ValuesNews {
     /// The changes, in order.
     #[prost(message, repeated, tag = "2")]
     pub changes: ::prost::alloc::vec::Vec<ValueNews>,
+    /// The next revision, if it deleted too many values for one response; otherwise 0.
+    #[prost(uint64, tag = "3")]
+    pub bulk_deletion: u64,
 }
 impl ::prost::Name for ValuesNews {
     const NAME: &'static str = "ValuesNews";

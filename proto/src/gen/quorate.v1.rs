@@ -474,7 +474,7 @@ impl ChannelState {
 /// Reason why a call failed. Every error has a canonical gRPC status code and one google.rpc.ErrorInfo in its details.
 /// The domain of the ErrorInfo is "quorate.v1", and its reason is one of these names without the prefix ERROR_REASON\_.
 /// Match on the reason, never on the message. Expect reasons that are newer than your program. Unless a reason says
-/// otherwise, nothing was changed.
+/// otherwise, this attempt changed nothing. An earlier attempt of the same call may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ErrorReason {
@@ -505,7 +505,7 @@ pub enum ErrorReason {
     /// ABORTED: the view changed before the call was finished. Read the new view and retry. Current agents do not send
     /// this.
     ViewChanged = 9,
-    /// INTERNAL: a fault of the agent itself. See the log of the agent.
+    /// INTERNAL: a fault of the agent itself. See the log of the agent. The outcome of a change is unknown.
     Internal = 10,
     /// UNAVAILABLE: the answering node knows no leader of the cluster database in its view, or the leader has no majority.
     /// Nothing was changed. Retry when there is quorum, or ask another agent.
@@ -594,6 +594,15 @@ pub enum ErrorReason {
     /// this error for all calls that need the database. Ask another agent. Nothing was changed, but a
     /// session whose call was waiting for a lock, an election or a barrier keeps its place.
     Stale = 38,
+    /// OUT_OF_RANGE: the history of durable values no longer has this revision. The metadata "oldest_revision" has the
+    /// oldest one that can be read. Read the current revision instead.
+    RevisionCompacted = 39,
+    /// NOT_FOUND: the lease has expired, was revoked, never existed, or belongs to another account. The metadata "lease_id"
+    /// has its id. Nothing was changed.
+    LeaseNotFound = 40,
+    /// FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
+    /// The outcome is unknown. Do not retry: read the values.
+    RequestForgotten = 41,
 }
 impl ErrorReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -641,6 +650,9 @@ impl ErrorReason {
             Self::AccessDenied => "ERROR_REASON_ACCESS_DENIED",
             Self::BadKey => "ERROR_REASON_BAD_KEY",
             Self::Stale => "ERROR_REASON_STALE",
+            Self::RevisionCompacted => "ERROR_REASON_REVISION_COMPACTED",
+            Self::LeaseNotFound => "ERROR_REASON_LEASE_NOT_FOUND",
+            Self::RequestForgotten => "ERROR_REASON_REQUEST_FORGOTTEN",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -685,6 +697,9 @@ impl ErrorReason {
             "ERROR_REASON_ACCESS_DENIED" => Some(Self::AccessDenied),
             "ERROR_REASON_BAD_KEY" => Some(Self::BadKey),
             "ERROR_REASON_STALE" => Some(Self::Stale),
+            "ERROR_REASON_REVISION_COMPACTED" => Some(Self::RevisionCompacted),
+            "ERROR_REASON_LEASE_NOT_FOUND" => Some(Self::LeaseNotFound),
+            "ERROR_REASON_REQUEST_FORGOTTEN" => Some(Self::RequestForgotten),
             _ => None,
         }
     }
@@ -4740,6 +4755,9 @@ pub struct NameSnapshot {
     /// Whether more messages of the same snapshot follow.
     #[prost(bool, tag = "3")]
     pub more: bool,
+    /// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+    #[prost(bool, tag = "4")]
+    pub first: bool,
 }
 /// A session no longer holds a name.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -10579,7 +10597,7 @@ pub struct HistoryEviction {
     #[prost(string, tag = "3")]
     pub reason: ::prost::alloc::string::String,
 }
-/// A backup was restored. All later epochs are higher by 1,000,000,000.
+/// A backup was restored. Later epochs are far higher than all before.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HistoryRestore {
     /// Time at which the backup was made.
@@ -10589,7 +10607,7 @@ pub struct HistoryRestore {
     #[prost(uint64, tag = "2")]
     pub backup_epoch: u64,
 }
-/// An operator formed a new cluster with ForceNewCluster. All later epochs are higher by 1,000,000,000.
+/// An operator formed a new cluster with ForceNewCluster. Later epochs are far higher than all before.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HistoryForced {
     /// Name of the node whose copy of the cluster database was used.
@@ -11378,6 +11396,22 @@ pub struct Value {
     /// Time of the last change, by the clock of the leader at that time.
     #[prost(message, optional, tag = "5")]
     pub modified_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// Lease to which the value belongs; 0 for none.
+    #[prost(uint64, tag = "6")]
+    pub lease_id: u64,
+}
+/// A durable lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ValueLease {
+    /// Id of the lease: 1 to 2^53 - 1.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// Time to live.
+    #[prost(message, optional, tag = "2")]
+    pub ttl: ::core::option::Option<::prost_types::Duration>,
+    /// Time until the lease expires, unless it is renewed or the leader changes.
+    #[prost(message, optional, tag = "3")]
+    pub remaining: ::core::option::Option<::prost_types::Duration>,
 }
 /// A condition for a change.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11385,6 +11419,12 @@ pub struct ValueCondition {
     /// Path of a value. With `held_under`: path of a lock, election or name.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
+    /// With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
+    /// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+    /// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+    /// `value-history` applies `older_than` instead.
+    #[prost(message, optional, tag = "5")]
+    pub period: ::core::option::Option<::prost_types::Duration>,
     /// The condition; required.
     #[prost(oneof = "value_condition::Condition", tags = "2, 3, 4")]
     pub condition: ::core::option::Option<value_condition::Condition>,
@@ -11412,6 +11452,9 @@ pub struct ValueEdit {
     /// Path of the value.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
+    /// With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field.
+    #[prost(uint64, tag = "4")]
+    pub lease_id: u64,
     /// The change; required.
     #[prost(oneof = "value_edit::Edit", tags = "2, 3")]
     pub edit: ::core::option::Option<value_edit::Edit>,
@@ -11438,6 +11481,9 @@ pub struct GetValueRequest {
     /// How current the response must be.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
+    /// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+    #[prost(uint64, tag = "3")]
+    pub revision: u64,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
@@ -11467,6 +11513,16 @@ pub struct PutValueRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
+    /// Lease to which the value belongs from now on; 0 for none.
+    #[prost(uint64, tag = "5")]
+    pub lease_id: u64,
+    /// Time to live, in place of `lease_id`: 1 s to 365 days. The value gets a new lease, which ends with its last value.
+    #[prost(message, optional, tag = "6")]
+    pub ttl: ::core::option::Option<::prost_types::Duration>,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// Response message for PutValue.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11477,6 +11533,9 @@ pub struct PutValueResponse {
     /// Revision of this change.
     #[prost(uint64, tag = "2")]
     pub modified_revision: u64,
+    /// Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0.
+    #[prost(uint64, tag = "3")]
+    pub lease_id: u64,
 }
 /// Request message for DeleteValue.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -11490,6 +11549,10 @@ pub struct DeleteValueRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// Response message for DeleteValue.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11513,6 +11576,10 @@ pub struct ChangeValuesRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// Response message for ChangeValues.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11545,6 +11612,15 @@ pub struct ListValuesRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "5")]
     pub page_token: ::prost::alloc::string::String,
+    /// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+    #[prost(uint64, tag = "6")]
+    pub revision: u64,
+    /// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+    #[prost(string, tag = "7")]
+    pub start_path: ::prost::alloc::string::String,
+    /// First path after the range; empty for no upper bound. It narrows `prefix`.
+    #[prost(string, tag = "8")]
+    pub end_path: ::prost::alloc::string::String,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
@@ -11572,6 +11648,15 @@ pub struct WatchValuesRequest {
     /// values.
     #[prost(string, tag = "2")]
     pub cursor: ::prost::alloc::string::String,
+    /// True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field.
+    #[prost(bool, tag = "3")]
+    pub exact: bool,
+    /// True to get the previous value with each change.
+    #[prost(bool, tag = "4")]
+    pub with_previous: bool,
+    /// Without `cursor`: starts with the changes after this revision, instead of a snapshot. 0 starts with a snapshot.
+    #[prost(uint64, tag = "5")]
+    pub after_revision: u64,
     /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
     /// `header.stale` says so in each message.
     #[prost(bool, tag = "15")]
@@ -11587,6 +11672,9 @@ pub struct WatchValuesResponse {
     /// more messages of a snapshot or of one change follow.
     #[prost(string, tag = "2")]
     pub cursor: ::prost::alloc::string::String,
+    /// With `with_previous`: the value that `put` or `deleted` replaced; unset if there was none.
+    #[prost(message, optional, tag = "7")]
+    pub previous: ::core::option::Option<Value>,
     /// Content of the message.
     #[prost(oneof = "watch_values_response::Message", tags = "3, 4, 5, 6")]
     pub message: ::core::option::Option<watch_values_response::Message>,
@@ -11622,6 +11710,9 @@ pub struct ValueSnapshot {
     /// Whether more messages of the same snapshot follow.
     #[prost(bool, tag = "3")]
     pub more: bool,
+    /// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+    #[prost(bool, tag = "4")]
+    pub first: bool,
 }
 /// A value was deleted.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11632,6 +11723,165 @@ pub struct ValueDeleted {
     /// Revision of the deletion.
     #[prost(uint64, tag = "2")]
     pub revision: u64,
+}
+/// Request message for DeleteValues.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeleteValuesRequest {
+    /// Path prefix; empty matches all paths.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+    #[prost(string, tag = "2")]
+    pub start_path: ::prost::alloc::string::String,
+    /// First path after the range; empty for no upper bound. It narrows `prefix`.
+    #[prost(string, tag = "3")]
+    pub end_path: ::prost::alloc::string::String,
+    /// True to confirm the deletion of all values. Required if `prefix`, `start_path` and `end_path` are empty.
+    #[prost(bool, tag = "4")]
+    pub all: bool,
+    /// Conditions that must all hold: at most 128.
+    #[prost(message, repeated, tag = "5")]
+    pub conditions: ::prost::alloc::vec::Vec<ValueCondition>,
+    /// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+    #[prost(string, tag = "6")]
+    pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response message for DeleteValues.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteValuesResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Revision of this change. If no value was deleted, the latest revision.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// Number of values that were deleted.
+    #[prost(uint32, tag = "3")]
+    pub deleted: u32,
+}
+/// Request message for CountValues.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CountValuesRequest {
+    /// Path prefix; empty matches all paths.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+    #[prost(string, tag = "2")]
+    pub start_path: ::prost::alloc::string::String,
+    /// First path after the range; empty for no upper bound. It narrows `prefix`.
+    #[prost(string, tag = "3")]
+    pub end_path: ::prost::alloc::string::String,
+    /// How current the response must be.
+    #[prost(enumeration = "Consistency", tag = "4")]
+    pub consistency: i32,
+    /// Revision at which to count; 0 for the current one.
+    #[prost(uint64, tag = "5")]
+    pub revision: u64,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
+/// Response message for CountValues.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CountValuesResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Number of values.
+    #[prost(uint64, tag = "2")]
+    pub count: u64,
+}
+/// Request message for GrantLease.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GrantLeaseRequest {
+    /// Time to live: 1 s to 365 days.
+    #[prost(message, optional, tag = "1")]
+    pub ttl: ::core::option::Option<::prost_types::Duration>,
+    /// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+    #[prost(string, tag = "2")]
+    pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response message for GrantLease.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GrantLeaseResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The lease.
+    #[prost(message, optional, tag = "2")]
+    pub lease: ::core::option::Option<ValueLease>,
+}
+/// Request message for RenewLease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenewLeaseRequest {
+    /// Id of the lease.
+    #[prost(uint64, tag = "1")]
+    pub lease_id: u64,
+}
+/// Response message for RenewLease.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenewLeaseResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The lease.
+    #[prost(message, optional, tag = "2")]
+    pub lease: ::core::option::Option<ValueLease>,
+}
+/// Request message for GetLease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetLeaseRequest {
+    /// Id of the lease.
+    #[prost(uint64, tag = "1")]
+    pub lease_id: u64,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
+/// Response message for GetLease.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetLeaseResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The lease.
+    #[prost(message, optional, tag = "2")]
+    pub lease: ::core::option::Option<ValueLease>,
+}
+/// Request message for RevokeLease.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RevokeLeaseRequest {
+    /// Id of the lease.
+    #[prost(uint64, tag = "1")]
+    pub lease_id: u64,
+    /// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+    #[prost(string, tag = "2")]
+    pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response message for RevokeLease.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RevokeLeaseResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Revision of this change. If no value was deleted, the latest revision.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// Number of values that were deleted.
+    #[prost(uint32, tag = "3")]
+    pub deleted: u32,
 }
 /// Generated client implementations.
 pub mod value_service_client {
@@ -11644,12 +11894,15 @@ pub mod value_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    /// power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    /// Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    /// change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
     ///
     /// Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    /// stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    /// of this service, `ResponseHeader.revision` is the revision of the values.
+    /// stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    /// responses of this service, `ResponseHeader.revision` is the revision of the values.
+    ///
+    /// The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    /// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
     ///
     /// Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     /// up to 3 s; then they fail with QUORUM_LOST.
@@ -11736,7 +11989,7 @@ pub mod value_service_client {
         /// Returns one value. Safe to retry.
         ///
         /// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-        /// nodes that do not vote).
+        /// nodes that do not vote), REVISION_COMPACTED.
         pub async fn get_value(
             &mut self,
             request: impl tonic::IntoRequest<super::GetValueRequest>,
@@ -11762,10 +12015,11 @@ pub mod value_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-        /// `request_id`, also at another agent: the value is set once.
+        /// `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+        /// account has its own request ids.
         ///
         /// Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-        /// OUTCOME_UNKNOWN.
+        /// OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
         pub async fn put_value(
             &mut self,
             request: impl tonic::IntoRequest<super::PutValueRequest>,
@@ -11845,8 +12099,174 @@ pub mod value_service_client {
                 .insert(GrpcMethod::new("quorate.v1.ValueService", "ChangeValues"));
             self.inner.unary(req, path, codec).await
         }
-        /// Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-        /// request. Safe to retry.
+        /// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+        /// every path with the prefix. Blocks and can be retried like PutValue.
+        ///
+        /// Errors: those of PutValue.
+        pub async fn delete_values(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteValuesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteValuesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.ValueService/DeleteValues",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.ValueService", "DeleteValues"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+        ///
+        /// Errors: those of GetValue.
+        pub async fn count_values(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CountValuesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CountValuesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.ValueService/CountValues",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.ValueService", "CountValues"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+        /// restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+        /// it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+        ///
+        /// Errors: those of PutValue.
+        pub async fn grant_lease(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GrantLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GrantLeaseResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.ValueService/GrantLease",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.ValueService", "GrantLease"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+        /// nothing to disk. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+        pub async fn renew_lease(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RenewLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RenewLeaseResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.ValueService/RenewLease",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.ValueService", "RenewLease"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns a lease with its remaining time. Safe to retry.
+        ///
+        /// Errors: those of RenewLease.
+        pub async fn get_lease(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetLeaseResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.ValueService/GetLease",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.ValueService", "GetLease"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+        ///
+        /// Errors: those of PutValue.
+        pub async fn revoke_lease(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RevokeLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RevokeLeaseResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.ValueService/RevokeLease",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.ValueService", "RevokeLease"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+        /// retry. After REVISION_COMPACTED, start again from the first page.
         ///
         /// Errors: BAD_PAGE_TOKEN, and those of GetValue.
         pub async fn list_values(
@@ -11880,7 +12300,11 @@ pub mod value_service_client {
         /// since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
         /// silently.
         ///
-        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+        /// To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+        /// messages when the stream breaks, or when a snapshot with `first` arrives.
+        ///
+        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+        /// REVISION_COMPACTED (only for `after_revision`).
         pub async fn watch_values(
             &mut self,
             request: impl tonic::IntoRequest<super::WatchValuesRequest>,
@@ -11923,7 +12347,7 @@ pub mod value_service_server {
         /// Returns one value. Safe to retry.
         ///
         /// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-        /// nodes that do not vote).
+        /// nodes that do not vote), REVISION_COMPACTED.
         async fn get_value(
             &self,
             request: tonic::Request<super::GetValueRequest>,
@@ -11932,10 +12356,11 @@ pub mod value_service_server {
             tonic::Status,
         >;
         /// Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-        /// `request_id`, also at another agent: the value is set once.
+        /// `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+        /// account has its own request ids.
         ///
         /// Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-        /// OUTCOME_UNKNOWN.
+        /// OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
         async fn put_value(
             &self,
             request: tonic::Request<super::PutValueRequest>,
@@ -11964,8 +12389,72 @@ pub mod value_service_server {
             tonic::Response<super::ChangeValuesResponse>,
             tonic::Status,
         >;
-        /// Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-        /// request. Safe to retry.
+        /// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+        /// every path with the prefix. Blocks and can be retried like PutValue.
+        ///
+        /// Errors: those of PutValue.
+        async fn delete_values(
+            &self,
+            request: tonic::Request<super::DeleteValuesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteValuesResponse>,
+            tonic::Status,
+        >;
+        /// Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+        ///
+        /// Errors: those of GetValue.
+        async fn count_values(
+            &self,
+            request: tonic::Request<super::CountValuesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CountValuesResponse>,
+            tonic::Status,
+        >;
+        /// Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+        /// restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+        /// it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+        ///
+        /// Errors: those of PutValue.
+        async fn grant_lease(
+            &self,
+            request: tonic::Request<super::GrantLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GrantLeaseResponse>,
+            tonic::Status,
+        >;
+        /// Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+        /// nothing to disk. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+        async fn renew_lease(
+            &self,
+            request: tonic::Request<super::RenewLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RenewLeaseResponse>,
+            tonic::Status,
+        >;
+        /// Returns a lease with its remaining time. Safe to retry.
+        ///
+        /// Errors: those of RenewLease.
+        async fn get_lease(
+            &self,
+            request: tonic::Request<super::GetLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetLeaseResponse>,
+            tonic::Status,
+        >;
+        /// Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+        ///
+        /// Errors: those of PutValue.
+        async fn revoke_lease(
+            &self,
+            request: tonic::Request<super::RevokeLeaseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RevokeLeaseResponse>,
+            tonic::Status,
+        >;
+        /// Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+        /// retry. After REVISION_COMPACTED, start again from the first page.
         ///
         /// Errors: BAD_PAGE_TOKEN, and those of GetValue.
         async fn list_values(
@@ -11988,7 +12477,11 @@ pub mod value_service_server {
         /// since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
         /// silently.
         ///
-        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+        /// To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+        /// messages when the stream breaks, or when a snapshot with `first` arrives.
+        ///
+        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+        /// REVISION_COMPACTED (only for `after_revision`).
         async fn watch_values(
             &self,
             request: tonic::Request<super::WatchValuesRequest>,
@@ -11997,12 +12490,15 @@ pub mod value_service_server {
             tonic::Status,
         >;
     }
-    /// Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    /// power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    /// Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    /// change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
     ///
     /// Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    /// stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    /// of this service, `ResponseHeader.revision` is the revision of the values.
+    /// stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    /// responses of this service, `ResponseHeader.revision` is the revision of the values.
+    ///
+    /// The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    /// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
     ///
     /// Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     /// up to 3 s; then they fail with QUORUM_LOST.
@@ -12247,6 +12743,276 @@ pub mod value_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ChangeValuesSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.ValueService/DeleteValues" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteValuesSvc<T: ValueService>(pub Arc<T>);
+                    impl<
+                        T: ValueService,
+                    > tonic::server::UnaryService<super::DeleteValuesRequest>
+                    for DeleteValuesSvc<T> {
+                        type Response = super::DeleteValuesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteValuesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ValueService>::delete_values(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteValuesSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.ValueService/CountValues" => {
+                    #[allow(non_camel_case_types)]
+                    struct CountValuesSvc<T: ValueService>(pub Arc<T>);
+                    impl<
+                        T: ValueService,
+                    > tonic::server::UnaryService<super::CountValuesRequest>
+                    for CountValuesSvc<T> {
+                        type Response = super::CountValuesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CountValuesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ValueService>::count_values(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CountValuesSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.ValueService/GrantLease" => {
+                    #[allow(non_camel_case_types)]
+                    struct GrantLeaseSvc<T: ValueService>(pub Arc<T>);
+                    impl<
+                        T: ValueService,
+                    > tonic::server::UnaryService<super::GrantLeaseRequest>
+                    for GrantLeaseSvc<T> {
+                        type Response = super::GrantLeaseResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GrantLeaseRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ValueService>::grant_lease(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GrantLeaseSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.ValueService/RenewLease" => {
+                    #[allow(non_camel_case_types)]
+                    struct RenewLeaseSvc<T: ValueService>(pub Arc<T>);
+                    impl<
+                        T: ValueService,
+                    > tonic::server::UnaryService<super::RenewLeaseRequest>
+                    for RenewLeaseSvc<T> {
+                        type Response = super::RenewLeaseResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RenewLeaseRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ValueService>::renew_lease(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RenewLeaseSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.ValueService/GetLease" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetLeaseSvc<T: ValueService>(pub Arc<T>);
+                    impl<
+                        T: ValueService,
+                    > tonic::server::UnaryService<super::GetLeaseRequest>
+                    for GetLeaseSvc<T> {
+                        type Response = super::GetLeaseResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetLeaseRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ValueService>::get_lease(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetLeaseSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.ValueService/RevokeLease" => {
+                    #[allow(non_camel_case_types)]
+                    struct RevokeLeaseSvc<T: ValueService>(pub Arc<T>);
+                    impl<
+                        T: ValueService,
+                    > tonic::server::UnaryService<super::RevokeLeaseRequest>
+                    for RevokeLeaseSvc<T> {
+                        type Response = super::RevokeLeaseResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RevokeLeaseRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ValueService>::revoke_lease(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RevokeLeaseSvc(inner);
                         let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -15852,6 +16618,9 @@ pub struct RestoreResponse {
     /// Number of durable values in the backup.
     #[prost(uint64, tag = "7")]
     pub value_count: u64,
+    /// True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values.
+    #[prost(bool, tag = "8")]
+    pub values_kept: bool,
 }
 /// Generated client implementations.
 pub mod admin_service_client {
@@ -16062,10 +16831,10 @@ pub mod admin_service_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
-        /// of the backup replace all existing ones; a backup without values does not change them. Members, current voters and
+        /// of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
         /// everything else that runs stay as they are. Either everything is restored, or nothing.
         ///
-        /// All later epochs are higher by 1,000,000,000 than any epoch in the backup or granted since. A backup of another
+        /// All later epochs and revisions of values are higher than any in the backup or given since. A backup of another
         /// cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
         /// data of a lost one. A backup of a cluster with another name is always refused.
         ///
@@ -16224,10 +16993,10 @@ pub mod admin_service_server {
             request: tonic::Request<super::BackupRequest>,
         ) -> std::result::Result<tonic::Response<Self::BackupStream>, tonic::Status>;
         /// Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
-        /// of the backup replace all existing ones; a backup without values does not change them. Members, current voters and
+        /// of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
         /// everything else that runs stay as they are. Either everything is restored, or nothing.
         ///
-        /// All later epochs are higher by 1,000,000,000 than any epoch in the backup or granted since. A backup of another
+        /// All later epochs and revisions of values are higher than any in the backup or given since. A backup of another
         /// cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
         /// data of a lost one. A backup of a cluster with another name is always refused.
         ///

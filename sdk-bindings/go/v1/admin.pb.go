@@ -1204,7 +1204,9 @@ type RestoreResponse struct {
 	// Version of the program that made the backup, such as "0.1.0".
 	ProgramVersion string `protobuf:"bytes,6,opt,name=program_version,json=programVersion,proto3" json:"program_version,omitempty"`
 	// Number of durable values in the backup.
-	ValueCount    uint64 `protobuf:"varint,7,opt,name=value_count,json=valueCount,proto3" json:"value_count,omitempty"`
+	ValueCount uint64 `protobuf:"varint,7,opt,name=value_count,json=valueCount,proto3" json:"value_count,omitempty"`
+	// True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values.
+	ValuesKept    bool `protobuf:"varint,8,opt,name=values_kept,json=valuesKept,proto3" json:"values_kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1286,6 +1288,13 @@ func (x *RestoreResponse) GetValueCount() uint64 {
 		return x.ValueCount
 	}
 	return 0
+}
+
+func (x *RestoreResponse) GetValuesKept() bool {
+	if x != nil {
+		return x.ValuesKept
+	}
+	return false
 }
 
 var File_quorate_v1_admin_proto protoreflect.FileDescriptor
@@ -1373,7 +1382,7 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x0eRestoreRequest\x12\x14\n" +
 	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12(\n" +
 	"\x10from_cluster_uid\x18\x02 \x01(\tR\x0efromClusterUid\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xa2\x02\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xc3\x02\n" +
 	"\x0fRestoreResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x127\n" +
 	"\tmade_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bmadeTime\x12\x1f\n" +
@@ -1383,7 +1392,9 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\frecord_count\x18\x05 \x01(\rR\vrecordCount\x12'\n" +
 	"\x0fprogram_version\x18\x06 \x01(\tR\x0eprogramVersion\x12\x1f\n" +
 	"\vvalue_count\x18\a \x01(\x04R\n" +
-	"valueCount2\xc8\x04\n" +
+	"valueCount\x12\x1f\n" +
+	"\vvalues_kept\x18\b \x01(\bR\n" +
+	"valuesKept2\xc8\x04\n" +
 	"\fAdminService\x12K\n" +
 	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +

@@ -24,7 +24,7 @@ const (
 // Reason why a call failed. Every error has a canonical gRPC status code and one google.rpc.ErrorInfo in its details.
 // The domain of the ErrorInfo is "quorate.v1", and its reason is one of these names without the prefix ERROR_REASON_.
 // Match on the reason, never on the message. Expect reasons that are newer than your program. Unless a reason says
-// otherwise, nothing was changed.
+// otherwise, this attempt changed nothing. An earlier attempt of the same call may have.
 type ErrorReason int32
 
 const (
@@ -55,7 +55,7 @@ const (
 	// ABORTED: the view changed before the call was finished. Read the new view and retry. Current agents do not send
 	// this.
 	ErrorReason_ERROR_REASON_VIEW_CHANGED ErrorReason = 9
-	// INTERNAL: a fault of the agent itself. See the log of the agent.
+	// INTERNAL: a fault of the agent itself. See the log of the agent. The outcome of a change is unknown.
 	ErrorReason_ERROR_REASON_INTERNAL ErrorReason = 10
 	// UNAVAILABLE: the answering node knows no leader of the cluster database in its view, or the leader has no majority.
 	// Nothing was changed. Retry when there is quorum, or ask another agent.
@@ -144,6 +144,15 @@ const (
 	// this error for all calls that need the database. Ask another agent. Nothing was changed, but a
 	// session whose call was waiting for a lock, an election or a barrier keeps its place.
 	ErrorReason_ERROR_REASON_STALE ErrorReason = 38
+	// OUT_OF_RANGE: the history of durable values no longer has this revision. The metadata "oldest_revision" has the
+	// oldest one that can be read. Read the current revision instead.
+	ErrorReason_ERROR_REASON_REVISION_COMPACTED ErrorReason = 39
+	// NOT_FOUND: the lease has expired, was revoked, never existed, or belongs to another account. The metadata "lease_id"
+	// has its id. Nothing was changed.
+	ErrorReason_ERROR_REASON_LEASE_NOT_FOUND ErrorReason = 40
+	// FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
+	// The outcome is unknown. Do not retry: read the values.
+	ErrorReason_ERROR_REASON_REQUEST_FORGOTTEN ErrorReason = 41
 )
 
 // Enum value maps for ErrorReason.
@@ -188,6 +197,9 @@ var (
 		36: "ERROR_REASON_ACCESS_DENIED",
 		37: "ERROR_REASON_BAD_KEY",
 		38: "ERROR_REASON_STALE",
+		39: "ERROR_REASON_REVISION_COMPACTED",
+		40: "ERROR_REASON_LEASE_NOT_FOUND",
+		41: "ERROR_REASON_REQUEST_FORGOTTEN",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":         0,
@@ -229,6 +241,9 @@ var (
 		"ERROR_REASON_ACCESS_DENIED":       36,
 		"ERROR_REASON_BAD_KEY":             37,
 		"ERROR_REASON_STALE":               38,
+		"ERROR_REASON_REVISION_COMPACTED":  39,
+		"ERROR_REASON_LEASE_NOT_FOUND":     40,
+		"ERROR_REASON_REQUEST_FORGOTTEN":   41,
 	}
 )
 
@@ -264,7 +279,8 @@ var File_quorate_v1_errors_proto protoreflect.FileDescriptor
 const file_quorate_v1_errors_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/errors.proto\x12\n" +
-	"quorate.v1*\xd4\t\n" +
+	"quorate.v1*\xbf\n" +
+	"\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18ERROR_REASON_BAD_REQUEST\x10\x01\x12\x1f\n" +
@@ -305,7 +321,10 @@ const file_quorate_v1_errors_proto_rawDesc = "" +
 	"\x1aERROR_REASON_VALUE_CHANGED\x10#\x12\x1e\n" +
 	"\x1aERROR_REASON_ACCESS_DENIED\x10$\x12\x18\n" +
 	"\x14ERROR_REASON_BAD_KEY\x10%\x12\x16\n" +
-	"\x12ERROR_REASON_STALE\x10&B~\n" +
+	"\x12ERROR_REASON_STALE\x10&\x12#\n" +
+	"\x1fERROR_REASON_REVISION_COMPACTED\x10'\x12 \n" +
+	"\x1cERROR_REASON_LEASE_NOT_FOUND\x10(\x12\"\n" +
+	"\x1eERROR_REASON_REQUEST_FORGOTTEN\x10)B~\n" +
 	"\rio.quorate.v1B\vErrorsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
 	"Quorate\\V1\xea\x02\vQuorate::V1b\x06proto3"

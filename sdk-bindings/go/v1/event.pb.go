@@ -2144,7 +2144,7 @@ func (x *HistoryEviction) GetReason() string {
 	return ""
 }
 
-// A backup was restored. All later epochs are higher by 1,000,000,000.
+// A backup was restored. Later epochs are far higher than all before.
 type HistoryRestore struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Time at which the backup was made.
@@ -2199,7 +2199,7 @@ func (x *HistoryRestore) GetBackupEpoch() uint64 {
 	return 0
 }
 
-// An operator formed a new cluster with ForceNewCluster. All later epochs are higher by 1,000,000,000.
+// An operator formed a new cluster with ForceNewCluster. Later epochs are far higher than all before.
 type HistoryForced struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the node whose copy of the cluster database was used.

@@ -1202,7 +1202,9 @@ type NameSnapshot struct {
 	// The bindings.
 	Bindings []*Binding `protobuf:"bytes,2,rep,name=bindings,proto3" json:"bindings,omitempty"`
 	// Whether more messages of the same snapshot follow.
-	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+	First         bool `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1254,6 +1256,13 @@ func (x *NameSnapshot) GetBindings() []*Binding {
 func (x *NameSnapshot) GetMore() bool {
 	if x != nil {
 		return x.More
+	}
+	return false
+}
+
+func (x *NameSnapshot) GetFirst() bool {
+	if x != nil {
+		return x.First
 	}
 	return false
 }
@@ -1478,11 +1487,12 @@ const file_quorate_v1_name_proto_rawDesc = "" +
 	"\x05bound\x18\x04 \x01(\v2\x13.quorate.v1.BindingH\x00R\x05bound\x123\n" +
 	"\aunbound\x18\x05 \x01(\v2\x17.quorate.v1.NameUnboundH\x00R\aunbound\x122\n" +
 	"\bbookmark\x18\x06 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmarkB\t\n" +
-	"\amessage\"\x87\x01\n" +
+	"\amessage\"\x9d\x01\n" +
 	"\fNameSnapshot\x122\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1a.quorate.v1.SnapshotReasonR\x06reason\x12/\n" +
 	"\bbindings\x18\x02 \x03(\v2\x13.quorate.v1.BindingR\bbindings\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"k\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
+	"\x05first\x18\x04 \x01(\bR\x05first\"k\n" +
 	"\vNameUnbound\x12-\n" +
 	"\abinding\x18\x01 \x01(\v2\x13.quorate.v1.BindingR\abinding\x12-\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x15.quorate.v1.EndReasonR\x06reason\"+\n" +

@@ -37,7 +37,9 @@ type Value struct {
 	// Revision of the last change to the value.
 	ModifiedRevision uint64 `protobuf:"varint,4,opt,name=modified_revision,json=modifiedRevision,proto3" json:"modified_revision,omitempty"`
 	// Time of the last change, by the clock of the leader at that time.
-	ModifiedTime  *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=modified_time,json=modifiedTime,proto3" json:"modified_time,omitempty"`
+	ModifiedTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=modified_time,json=modifiedTime,proto3" json:"modified_time,omitempty"`
+	// Lease to which the value belongs; 0 for none.
+	LeaseId       uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -107,6 +109,77 @@ func (x *Value) GetModifiedTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Value) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+// A durable lease.
+type ValueLease struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the lease: 1 to 2^53 - 1.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Time to live.
+	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Time until the lease expires, unless it is renewed or the leader changes.
+	Remaining     *durationpb.Duration `protobuf:"bytes,3,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ValueLease) Reset() {
+	*x = ValueLease{}
+	mi := &file_quorate_v1_value_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ValueLease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ValueLease) ProtoMessage() {}
+
+func (x *ValueLease) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ValueLease.ProtoReflect.Descriptor instead.
+func (*ValueLease) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ValueLease) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ValueLease) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *ValueLease) GetRemaining() *durationpb.Duration {
+	if x != nil {
+		return x.Remaining
+	}
+	return nil
+}
+
 // A condition for a change.
 type ValueCondition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -119,14 +192,19 @@ type ValueCondition struct {
 	//	*ValueCondition_ModifiedRevision
 	//	*ValueCondition_OlderThan
 	//	*ValueCondition_HeldUnder
-	Condition     isValueCondition_Condition `protobuf_oneof:"condition"`
+	Condition isValueCondition_Condition `protobuf_oneof:"condition"`
+	// With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
+	// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+	// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+	// `value-history` applies `older_than` instead.
+	Period        *durationpb.Duration `protobuf:"bytes,5,opt,name=period,proto3" json:"period,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ValueCondition) Reset() {
 	*x = ValueCondition{}
-	mi := &file_quorate_v1_value_proto_msgTypes[1]
+	mi := &file_quorate_v1_value_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -138,7 +216,7 @@ func (x *ValueCondition) String() string {
 func (*ValueCondition) ProtoMessage() {}
 
 func (x *ValueCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[1]
+	mi := &file_quorate_v1_value_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -151,7 +229,7 @@ func (x *ValueCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueCondition.ProtoReflect.Descriptor instead.
 func (*ValueCondition) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{1}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ValueCondition) GetPath() string {
@@ -195,6 +273,13 @@ func (x *ValueCondition) GetHeldUnder() *Token {
 	return nil
 }
 
+func (x *ValueCondition) GetPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
 type isValueCondition_Condition interface {
 	isValueCondition_Condition()
 }
@@ -232,14 +317,16 @@ type ValueEdit struct {
 	//
 	//	*ValueEdit_Put
 	//	*ValueEdit_Delete
-	Edit          isValueEdit_Edit `protobuf_oneof:"edit"`
+	Edit isValueEdit_Edit `protobuf_oneof:"edit"`
+	// With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field.
+	LeaseId       uint64 `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ValueEdit) Reset() {
 	*x = ValueEdit{}
-	mi := &file_quorate_v1_value_proto_msgTypes[2]
+	mi := &file_quorate_v1_value_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +338,7 @@ func (x *ValueEdit) String() string {
 func (*ValueEdit) ProtoMessage() {}
 
 func (x *ValueEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[2]
+	mi := &file_quorate_v1_value_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +351,7 @@ func (x *ValueEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueEdit.ProtoReflect.Descriptor instead.
 func (*ValueEdit) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{2}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ValueEdit) GetPath() string {
@@ -299,6 +386,13 @@ func (x *ValueEdit) GetDelete() bool {
 	return false
 }
 
+func (x *ValueEdit) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
 type isValueEdit_Edit interface {
 	isValueEdit_Edit()
 }
@@ -324,6 +418,8 @@ type GetValueRequest struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// How current the response must be.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -332,7 +428,7 @@ type GetValueRequest struct {
 
 func (x *GetValueRequest) Reset() {
 	*x = GetValueRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[3]
+	mi := &file_quorate_v1_value_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -344,7 +440,7 @@ func (x *GetValueRequest) String() string {
 func (*GetValueRequest) ProtoMessage() {}
 
 func (x *GetValueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[3]
+	mi := &file_quorate_v1_value_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -357,7 +453,7 @@ func (x *GetValueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetValueRequest.ProtoReflect.Descriptor instead.
 func (*GetValueRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetValueRequest) GetPath() string {
@@ -372,6 +468,13 @@ func (x *GetValueRequest) GetConsistency() Consistency {
 		return x.Consistency
 	}
 	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *GetValueRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 func (x *GetValueRequest) GetRequireQuorum() bool {
@@ -394,7 +497,7 @@ type GetValueResponse struct {
 
 func (x *GetValueResponse) Reset() {
 	*x = GetValueResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[4]
+	mi := &file_quorate_v1_value_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +509,7 @@ func (x *GetValueResponse) String() string {
 func (*GetValueResponse) ProtoMessage() {}
 
 func (x *GetValueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[4]
+	mi := &file_quorate_v1_value_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +522,7 @@ func (x *GetValueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetValueResponse.ProtoReflect.Descriptor instead.
 func (*GetValueResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetValueResponse) GetHeader() *ResponseHeader {
@@ -446,14 +549,21 @@ type PutValueRequest struct {
 	// Conditions that must all hold: at most 128.
 	Conditions []*ValueCondition `protobuf:"bytes,3,rep,name=conditions,proto3" json:"conditions,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Lease to which the value belongs from now on; 0 for none.
+	LeaseId uint64 `protobuf:"varint,5,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// Time to live, in place of `lease_id`: 1 s to 365 days. The value gets a new lease, which ends with its last value.
+	Ttl *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutValueRequest) Reset() {
 	*x = PutValueRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[5]
+	mi := &file_quorate_v1_value_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +575,7 @@ func (x *PutValueRequest) String() string {
 func (*PutValueRequest) ProtoMessage() {}
 
 func (x *PutValueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[5]
+	mi := &file_quorate_v1_value_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +588,7 @@ func (x *PutValueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutValueRequest.ProtoReflect.Descriptor instead.
 func (*PutValueRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PutValueRequest) GetPath() string {
@@ -509,6 +619,27 @@ func (x *PutValueRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *PutValueRequest) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *PutValueRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *PutValueRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
 // Response message for PutValue.
 type PutValueResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -516,13 +647,15 @@ type PutValueResponse struct {
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Revision of this change.
 	ModifiedRevision uint64 `protobuf:"varint,2,opt,name=modified_revision,json=modifiedRevision,proto3" json:"modified_revision,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0.
+	LeaseId       uint64 `protobuf:"varint,3,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutValueResponse) Reset() {
 	*x = PutValueResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[6]
+	mi := &file_quorate_v1_value_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +667,7 @@ func (x *PutValueResponse) String() string {
 func (*PutValueResponse) ProtoMessage() {}
 
 func (x *PutValueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[6]
+	mi := &file_quorate_v1_value_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +680,7 @@ func (x *PutValueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutValueResponse.ProtoReflect.Descriptor instead.
 func (*PutValueResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutValueResponse) GetHeader() *ResponseHeader {
@@ -564,6 +697,13 @@ func (x *PutValueResponse) GetModifiedRevision() uint64 {
 	return 0
 }
 
+func (x *PutValueResponse) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
 // Request message for DeleteValue.
 type DeleteValueRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -572,14 +712,17 @@ type DeleteValueRequest struct {
 	// Conditions that must all hold: at most 128.
 	Conditions []*ValueCondition `protobuf:"bytes,2,rep,name=conditions,proto3" json:"conditions,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteValueRequest) Reset() {
 	*x = DeleteValueRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[7]
+	mi := &file_quorate_v1_value_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +734,7 @@ func (x *DeleteValueRequest) String() string {
 func (*DeleteValueRequest) ProtoMessage() {}
 
 func (x *DeleteValueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[7]
+	mi := &file_quorate_v1_value_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +747,7 @@ func (x *DeleteValueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteValueRequest.ProtoReflect.Descriptor instead.
 func (*DeleteValueRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteValueRequest) GetPath() string {
@@ -628,6 +771,13 @@ func (x *DeleteValueRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *DeleteValueRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
 // Response message for DeleteValue.
 type DeleteValueResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -641,7 +791,7 @@ type DeleteValueResponse struct {
 
 func (x *DeleteValueResponse) Reset() {
 	*x = DeleteValueResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[8]
+	mi := &file_quorate_v1_value_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +803,7 @@ func (x *DeleteValueResponse) String() string {
 func (*DeleteValueResponse) ProtoMessage() {}
 
 func (x *DeleteValueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[8]
+	mi := &file_quorate_v1_value_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +816,7 @@ func (x *DeleteValueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteValueResponse.ProtoReflect.Descriptor instead.
 func (*DeleteValueResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteValueResponse) GetHeader() *ResponseHeader {
@@ -691,14 +841,17 @@ type ChangeValuesRequest struct {
 	// Changes: at most 128, with 2 MiB in total, and only one for each path.
 	Edits []*ValueEdit `protobuf:"bytes,2,rep,name=edits,proto3" json:"edits,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeValuesRequest) Reset() {
 	*x = ChangeValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[9]
+	mi := &file_quorate_v1_value_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +863,7 @@ func (x *ChangeValuesRequest) String() string {
 func (*ChangeValuesRequest) ProtoMessage() {}
 
 func (x *ChangeValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[9]
+	mi := &file_quorate_v1_value_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +876,7 @@ func (x *ChangeValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeValuesRequest.ProtoReflect.Descriptor instead.
 func (*ChangeValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeValuesRequest) GetConditions() []*ValueCondition {
@@ -747,6 +900,13 @@ func (x *ChangeValuesRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *ChangeValuesRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
 // Response message for ChangeValues.
 type ChangeValuesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -762,7 +922,7 @@ type ChangeValuesResponse struct {
 
 func (x *ChangeValuesResponse) Reset() {
 	*x = ChangeValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[10]
+	mi := &file_quorate_v1_value_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +934,7 @@ func (x *ChangeValuesResponse) String() string {
 func (*ChangeValuesResponse) ProtoMessage() {}
 
 func (x *ChangeValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[10]
+	mi := &file_quorate_v1_value_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +947,7 @@ func (x *ChangeValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeValuesResponse.ProtoReflect.Descriptor instead.
 func (*ChangeValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeValuesResponse) GetHeader() *ResponseHeader {
@@ -824,6 +984,12 @@ type ListValuesRequest struct {
 	PageSize uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
 	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+	Revision uint64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+	StartPath string `protobuf:"bytes,7,opt,name=start_path,json=startPath,proto3" json:"start_path,omitempty"`
+	// First path after the range; empty for no upper bound. It narrows `prefix`.
+	EndPath string `protobuf:"bytes,8,opt,name=end_path,json=endPath,proto3" json:"end_path,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -832,7 +998,7 @@ type ListValuesRequest struct {
 
 func (x *ListValuesRequest) Reset() {
 	*x = ListValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[11]
+	mi := &file_quorate_v1_value_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +1010,7 @@ func (x *ListValuesRequest) String() string {
 func (*ListValuesRequest) ProtoMessage() {}
 
 func (x *ListValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[11]
+	mi := &file_quorate_v1_value_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +1023,7 @@ func (x *ListValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListValuesRequest.ProtoReflect.Descriptor instead.
 func (*ListValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListValuesRequest) GetPrefix() string {
@@ -895,6 +1061,27 @@ func (x *ListValuesRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListValuesRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ListValuesRequest) GetStartPath() string {
+	if x != nil {
+		return x.StartPath
+	}
+	return ""
+}
+
+func (x *ListValuesRequest) GetEndPath() string {
+	if x != nil {
+		return x.EndPath
+	}
+	return ""
+}
+
 func (x *ListValuesRequest) GetRequireQuorum() bool {
 	if x != nil {
 		return x.RequireQuorum
@@ -917,7 +1104,7 @@ type ListValuesResponse struct {
 
 func (x *ListValuesResponse) Reset() {
 	*x = ListValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[12]
+	mi := &file_quorate_v1_value_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -929,7 +1116,7 @@ func (x *ListValuesResponse) String() string {
 func (*ListValuesResponse) ProtoMessage() {}
 
 func (x *ListValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[12]
+	mi := &file_quorate_v1_value_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -942,7 +1129,7 @@ func (x *ListValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListValuesResponse.ProtoReflect.Descriptor instead.
 func (*ListValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListValuesResponse) GetHeader() *ResponseHeader {
@@ -974,6 +1161,12 @@ type WatchValuesRequest struct {
 	// Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
 	// values.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field.
+	Exact bool `protobuf:"varint,3,opt,name=exact,proto3" json:"exact,omitempty"`
+	// True to get the previous value with each change.
+	WithPrevious bool `protobuf:"varint,4,opt,name=with_previous,json=withPrevious,proto3" json:"with_previous,omitempty"`
+	// Without `cursor`: starts with the changes after this revision, instead of a snapshot. 0 starts with a snapshot.
+	AfterRevision uint64 `protobuf:"varint,5,opt,name=after_revision,json=afterRevision,proto3" json:"after_revision,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
 	// `header.stale` says so in each message.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
@@ -983,7 +1176,7 @@ type WatchValuesRequest struct {
 
 func (x *WatchValuesRequest) Reset() {
 	*x = WatchValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[13]
+	mi := &file_quorate_v1_value_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1188,7 @@ func (x *WatchValuesRequest) String() string {
 func (*WatchValuesRequest) ProtoMessage() {}
 
 func (x *WatchValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[13]
+	mi := &file_quorate_v1_value_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1201,7 @@ func (x *WatchValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchValuesRequest.ProtoReflect.Descriptor instead.
 func (*WatchValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchValuesRequest) GetPrefix() string {
@@ -1023,6 +1216,27 @@ func (x *WatchValuesRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *WatchValuesRequest) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *WatchValuesRequest) GetWithPrevious() bool {
+	if x != nil {
+		return x.WithPrevious
+	}
+	return false
+}
+
+func (x *WatchValuesRequest) GetAfterRevision() uint64 {
+	if x != nil {
+		return x.AfterRevision
+	}
+	return 0
 }
 
 func (x *WatchValuesRequest) GetRequireQuorum() bool {
@@ -1048,14 +1262,16 @@ type WatchValuesResponse struct {
 	//	*WatchValuesResponse_Put
 	//	*WatchValuesResponse_Deleted
 	//	*WatchValuesResponse_Bookmark
-	Message       isWatchValuesResponse_Message `protobuf_oneof:"message"`
+	Message isWatchValuesResponse_Message `protobuf_oneof:"message"`
+	// With `with_previous`: the value that `put` or `deleted` replaced; unset if there was none.
+	Previous      *Value `protobuf:"bytes,7,opt,name=previous,proto3" json:"previous,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchValuesResponse) Reset() {
 	*x = WatchValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[14]
+	mi := &file_quorate_v1_value_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1283,7 @@ func (x *WatchValuesResponse) String() string {
 func (*WatchValuesResponse) ProtoMessage() {}
 
 func (x *WatchValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[14]
+	mi := &file_quorate_v1_value_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1296,7 @@ func (x *WatchValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchValuesResponse.ProtoReflect.Descriptor instead.
 func (*WatchValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchValuesResponse) GetHeader() *ResponseHeader {
@@ -1140,6 +1356,13 @@ func (x *WatchValuesResponse) GetBookmark() *Bookmark {
 	return nil
 }
 
+func (x *WatchValuesResponse) GetPrevious() *Value {
+	if x != nil {
+		return x.Previous
+	}
+	return nil
+}
+
 type isWatchValuesResponse_Message interface {
 	isWatchValuesResponse_Message()
 }
@@ -1180,14 +1403,16 @@ type ValueSnapshot struct {
 	// The values.
 	Values []*Value `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
 	// Whether more messages of the same snapshot follow.
-	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+	First         bool `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ValueSnapshot) Reset() {
 	*x = ValueSnapshot{}
-	mi := &file_quorate_v1_value_proto_msgTypes[15]
+	mi := &file_quorate_v1_value_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1424,7 @@ func (x *ValueSnapshot) String() string {
 func (*ValueSnapshot) ProtoMessage() {}
 
 func (x *ValueSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[15]
+	mi := &file_quorate_v1_value_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1437,7 @@ func (x *ValueSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueSnapshot.ProtoReflect.Descriptor instead.
 func (*ValueSnapshot) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ValueSnapshot) GetReason() SnapshotReason {
@@ -1236,6 +1461,13 @@ func (x *ValueSnapshot) GetMore() bool {
 	return false
 }
 
+func (x *ValueSnapshot) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
+}
+
 // A value was deleted.
 type ValueDeleted struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1249,7 +1481,7 @@ type ValueDeleted struct {
 
 func (x *ValueDeleted) Reset() {
 	*x = ValueDeleted{}
-	mi := &file_quorate_v1_value_proto_msgTypes[16]
+	mi := &file_quorate_v1_value_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1493,7 @@ func (x *ValueDeleted) String() string {
 func (*ValueDeleted) ProtoMessage() {}
 
 func (x *ValueDeleted) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[16]
+	mi := &file_quorate_v1_value_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1506,7 @@ func (x *ValueDeleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueDeleted.ProtoReflect.Descriptor instead.
 func (*ValueDeleted) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ValueDeleted) GetPath() string {
@@ -1291,38 +1523,818 @@ func (x *ValueDeleted) GetRevision() uint64 {
 	return 0
 }
 
+// Request message for DeleteValues.
+type DeleteValuesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Path prefix; empty matches all paths.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+	StartPath string `protobuf:"bytes,2,opt,name=start_path,json=startPath,proto3" json:"start_path,omitempty"`
+	// First path after the range; empty for no upper bound. It narrows `prefix`.
+	EndPath string `protobuf:"bytes,3,opt,name=end_path,json=endPath,proto3" json:"end_path,omitempty"`
+	// True to confirm the deletion of all values. Required if `prefix`, `start_path` and `end_path` are empty.
+	All bool `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`
+	// Conditions that must all hold: at most 128.
+	Conditions []*ValueCondition `protobuf:"bytes,5,rep,name=conditions,proto3" json:"conditions,omitempty"`
+	// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteValuesRequest) Reset() {
+	*x = DeleteValuesRequest{}
+	mi := &file_quorate_v1_value_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteValuesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteValuesRequest) ProtoMessage() {}
+
+func (x *DeleteValuesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteValuesRequest.ProtoReflect.Descriptor instead.
+func (*DeleteValuesRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *DeleteValuesRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *DeleteValuesRequest) GetStartPath() string {
+	if x != nil {
+		return x.StartPath
+	}
+	return ""
+}
+
+func (x *DeleteValuesRequest) GetEndPath() string {
+	if x != nil {
+		return x.EndPath
+	}
+	return ""
+}
+
+func (x *DeleteValuesRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *DeleteValuesRequest) GetConditions() []*ValueCondition {
+	if x != nil {
+		return x.Conditions
+	}
+	return nil
+}
+
+func (x *DeleteValuesRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *DeleteValuesRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
+// Response message for DeleteValues.
+type DeleteValuesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Revision of this change. If no value was deleted, the latest revision.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Number of values that were deleted.
+	Deleted       uint32 `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteValuesResponse) Reset() {
+	*x = DeleteValuesResponse{}
+	mi := &file_quorate_v1_value_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteValuesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteValuesResponse) ProtoMessage() {}
+
+func (x *DeleteValuesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteValuesResponse.ProtoReflect.Descriptor instead.
+func (*DeleteValuesResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *DeleteValuesResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *DeleteValuesResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *DeleteValuesResponse) GetDeleted() uint32 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+// Request message for CountValues.
+type CountValuesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Path prefix; empty matches all paths.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+	StartPath string `protobuf:"bytes,2,opt,name=start_path,json=startPath,proto3" json:"start_path,omitempty"`
+	// First path after the range; empty for no upper bound. It narrows `prefix`.
+	EndPath string `protobuf:"bytes,3,opt,name=end_path,json=endPath,proto3" json:"end_path,omitempty"`
+	// How current the response must be.
+	Consistency Consistency `protobuf:"varint,4,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
+	// Revision at which to count; 0 for the current one.
+	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountValuesRequest) Reset() {
+	*x = CountValuesRequest{}
+	mi := &file_quorate_v1_value_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountValuesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountValuesRequest) ProtoMessage() {}
+
+func (x *CountValuesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountValuesRequest.ProtoReflect.Descriptor instead.
+func (*CountValuesRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CountValuesRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *CountValuesRequest) GetStartPath() string {
+	if x != nil {
+		return x.StartPath
+	}
+	return ""
+}
+
+func (x *CountValuesRequest) GetEndPath() string {
+	if x != nil {
+		return x.EndPath
+	}
+	return ""
+}
+
+func (x *CountValuesRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *CountValuesRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *CountValuesRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
+}
+
+// Response message for CountValues.
+type CountValuesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Number of values.
+	Count         uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountValuesResponse) Reset() {
+	*x = CountValuesResponse{}
+	mi := &file_quorate_v1_value_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountValuesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountValuesResponse) ProtoMessage() {}
+
+func (x *CountValuesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountValuesResponse.ProtoReflect.Descriptor instead.
+func (*CountValuesResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CountValuesResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *CountValuesResponse) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+// Request message for GrantLease.
+type GrantLeaseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Time to live: 1 s to 365 days.
+	Ttl *durationpb.Duration `protobuf:"bytes,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantLeaseRequest) Reset() {
+	*x = GrantLeaseRequest{}
+	mi := &file_quorate_v1_value_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantLeaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantLeaseRequest) ProtoMessage() {}
+
+func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantLeaseRequest.ProtoReflect.Descriptor instead.
+func (*GrantLeaseRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *GrantLeaseRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *GrantLeaseRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *GrantLeaseRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
+// Response message for GrantLease.
+type GrantLeaseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The lease.
+	Lease         *ValueLease `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantLeaseResponse) Reset() {
+	*x = GrantLeaseResponse{}
+	mi := &file_quorate_v1_value_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantLeaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantLeaseResponse) ProtoMessage() {}
+
+func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantLeaseResponse.ProtoReflect.Descriptor instead.
+func (*GrantLeaseResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *GrantLeaseResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GrantLeaseResponse) GetLease() *ValueLease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+// Request message for RenewLease.
+type RenewLeaseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the lease.
+	LeaseId       uint64 `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewLeaseRequest) Reset() {
+	*x = RenewLeaseRequest{}
+	mi := &file_quorate_v1_value_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewLeaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewLeaseRequest) ProtoMessage() {}
+
+func (x *RenewLeaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewLeaseRequest.ProtoReflect.Descriptor instead.
+func (*RenewLeaseRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *RenewLeaseRequest) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+// Response message for RenewLease.
+type RenewLeaseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The lease.
+	Lease         *ValueLease `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewLeaseResponse) Reset() {
+	*x = RenewLeaseResponse{}
+	mi := &file_quorate_v1_value_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewLeaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewLeaseResponse) ProtoMessage() {}
+
+func (x *RenewLeaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewLeaseResponse.ProtoReflect.Descriptor instead.
+func (*RenewLeaseResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *RenewLeaseResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RenewLeaseResponse) GetLease() *ValueLease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+// Request message for GetLease.
+type GetLeaseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the lease.
+	LeaseId uint64 `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLeaseRequest) Reset() {
+	*x = GetLeaseRequest{}
+	mi := &file_quorate_v1_value_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLeaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLeaseRequest) ProtoMessage() {}
+
+func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLeaseRequest.ProtoReflect.Descriptor instead.
+func (*GetLeaseRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *GetLeaseRequest) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *GetLeaseRequest) GetRequireQuorum() bool {
+	if x != nil {
+		return x.RequireQuorum
+	}
+	return false
+}
+
+// Response message for GetLease.
+type GetLeaseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The lease.
+	Lease         *ValueLease `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLeaseResponse) Reset() {
+	*x = GetLeaseResponse{}
+	mi := &file_quorate_v1_value_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLeaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLeaseResponse) ProtoMessage() {}
+
+func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLeaseResponse.ProtoReflect.Descriptor instead.
+func (*GetLeaseResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *GetLeaseResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetLeaseResponse) GetLease() *ValueLease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+// Request message for RevokeLease.
+type RevokeLeaseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the lease.
+	LeaseId uint64 `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeLeaseRequest) Reset() {
+	*x = RevokeLeaseRequest{}
+	mi := &file_quorate_v1_value_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeLeaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeLeaseRequest) ProtoMessage() {}
+
+func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeLeaseRequest.ProtoReflect.Descriptor instead.
+func (*RevokeLeaseRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *RevokeLeaseRequest) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *RevokeLeaseRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *RevokeLeaseRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
+// Response message for RevokeLease.
+type RevokeLeaseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Revision of this change. If no value was deleted, the latest revision.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Number of values that were deleted.
+	Deleted       uint32 `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeLeaseResponse) Reset() {
+	*x = RevokeLeaseResponse{}
+	mi := &file_quorate_v1_value_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeLeaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeLeaseResponse) ProtoMessage() {}
+
+func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeLeaseResponse.ProtoReflect.Descriptor instead.
+func (*RevokeLeaseResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *RevokeLeaseResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RevokeLeaseResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *RevokeLeaseResponse) GetDeleted() uint32 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
 var File_quorate_v1_value_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_value_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/value.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xca\x01\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xe5\x01\n" +
 	"\x05Value\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12)\n" +
 	"\x10created_revision\x18\x03 \x01(\x04R\x0fcreatedRevision\x12+\n" +
 	"\x11modified_revision\x18\x04 \x01(\x04R\x10modifiedRevision\x12?\n" +
-	"\rmodified_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\fmodifiedTime\"\xd0\x01\n" +
+	"\rmodified_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\fmodifiedTime\x12\x19\n" +
+	"\blease_id\x18\x06 \x01(\x04R\aleaseId\"\x82\x01\n" +
+	"\n" +
+	"ValueLease\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x127\n" +
+	"\tremaining\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tremaining\"\x83\x02\n" +
 	"\x0eValueCondition\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12-\n" +
 	"\x11modified_revision\x18\x02 \x01(\x04H\x00R\x10modifiedRevision\x12:\n" +
 	"\n" +
 	"older_than\x18\x03 \x01(\v2\x19.google.protobuf.DurationH\x00R\tolderThan\x122\n" +
 	"\n" +
-	"held_under\x18\x04 \x01(\v2\x11.quorate.v1.TokenH\x00R\theldUnderB\v\n" +
-	"\tcondition\"U\n" +
+	"held_under\x18\x04 \x01(\v2\x11.quorate.v1.TokenH\x00R\theldUnder\x121\n" +
+	"\x06period\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06periodB\v\n" +
+	"\tcondition\"p\n" +
 	"\tValueEdit\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x03put\x18\x02 \x01(\fH\x00R\x03put\x12\x18\n" +
-	"\x06delete\x18\x03 \x01(\bH\x00R\x06deleteB\x06\n" +
-	"\x04edit\"\x87\x01\n" +
+	"\x06delete\x18\x03 \x01(\bH\x00R\x06delete\x12\x19\n" +
+	"\blease_id\x18\x04 \x01(\x04R\aleaseIdB\x06\n" +
+	"\x04edit\"\xa3\x01\n" +
 	"\x0fGetValueRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
-	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"o\n" +
 	"\x10GetValueResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
-	"\x05value\x18\x02 \x01(\v2\x11.quorate.v1.ValueR\x05value\"\x96\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x11.quorate.v1.ValueR\x05value\"\x9a\x02\n" +
 	"\x0fPutValueRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12:\n" +
@@ -1330,31 +2342,40 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"conditions\x18\x03 \x03(\v2\x1a.quorate.v1.ValueConditionR\n" +
 	"conditions\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"s\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12\x19\n" +
+	"\blease_id\x18\x05 \x01(\x04R\aleaseId\x12+\n" +
+	"\x03ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"\x8e\x01\n" +
 	"\x10PutValueResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n" +
-	"\x11modified_revision\x18\x02 \x01(\x04R\x10modifiedRevision\"\x83\x01\n" +
+	"\x11modified_revision\x18\x02 \x01(\x04R\x10modifiedRevision\x12\x19\n" +
+	"\blease_id\x18\x03 \x01(\x04R\aleaseId\"\xbf\x01\n" +
 	"\x12DeleteValueRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12:\n" +
 	"\n" +
 	"conditions\x18\x02 \x03(\v2\x1a.quorate.v1.ValueConditionR\n" +
 	"conditions\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"c\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"c\n" +
 	"\x13DeleteValueResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x18\n" +
-	"\adeleted\x18\x02 \x01(\bR\adeleted\"\x9d\x01\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\"\xd9\x01\n" +
 	"\x13ChangeValuesRequest\x12:\n" +
 	"\n" +
 	"conditions\x18\x01 \x03(\v2\x1a.quorate.v1.ValueConditionR\n" +
 	"conditions\x12+\n" +
 	"\x05edits\x18\x02 \x03(\v2\x15.quorate.v1.ValueEditR\x05edits\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"\x80\x01\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"\x80\x01\n" +
 	"\x14ChangeValuesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
-	"\achanged\x18\x03 \x01(\rR\achanged\"\xe8\x01\n" +
+	"\achanged\x18\x03 \x01(\rR\achanged\"\xbe\x02\n" +
 	"\x11ListValuesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x129\n" +
 	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12\x1d\n" +
@@ -1362,36 +2383,111 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"paths_only\x18\x03 \x01(\bR\tpathsOnly\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\x12%\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x12\x1a\n" +
+	"\brevision\x18\x06 \x01(\x04R\brevision\x12\x1d\n" +
+	"\n" +
+	"start_path\x18\a \x01(\tR\tstartPath\x12\x19\n" +
+	"\bend_path\x18\b \x01(\tR\aendPath\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\x9b\x01\n" +
 	"\x12ListValuesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n" +
 	"\x06values\x18\x02 \x03(\v2\x11.quorate.v1.ValueR\x06values\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"k\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xcd\x01\n" +
 	"\x12WatchValuesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12%\n" +
-	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xb6\x02\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05exact\x18\x03 \x01(\bR\x05exact\x12#\n" +
+	"\rwith_previous\x18\x04 \x01(\bR\fwithPrevious\x12%\n" +
+	"\x0eafter_revision\x18\x05 \x01(\x04R\rafterRevision\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xe5\x02\n" +
 	"\x13WatchValuesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x127\n" +
 	"\bsnapshot\x18\x03 \x01(\v2\x19.quorate.v1.ValueSnapshotH\x00R\bsnapshot\x12%\n" +
 	"\x03put\x18\x04 \x01(\v2\x11.quorate.v1.ValueH\x00R\x03put\x124\n" +
 	"\adeleted\x18\x05 \x01(\v2\x18.quorate.v1.ValueDeletedH\x00R\adeleted\x122\n" +
-	"\bbookmark\x18\x06 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmarkB\t\n" +
-	"\amessage\"\x82\x01\n" +
+	"\bbookmark\x18\x06 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmark\x12-\n" +
+	"\bprevious\x18\a \x01(\v2\x11.quorate.v1.ValueR\bpreviousB\t\n" +
+	"\amessage\"\x98\x01\n" +
 	"\rValueSnapshot\x122\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1a.quorate.v1.SnapshotReasonR\x06reason\x12)\n" +
 	"\x06values\x18\x02 \x03(\v2\x11.quorate.v1.ValueR\x06values\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\">\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
+	"\x05first\x18\x04 \x01(\bR\x05first\">\n" +
 	"\fValueDeleted\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision2\x82\x04\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\"\x90\x02\n" +
+	"\x13DeleteValuesRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1d\n" +
+	"\n" +
+	"start_path\x18\x02 \x01(\tR\tstartPath\x12\x19\n" +
+	"\bend_path\x18\x03 \x01(\tR\aendPath\x12\x10\n" +
+	"\x03all\x18\x04 \x01(\bR\x03all\x12:\n" +
+	"\n" +
+	"conditions\x18\x05 \x03(\v2\x1a.quorate.v1.ValueConditionR\n" +
+	"conditions\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x06 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"\x80\x01\n" +
+	"\x14DeleteValuesResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
+	"\adeleted\x18\x03 \x01(\rR\adeleted\"\xe4\x01\n" +
+	"\x12CountValuesRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1d\n" +
+	"\n" +
+	"start_path\x18\x02 \x01(\tR\tstartPath\x12\x19\n" +
+	"\bend_path\x18\x03 \x01(\tR\aendPath\x129\n" +
+	"\vconsistency\x18\x04 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\x04R\brevision\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"_\n" +
+	"\x13CountValuesResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x9b\x01\n" +
+	"\x11GrantLeaseRequest\x12+\n" +
+	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"v\n" +
+	"\x12GrantLeaseResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n" +
+	"\x05lease\x18\x02 \x01(\v2\x16.quorate.v1.ValueLeaseR\x05lease\".\n" +
+	"\x11RenewLeaseRequest\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\"v\n" +
+	"\x12RenewLeaseResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n" +
+	"\x05lease\x18\x02 \x01(\v2\x16.quorate.v1.ValueLeaseR\x05lease\"S\n" +
+	"\x0fGetLeaseRequest\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12%\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"t\n" +
+	"\x10GetLeaseResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n" +
+	"\x05lease\x18\x02 \x01(\v2\x16.quorate.v1.ValueLeaseR\x05lease\"\x8a\x01\n" +
+	"\x12RevokeLeaseRequest\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"\x7f\n" +
+	"\x13RevokeLeaseResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
+	"\adeleted\x18\x03 \x01(\rR\adeleted2\xfa\a\n" +
 	"\fValueService\x12K\n" +
 	"\bGetValue\x12\x1b.quorate.v1.GetValueRequest\x1a\x1c.quorate.v1.GetValueResponse\"\x04\xe8\xe0\x18\x03\x12K\n" +
 	"\bPutValue\x12\x1b.quorate.v1.PutValueRequest\x1a\x1c.quorate.v1.PutValueResponse\"\x04\xe8\xe0\x18\x04\x12T\n" +
 	"\vDeleteValue\x12\x1e.quorate.v1.DeleteValueRequest\x1a\x1f.quorate.v1.DeleteValueResponse\"\x04\xe8\xe0\x18\x04\x12W\n" +
-	"\fChangeValues\x12\x1f.quorate.v1.ChangeValuesRequest\x1a .quorate.v1.ChangeValuesResponse\"\x04\xe8\xe0\x18\x04\x12Q\n" +
+	"\fChangeValues\x12\x1f.quorate.v1.ChangeValuesRequest\x1a .quorate.v1.ChangeValuesResponse\"\x04\xe8\xe0\x18\x04\x12W\n" +
+	"\fDeleteValues\x12\x1f.quorate.v1.DeleteValuesRequest\x1a .quorate.v1.DeleteValuesResponse\"\x04\xe8\xe0\x18\x04\x12T\n" +
+	"\vCountValues\x12\x1e.quorate.v1.CountValuesRequest\x1a\x1f.quorate.v1.CountValuesResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +
+	"\n" +
+	"GrantLease\x12\x1d.quorate.v1.GrantLeaseRequest\x1a\x1e.quorate.v1.GrantLeaseResponse\"\x04\xe8\xe0\x18\x04\x12Q\n" +
+	"\n" +
+	"RenewLease\x12\x1d.quorate.v1.RenewLeaseRequest\x1a\x1e.quorate.v1.RenewLeaseResponse\"\x04\xe8\xe0\x18\x04\x12K\n" +
+	"\bGetLease\x12\x1b.quorate.v1.GetLeaseRequest\x1a\x1c.quorate.v1.GetLeaseResponse\"\x04\xe8\xe0\x18\x03\x12T\n" +
+	"\vRevokeLease\x12\x1e.quorate.v1.RevokeLeaseRequest\x1a\x1f.quorate.v1.RevokeLeaseResponse\"\x04\xe8\xe0\x18\x04\x12Q\n" +
 	"\n" +
 	"ListValues\x12\x1d.quorate.v1.ListValuesRequest\x1a\x1e.quorate.v1.ListValuesResponse\"\x04\xe8\xe0\x18\x03\x12V\n" +
 	"\vWatchValues\x12\x1e.quorate.v1.WatchValuesRequest\x1a\x1f.quorate.v1.WatchValuesResponse\"\x04\xe8\xe0\x18\x030\x01B}\n" +
@@ -1412,74 +2508,122 @@ func file_quorate_v1_value_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_value_proto_rawDescData
 }
 
-var file_quorate_v1_value_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_quorate_v1_value_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_quorate_v1_value_proto_goTypes = []any{
 	(*Value)(nil),                 // 0: quorate.v1.Value
-	(*ValueCondition)(nil),        // 1: quorate.v1.ValueCondition
-	(*ValueEdit)(nil),             // 2: quorate.v1.ValueEdit
-	(*GetValueRequest)(nil),       // 3: quorate.v1.GetValueRequest
-	(*GetValueResponse)(nil),      // 4: quorate.v1.GetValueResponse
-	(*PutValueRequest)(nil),       // 5: quorate.v1.PutValueRequest
-	(*PutValueResponse)(nil),      // 6: quorate.v1.PutValueResponse
-	(*DeleteValueRequest)(nil),    // 7: quorate.v1.DeleteValueRequest
-	(*DeleteValueResponse)(nil),   // 8: quorate.v1.DeleteValueResponse
-	(*ChangeValuesRequest)(nil),   // 9: quorate.v1.ChangeValuesRequest
-	(*ChangeValuesResponse)(nil),  // 10: quorate.v1.ChangeValuesResponse
-	(*ListValuesRequest)(nil),     // 11: quorate.v1.ListValuesRequest
-	(*ListValuesResponse)(nil),    // 12: quorate.v1.ListValuesResponse
-	(*WatchValuesRequest)(nil),    // 13: quorate.v1.WatchValuesRequest
-	(*WatchValuesResponse)(nil),   // 14: quorate.v1.WatchValuesResponse
-	(*ValueSnapshot)(nil),         // 15: quorate.v1.ValueSnapshot
-	(*ValueDeleted)(nil),          // 16: quorate.v1.ValueDeleted
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
-	(*Token)(nil),                 // 19: quorate.v1.Token
-	(Consistency)(0),              // 20: quorate.v1.Consistency
-	(*ResponseHeader)(nil),        // 21: quorate.v1.ResponseHeader
-	(*Bookmark)(nil),              // 22: quorate.v1.Bookmark
-	(SnapshotReason)(0),           // 23: quorate.v1.SnapshotReason
+	(*ValueLease)(nil),            // 1: quorate.v1.ValueLease
+	(*ValueCondition)(nil),        // 2: quorate.v1.ValueCondition
+	(*ValueEdit)(nil),             // 3: quorate.v1.ValueEdit
+	(*GetValueRequest)(nil),       // 4: quorate.v1.GetValueRequest
+	(*GetValueResponse)(nil),      // 5: quorate.v1.GetValueResponse
+	(*PutValueRequest)(nil),       // 6: quorate.v1.PutValueRequest
+	(*PutValueResponse)(nil),      // 7: quorate.v1.PutValueResponse
+	(*DeleteValueRequest)(nil),    // 8: quorate.v1.DeleteValueRequest
+	(*DeleteValueResponse)(nil),   // 9: quorate.v1.DeleteValueResponse
+	(*ChangeValuesRequest)(nil),   // 10: quorate.v1.ChangeValuesRequest
+	(*ChangeValuesResponse)(nil),  // 11: quorate.v1.ChangeValuesResponse
+	(*ListValuesRequest)(nil),     // 12: quorate.v1.ListValuesRequest
+	(*ListValuesResponse)(nil),    // 13: quorate.v1.ListValuesResponse
+	(*WatchValuesRequest)(nil),    // 14: quorate.v1.WatchValuesRequest
+	(*WatchValuesResponse)(nil),   // 15: quorate.v1.WatchValuesResponse
+	(*ValueSnapshot)(nil),         // 16: quorate.v1.ValueSnapshot
+	(*ValueDeleted)(nil),          // 17: quorate.v1.ValueDeleted
+	(*DeleteValuesRequest)(nil),   // 18: quorate.v1.DeleteValuesRequest
+	(*DeleteValuesResponse)(nil),  // 19: quorate.v1.DeleteValuesResponse
+	(*CountValuesRequest)(nil),    // 20: quorate.v1.CountValuesRequest
+	(*CountValuesResponse)(nil),   // 21: quorate.v1.CountValuesResponse
+	(*GrantLeaseRequest)(nil),     // 22: quorate.v1.GrantLeaseRequest
+	(*GrantLeaseResponse)(nil),    // 23: quorate.v1.GrantLeaseResponse
+	(*RenewLeaseRequest)(nil),     // 24: quorate.v1.RenewLeaseRequest
+	(*RenewLeaseResponse)(nil),    // 25: quorate.v1.RenewLeaseResponse
+	(*GetLeaseRequest)(nil),       // 26: quorate.v1.GetLeaseRequest
+	(*GetLeaseResponse)(nil),      // 27: quorate.v1.GetLeaseResponse
+	(*RevokeLeaseRequest)(nil),    // 28: quorate.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),   // 29: quorate.v1.RevokeLeaseResponse
+	(*timestamppb.Timestamp)(nil), // 30: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
+	(*Token)(nil),                 // 32: quorate.v1.Token
+	(Consistency)(0),              // 33: quorate.v1.Consistency
+	(*ResponseHeader)(nil),        // 34: quorate.v1.ResponseHeader
+	(*Bookmark)(nil),              // 35: quorate.v1.Bookmark
+	(SnapshotReason)(0),           // 36: quorate.v1.SnapshotReason
 }
 var file_quorate_v1_value_proto_depIdxs = []int32{
-	17, // 0: quorate.v1.Value.modified_time:type_name -> google.protobuf.Timestamp
-	18, // 1: quorate.v1.ValueCondition.older_than:type_name -> google.protobuf.Duration
-	19, // 2: quorate.v1.ValueCondition.held_under:type_name -> quorate.v1.Token
-	20, // 3: quorate.v1.GetValueRequest.consistency:type_name -> quorate.v1.Consistency
-	21, // 4: quorate.v1.GetValueResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 5: quorate.v1.GetValueResponse.value:type_name -> quorate.v1.Value
-	1,  // 6: quorate.v1.PutValueRequest.conditions:type_name -> quorate.v1.ValueCondition
-	21, // 7: quorate.v1.PutValueResponse.header:type_name -> quorate.v1.ResponseHeader
-	1,  // 8: quorate.v1.DeleteValueRequest.conditions:type_name -> quorate.v1.ValueCondition
-	21, // 9: quorate.v1.DeleteValueResponse.header:type_name -> quorate.v1.ResponseHeader
-	1,  // 10: quorate.v1.ChangeValuesRequest.conditions:type_name -> quorate.v1.ValueCondition
-	2,  // 11: quorate.v1.ChangeValuesRequest.edits:type_name -> quorate.v1.ValueEdit
-	21, // 12: quorate.v1.ChangeValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	20, // 13: quorate.v1.ListValuesRequest.consistency:type_name -> quorate.v1.Consistency
-	21, // 14: quorate.v1.ListValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 15: quorate.v1.ListValuesResponse.values:type_name -> quorate.v1.Value
-	21, // 16: quorate.v1.WatchValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	15, // 17: quorate.v1.WatchValuesResponse.snapshot:type_name -> quorate.v1.ValueSnapshot
-	0,  // 18: quorate.v1.WatchValuesResponse.put:type_name -> quorate.v1.Value
-	16, // 19: quorate.v1.WatchValuesResponse.deleted:type_name -> quorate.v1.ValueDeleted
-	22, // 20: quorate.v1.WatchValuesResponse.bookmark:type_name -> quorate.v1.Bookmark
-	23, // 21: quorate.v1.ValueSnapshot.reason:type_name -> quorate.v1.SnapshotReason
-	0,  // 22: quorate.v1.ValueSnapshot.values:type_name -> quorate.v1.Value
-	3,  // 23: quorate.v1.ValueService.GetValue:input_type -> quorate.v1.GetValueRequest
-	5,  // 24: quorate.v1.ValueService.PutValue:input_type -> quorate.v1.PutValueRequest
-	7,  // 25: quorate.v1.ValueService.DeleteValue:input_type -> quorate.v1.DeleteValueRequest
-	9,  // 26: quorate.v1.ValueService.ChangeValues:input_type -> quorate.v1.ChangeValuesRequest
-	11, // 27: quorate.v1.ValueService.ListValues:input_type -> quorate.v1.ListValuesRequest
-	13, // 28: quorate.v1.ValueService.WatchValues:input_type -> quorate.v1.WatchValuesRequest
-	4,  // 29: quorate.v1.ValueService.GetValue:output_type -> quorate.v1.GetValueResponse
-	6,  // 30: quorate.v1.ValueService.PutValue:output_type -> quorate.v1.PutValueResponse
-	8,  // 31: quorate.v1.ValueService.DeleteValue:output_type -> quorate.v1.DeleteValueResponse
-	10, // 32: quorate.v1.ValueService.ChangeValues:output_type -> quorate.v1.ChangeValuesResponse
-	12, // 33: quorate.v1.ValueService.ListValues:output_type -> quorate.v1.ListValuesResponse
-	14, // 34: quorate.v1.ValueService.WatchValues:output_type -> quorate.v1.WatchValuesResponse
-	29, // [29:35] is the sub-list for method output_type
-	23, // [23:29] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	30, // 0: quorate.v1.Value.modified_time:type_name -> google.protobuf.Timestamp
+	31, // 1: quorate.v1.ValueLease.ttl:type_name -> google.protobuf.Duration
+	31, // 2: quorate.v1.ValueLease.remaining:type_name -> google.protobuf.Duration
+	31, // 3: quorate.v1.ValueCondition.older_than:type_name -> google.protobuf.Duration
+	32, // 4: quorate.v1.ValueCondition.held_under:type_name -> quorate.v1.Token
+	31, // 5: quorate.v1.ValueCondition.period:type_name -> google.protobuf.Duration
+	33, // 6: quorate.v1.GetValueRequest.consistency:type_name -> quorate.v1.Consistency
+	34, // 7: quorate.v1.GetValueResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 8: quorate.v1.GetValueResponse.value:type_name -> quorate.v1.Value
+	2,  // 9: quorate.v1.PutValueRequest.conditions:type_name -> quorate.v1.ValueCondition
+	31, // 10: quorate.v1.PutValueRequest.ttl:type_name -> google.protobuf.Duration
+	31, // 11: quorate.v1.PutValueRequest.request_age:type_name -> google.protobuf.Duration
+	34, // 12: quorate.v1.PutValueResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 13: quorate.v1.DeleteValueRequest.conditions:type_name -> quorate.v1.ValueCondition
+	31, // 14: quorate.v1.DeleteValueRequest.request_age:type_name -> google.protobuf.Duration
+	34, // 15: quorate.v1.DeleteValueResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 16: quorate.v1.ChangeValuesRequest.conditions:type_name -> quorate.v1.ValueCondition
+	3,  // 17: quorate.v1.ChangeValuesRequest.edits:type_name -> quorate.v1.ValueEdit
+	31, // 18: quorate.v1.ChangeValuesRequest.request_age:type_name -> google.protobuf.Duration
+	34, // 19: quorate.v1.ChangeValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	33, // 20: quorate.v1.ListValuesRequest.consistency:type_name -> quorate.v1.Consistency
+	34, // 21: quorate.v1.ListValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 22: quorate.v1.ListValuesResponse.values:type_name -> quorate.v1.Value
+	34, // 23: quorate.v1.WatchValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	16, // 24: quorate.v1.WatchValuesResponse.snapshot:type_name -> quorate.v1.ValueSnapshot
+	0,  // 25: quorate.v1.WatchValuesResponse.put:type_name -> quorate.v1.Value
+	17, // 26: quorate.v1.WatchValuesResponse.deleted:type_name -> quorate.v1.ValueDeleted
+	35, // 27: quorate.v1.WatchValuesResponse.bookmark:type_name -> quorate.v1.Bookmark
+	0,  // 28: quorate.v1.WatchValuesResponse.previous:type_name -> quorate.v1.Value
+	36, // 29: quorate.v1.ValueSnapshot.reason:type_name -> quorate.v1.SnapshotReason
+	0,  // 30: quorate.v1.ValueSnapshot.values:type_name -> quorate.v1.Value
+	2,  // 31: quorate.v1.DeleteValuesRequest.conditions:type_name -> quorate.v1.ValueCondition
+	31, // 32: quorate.v1.DeleteValuesRequest.request_age:type_name -> google.protobuf.Duration
+	34, // 33: quorate.v1.DeleteValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	33, // 34: quorate.v1.CountValuesRequest.consistency:type_name -> quorate.v1.Consistency
+	34, // 35: quorate.v1.CountValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	31, // 36: quorate.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	31, // 37: quorate.v1.GrantLeaseRequest.request_age:type_name -> google.protobuf.Duration
+	34, // 38: quorate.v1.GrantLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	1,  // 39: quorate.v1.GrantLeaseResponse.lease:type_name -> quorate.v1.ValueLease
+	34, // 40: quorate.v1.RenewLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	1,  // 41: quorate.v1.RenewLeaseResponse.lease:type_name -> quorate.v1.ValueLease
+	34, // 42: quorate.v1.GetLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	1,  // 43: quorate.v1.GetLeaseResponse.lease:type_name -> quorate.v1.ValueLease
+	31, // 44: quorate.v1.RevokeLeaseRequest.request_age:type_name -> google.protobuf.Duration
+	34, // 45: quorate.v1.RevokeLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 46: quorate.v1.ValueService.GetValue:input_type -> quorate.v1.GetValueRequest
+	6,  // 47: quorate.v1.ValueService.PutValue:input_type -> quorate.v1.PutValueRequest
+	8,  // 48: quorate.v1.ValueService.DeleteValue:input_type -> quorate.v1.DeleteValueRequest
+	10, // 49: quorate.v1.ValueService.ChangeValues:input_type -> quorate.v1.ChangeValuesRequest
+	18, // 50: quorate.v1.ValueService.DeleteValues:input_type -> quorate.v1.DeleteValuesRequest
+	20, // 51: quorate.v1.ValueService.CountValues:input_type -> quorate.v1.CountValuesRequest
+	22, // 52: quorate.v1.ValueService.GrantLease:input_type -> quorate.v1.GrantLeaseRequest
+	24, // 53: quorate.v1.ValueService.RenewLease:input_type -> quorate.v1.RenewLeaseRequest
+	26, // 54: quorate.v1.ValueService.GetLease:input_type -> quorate.v1.GetLeaseRequest
+	28, // 55: quorate.v1.ValueService.RevokeLease:input_type -> quorate.v1.RevokeLeaseRequest
+	12, // 56: quorate.v1.ValueService.ListValues:input_type -> quorate.v1.ListValuesRequest
+	14, // 57: quorate.v1.ValueService.WatchValues:input_type -> quorate.v1.WatchValuesRequest
+	5,  // 58: quorate.v1.ValueService.GetValue:output_type -> quorate.v1.GetValueResponse
+	7,  // 59: quorate.v1.ValueService.PutValue:output_type -> quorate.v1.PutValueResponse
+	9,  // 60: quorate.v1.ValueService.DeleteValue:output_type -> quorate.v1.DeleteValueResponse
+	11, // 61: quorate.v1.ValueService.ChangeValues:output_type -> quorate.v1.ChangeValuesResponse
+	19, // 62: quorate.v1.ValueService.DeleteValues:output_type -> quorate.v1.DeleteValuesResponse
+	21, // 63: quorate.v1.ValueService.CountValues:output_type -> quorate.v1.CountValuesResponse
+	23, // 64: quorate.v1.ValueService.GrantLease:output_type -> quorate.v1.GrantLeaseResponse
+	25, // 65: quorate.v1.ValueService.RenewLease:output_type -> quorate.v1.RenewLeaseResponse
+	27, // 66: quorate.v1.ValueService.GetLease:output_type -> quorate.v1.GetLeaseResponse
+	29, // 67: quorate.v1.ValueService.RevokeLease:output_type -> quorate.v1.RevokeLeaseResponse
+	13, // 68: quorate.v1.ValueService.ListValues:output_type -> quorate.v1.ListValuesResponse
+	15, // 69: quorate.v1.ValueService.WatchValues:output_type -> quorate.v1.WatchValuesResponse
+	58, // [58:70] is the sub-list for method output_type
+	46, // [46:58] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_value_proto_init() }
@@ -1491,16 +2635,16 @@ func file_quorate_v1_value_proto_init() {
 	file_quorate_v1_membership_proto_init()
 	file_quorate_v1_name_proto_init()
 	file_quorate_v1_rights_proto_init()
-	file_quorate_v1_value_proto_msgTypes[1].OneofWrappers = []any{
+	file_quorate_v1_value_proto_msgTypes[2].OneofWrappers = []any{
 		(*ValueCondition_ModifiedRevision)(nil),
 		(*ValueCondition_OlderThan)(nil),
 		(*ValueCondition_HeldUnder)(nil),
 	}
-	file_quorate_v1_value_proto_msgTypes[2].OneofWrappers = []any{
+	file_quorate_v1_value_proto_msgTypes[3].OneofWrappers = []any{
 		(*ValueEdit_Put)(nil),
 		(*ValueEdit_Delete)(nil),
 	}
-	file_quorate_v1_value_proto_msgTypes[14].OneofWrappers = []any{
+	file_quorate_v1_value_proto_msgTypes[15].OneofWrappers = []any{
 		(*WatchValuesResponse_Snapshot)(nil),
 		(*WatchValuesResponse_Put)(nil),
 		(*WatchValuesResponse_Deleted)(nil),
@@ -1512,7 +2656,7 @@ func file_quorate_v1_value_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_value_proto_rawDesc), len(file_quorate_v1_value_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

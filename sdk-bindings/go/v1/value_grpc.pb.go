@@ -25,6 +25,12 @@ const (
 	ValueService_PutValue_FullMethodName     = "/quorate.v1.ValueService/PutValue"
 	ValueService_DeleteValue_FullMethodName  = "/quorate.v1.ValueService/DeleteValue"
 	ValueService_ChangeValues_FullMethodName = "/quorate.v1.ValueService/ChangeValues"
+	ValueService_DeleteValues_FullMethodName = "/quorate.v1.ValueService/DeleteValues"
+	ValueService_CountValues_FullMethodName  = "/quorate.v1.ValueService/CountValues"
+	ValueService_GrantLease_FullMethodName   = "/quorate.v1.ValueService/GrantLease"
+	ValueService_RenewLease_FullMethodName   = "/quorate.v1.ValueService/RenewLease"
+	ValueService_GetLease_FullMethodName     = "/quorate.v1.ValueService/GetLease"
+	ValueService_RevokeLease_FullMethodName  = "/quorate.v1.ValueService/RevokeLease"
 	ValueService_ListValues_FullMethodName   = "/quorate.v1.ValueService/ListValues"
 	ValueService_WatchValues_FullMethodName  = "/quorate.v1.ValueService/WatchValues"
 )
@@ -33,12 +39,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-// power failure of all machines. Names, in contrast, belong to sessions and end with them.
+// Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+// change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 //
 // Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-// stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-// of this service, `ResponseHeader.revision` is the revision of the values.
+// stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+// responses of this service, `ResponseHeader.revision` is the revision of the values.
+//
+// The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 //
 // Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
 // up to 3 s; then they fail with QUORUM_LOST.
@@ -46,13 +55,14 @@ type ValueServiceClient interface {
 	// Returns one value. Safe to retry.
 	//
 	// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-	// nodes that do not vote).
+	// nodes that do not vote), REVISION_COMPACTED.
 	GetValue(ctx context.Context, in *GetValueRequest, opts ...grpc.CallOption) (*GetValueResponse, error)
 	// Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-	// `request_id`, also at another agent: the value is set once.
+	// `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+	// account has its own request ids.
 	//
 	// Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-	// OUTCOME_UNKNOWN.
+	// OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
 	PutValue(ctx context.Context, in *PutValueRequest, opts ...grpc.CallOption) (*PutValueResponse, error)
 	// Deletes a value. Succeeds if there is no such value. Blocks and can be retried like PutValue.
 	//
@@ -63,8 +73,36 @@ type ValueServiceClient interface {
 	//
 	// Errors: those of PutValue.
 	ChangeValues(ctx context.Context, in *ChangeValuesRequest, opts ...grpc.CallOption) (*ChangeValuesResponse, error)
-	// Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-	// request. Safe to retry.
+	// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+	// every path with the prefix. Blocks and can be retried like PutValue.
+	//
+	// Errors: those of PutValue.
+	DeleteValues(ctx context.Context, in *DeleteValuesRequest, opts ...grpc.CallOption) (*DeleteValuesResponse, error)
+	// Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+	//
+	// Errors: those of GetValue.
+	CountValues(ctx context.Context, in *CountValuesRequest, opts ...grpc.CallOption) (*CountValuesResponse, error)
+	// Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+	// restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+	// it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+	//
+	// Errors: those of PutValue.
+	GrantLease(ctx context.Context, in *GrantLeaseRequest, opts ...grpc.CallOption) (*GrantLeaseResponse, error)
+	// Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+	// nothing to disk. Safe to retry.
+	//
+	// Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+	RenewLease(ctx context.Context, in *RenewLeaseRequest, opts ...grpc.CallOption) (*RenewLeaseResponse, error)
+	// Returns a lease with its remaining time. Safe to retry.
+	//
+	// Errors: those of RenewLease.
+	GetLease(ctx context.Context, in *GetLeaseRequest, opts ...grpc.CallOption) (*GetLeaseResponse, error)
+	// Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+	//
+	// Errors: those of PutValue.
+	RevokeLease(ctx context.Context, in *RevokeLeaseRequest, opts ...grpc.CallOption) (*RevokeLeaseResponse, error)
+	// Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+	// retry. After REVISION_COMPACTED, start again from the first page.
 	//
 	// Errors: BAD_PAGE_TOKEN, and those of GetValue.
 	ListValues(ctx context.Context, in *ListValuesRequest, opts ...grpc.CallOption) (*ListValuesResponse, error)
@@ -75,7 +113,11 @@ type ValueServiceClient interface {
 	// since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
 	// silently.
 	//
-	// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+	// To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+	// messages when the stream breaks, or when a snapshot with `first` arrives.
+	//
+	// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+	// REVISION_COMPACTED (only for `after_revision`).
 	WatchValues(ctx context.Context, in *WatchValuesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchValuesResponse], error)
 }
 
@@ -127,6 +169,66 @@ func (c *valueServiceClient) ChangeValues(ctx context.Context, in *ChangeValuesR
 	return out, nil
 }
 
+func (c *valueServiceClient) DeleteValues(ctx context.Context, in *DeleteValuesRequest, opts ...grpc.CallOption) (*DeleteValuesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteValuesResponse)
+	err := c.cc.Invoke(ctx, ValueService_DeleteValues_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *valueServiceClient) CountValues(ctx context.Context, in *CountValuesRequest, opts ...grpc.CallOption) (*CountValuesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CountValuesResponse)
+	err := c.cc.Invoke(ctx, ValueService_CountValues_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *valueServiceClient) GrantLease(ctx context.Context, in *GrantLeaseRequest, opts ...grpc.CallOption) (*GrantLeaseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GrantLeaseResponse)
+	err := c.cc.Invoke(ctx, ValueService_GrantLease_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *valueServiceClient) RenewLease(ctx context.Context, in *RenewLeaseRequest, opts ...grpc.CallOption) (*RenewLeaseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RenewLeaseResponse)
+	err := c.cc.Invoke(ctx, ValueService_RenewLease_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *valueServiceClient) GetLease(ctx context.Context, in *GetLeaseRequest, opts ...grpc.CallOption) (*GetLeaseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetLeaseResponse)
+	err := c.cc.Invoke(ctx, ValueService_GetLease_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *valueServiceClient) RevokeLease(ctx context.Context, in *RevokeLeaseRequest, opts ...grpc.CallOption) (*RevokeLeaseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RevokeLeaseResponse)
+	err := c.cc.Invoke(ctx, ValueService_RevokeLease_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *valueServiceClient) ListValues(ctx context.Context, in *ListValuesRequest, opts ...grpc.CallOption) (*ListValuesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListValuesResponse)
@@ -160,12 +262,15 @@ type ValueService_WatchValuesClient = grpc.ServerStreamingClient[WatchValuesResp
 // All implementations must embed UnimplementedValueServiceServer
 // for forward compatibility.
 //
-// Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-// power failure of all machines. Names, in contrast, belong to sessions and end with them.
+// Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+// change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 //
 // Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-// stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-// of this service, `ResponseHeader.revision` is the revision of the values.
+// stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+// responses of this service, `ResponseHeader.revision` is the revision of the values.
+//
+// The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 //
 // Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
 // up to 3 s; then they fail with QUORUM_LOST.
@@ -173,13 +278,14 @@ type ValueServiceServer interface {
 	// Returns one value. Safe to retry.
 	//
 	// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-	// nodes that do not vote).
+	// nodes that do not vote), REVISION_COMPACTED.
 	GetValue(context.Context, *GetValueRequest) (*GetValueResponse, error)
 	// Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-	// `request_id`, also at another agent: the value is set once.
+	// `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+	// account has its own request ids.
 	//
 	// Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-	// OUTCOME_UNKNOWN.
+	// OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
 	PutValue(context.Context, *PutValueRequest) (*PutValueResponse, error)
 	// Deletes a value. Succeeds if there is no such value. Blocks and can be retried like PutValue.
 	//
@@ -190,8 +296,36 @@ type ValueServiceServer interface {
 	//
 	// Errors: those of PutValue.
 	ChangeValues(context.Context, *ChangeValuesRequest) (*ChangeValuesResponse, error)
-	// Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-	// request. Safe to retry.
+	// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+	// every path with the prefix. Blocks and can be retried like PutValue.
+	//
+	// Errors: those of PutValue.
+	DeleteValues(context.Context, *DeleteValuesRequest) (*DeleteValuesResponse, error)
+	// Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+	//
+	// Errors: those of GetValue.
+	CountValues(context.Context, *CountValuesRequest) (*CountValuesResponse, error)
+	// Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+	// restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+	// it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+	//
+	// Errors: those of PutValue.
+	GrantLease(context.Context, *GrantLeaseRequest) (*GrantLeaseResponse, error)
+	// Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+	// nothing to disk. Safe to retry.
+	//
+	// Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+	RenewLease(context.Context, *RenewLeaseRequest) (*RenewLeaseResponse, error)
+	// Returns a lease with its remaining time. Safe to retry.
+	//
+	// Errors: those of RenewLease.
+	GetLease(context.Context, *GetLeaseRequest) (*GetLeaseResponse, error)
+	// Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+	//
+	// Errors: those of PutValue.
+	RevokeLease(context.Context, *RevokeLeaseRequest) (*RevokeLeaseResponse, error)
+	// Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+	// retry. After REVISION_COMPACTED, start again from the first page.
 	//
 	// Errors: BAD_PAGE_TOKEN, and those of GetValue.
 	ListValues(context.Context, *ListValuesRequest) (*ListValuesResponse, error)
@@ -202,7 +336,11 @@ type ValueServiceServer interface {
 	// since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
 	// silently.
 	//
-	// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+	// To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+	// messages when the stream breaks, or when a snapshot with `first` arrives.
+	//
+	// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+	// REVISION_COMPACTED (only for `after_revision`).
 	WatchValues(*WatchValuesRequest, grpc.ServerStreamingServer[WatchValuesResponse]) error
 	mustEmbedUnimplementedValueServiceServer()
 }
@@ -225,6 +363,24 @@ func (UnimplementedValueServiceServer) DeleteValue(context.Context, *DeleteValue
 }
 func (UnimplementedValueServiceServer) ChangeValues(context.Context, *ChangeValuesRequest) (*ChangeValuesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeValues not implemented")
+}
+func (UnimplementedValueServiceServer) DeleteValues(context.Context, *DeleteValuesRequest) (*DeleteValuesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteValues not implemented")
+}
+func (UnimplementedValueServiceServer) CountValues(context.Context, *CountValuesRequest) (*CountValuesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CountValues not implemented")
+}
+func (UnimplementedValueServiceServer) GrantLease(context.Context, *GrantLeaseRequest) (*GrantLeaseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GrantLease not implemented")
+}
+func (UnimplementedValueServiceServer) RenewLease(context.Context, *RenewLeaseRequest) (*RenewLeaseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RenewLease not implemented")
+}
+func (UnimplementedValueServiceServer) GetLease(context.Context, *GetLeaseRequest) (*GetLeaseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetLease not implemented")
+}
+func (UnimplementedValueServiceServer) RevokeLease(context.Context, *RevokeLeaseRequest) (*RevokeLeaseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RevokeLease not implemented")
 }
 func (UnimplementedValueServiceServer) ListValues(context.Context, *ListValuesRequest) (*ListValuesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListValues not implemented")
@@ -325,6 +481,114 @@ func _ValueService_ChangeValues_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ValueService_DeleteValues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteValuesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ValueServiceServer).DeleteValues(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ValueService_DeleteValues_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ValueServiceServer).DeleteValues(ctx, req.(*DeleteValuesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ValueService_CountValues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CountValuesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ValueServiceServer).CountValues(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ValueService_CountValues_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ValueServiceServer).CountValues(ctx, req.(*CountValuesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ValueService_GrantLease_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GrantLeaseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ValueServiceServer).GrantLease(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ValueService_GrantLease_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ValueServiceServer).GrantLease(ctx, req.(*GrantLeaseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ValueService_RenewLease_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewLeaseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ValueServiceServer).RenewLease(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ValueService_RenewLease_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ValueServiceServer).RenewLease(ctx, req.(*RenewLeaseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ValueService_GetLease_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetLeaseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ValueServiceServer).GetLease(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ValueService_GetLease_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ValueServiceServer).GetLease(ctx, req.(*GetLeaseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ValueService_RevokeLease_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RevokeLeaseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ValueServiceServer).RevokeLease(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ValueService_RevokeLease_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ValueServiceServer).RevokeLease(ctx, req.(*RevokeLeaseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ValueService_ListValues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListValuesRequest)
 	if err := dec(in); err != nil {
@@ -376,6 +640,30 @@ var ValueService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ChangeValues",
 			Handler:    _ValueService_ChangeValues_Handler,
+		},
+		{
+			MethodName: "DeleteValues",
+			Handler:    _ValueService_DeleteValues_Handler,
+		},
+		{
+			MethodName: "CountValues",
+			Handler:    _ValueService_CountValues_Handler,
+		},
+		{
+			MethodName: "GrantLease",
+			Handler:    _ValueService_GrantLease_Handler,
+		},
+		{
+			MethodName: "RenewLease",
+			Handler:    _ValueService_RenewLease_Handler,
+		},
+		{
+			MethodName: "GetLease",
+			Handler:    _ValueService_GetLease_Handler,
+		},
+		{
+			MethodName: "RevokeLease",
+			Handler:    _ValueService_RevokeLease_Handler,
 		},
 		{
 			MethodName: "ListValues",

@@ -123,10 +123,10 @@ class AdminServiceServicer(object):
 
     def Restore(self, request_iterator, context):
         """Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
-        of the backup replace all existing ones; a backup without values does not change them. Members, current voters and
+        of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
         everything else that runs stay as they are. Either everything is restored, or nothing.
 
-        All later epochs are higher by 1,000,000,000 than any epoch in the backup or granted since. A backup of another
+        All later epochs and revisions of values are higher than any in the backup or given since. A backup of another
         cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
         data of a lost one. A backup of a cluster with another name is always refused.
 

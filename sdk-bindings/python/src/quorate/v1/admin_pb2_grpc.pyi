@@ -64,10 +64,10 @@ class AdminServiceStub:
     """
     Restore: _grpc.StreamUnaryMultiCallable[_admin_pb2.RestoreRequest, _admin_pb2.RestoreResponse]
     """Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
-    of the backup replace all existing ones; a backup without values does not change them. Members, current voters and
+    of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
     everything else that runs stay as they are. Either everything is restored, or nothing.
 
-    All later epochs are higher by 1,000,000,000 than any epoch in the backup or granted since. A backup of another
+    All later epochs and revisions of values are higher than any in the backup or given since. A backup of another
     cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
     data of a lost one. A backup of a cluster with another name is always refused.
 
@@ -130,10 +130,10 @@ class AdminServiceAsyncStub(AdminServiceStub):
     """
     Restore: _aio.StreamUnaryMultiCallable[_admin_pb2.RestoreRequest, _admin_pb2.RestoreResponse]  # type: ignore[assignment]
     """Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
-    of the backup replace all existing ones; a backup without values does not change them. Members, current voters and
+    of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
     everything else that runs stay as they are. Either everything is restored, or nothing.
 
-    All later epochs are higher by 1,000,000,000 than any epoch in the backup or granted since. A backup of another
+    All later epochs and revisions of values are higher than any in the backup or given since. A backup of another
     cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
     data of a lost one. A backup of a cluster with another name is always refused.
 
@@ -223,10 +223,10 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_admin_pb2.RestoreResponse, _abc.Awaitable[_admin_pb2.RestoreResponse]]:
         """Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
-        of the backup replace all existing ones; a backup without values does not change them. Members, current voters and
+        of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
         everything else that runs stay as they are. Either everything is restored, or nothing.
 
-        All later epochs are higher by 1,000,000,000 than any epoch in the backup or granted since. A backup of another
+        All later epochs and revisions of values are higher than any in the backup or given since. A backup of another
         cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
         data of a lost one. A backup of a cluster with another name is always refused.
 

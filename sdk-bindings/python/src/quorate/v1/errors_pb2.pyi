@@ -54,7 +54,7 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     this.
     """
     ERROR_REASON_INTERNAL: _ErrorReason.ValueType  # 10
-    """INTERNAL: a fault of the agent itself. See the log of the agent."""
+    """INTERNAL: a fault of the agent itself. See the log of the agent. The outcome of a change is unknown."""
     ERROR_REASON_QUORUM_LOST: _ErrorReason.ValueType  # 11
     """UNAVAILABLE: the answering node knows no leader of the cluster database in its view, or the leader has no majority.
     Nothing was changed. Retry when there is quorum, or ask another agent.
@@ -166,12 +166,24 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     this error for all calls that need the database. Ask another agent. Nothing was changed, but a
     session whose call was waiting for a lock, an election or a barrier keeps its place.
     """
+    ERROR_REASON_REVISION_COMPACTED: _ErrorReason.ValueType  # 39
+    """OUT_OF_RANGE: the history of durable values no longer has this revision. The metadata "oldest_revision" has the
+    oldest one that can be read. Read the current revision instead.
+    """
+    ERROR_REASON_LEASE_NOT_FOUND: _ErrorReason.ValueType  # 40
+    """NOT_FOUND: the lease has expired, was revoked, never existed, or belongs to another account. The metadata "lease_id"
+    has its id. Nothing was changed.
+    """
+    ERROR_REASON_REQUEST_FORGOTTEN: _ErrorReason.ValueType  # 41
+    """FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
+    The outcome is unknown. Do not retry: read the values.
+    """
 
 class ErrorReason(_ErrorReason, metaclass=_ErrorReasonEnumTypeWrapper):
     """Reason why a call failed. Every error has a canonical gRPC status code and one google.rpc.ErrorInfo in its details.
     The domain of the ErrorInfo is "quorate.v1", and its reason is one of these names without the prefix ERROR_REASON_.
     Match on the reason, never on the message. Expect reasons that are newer than your program. Unless a reason says
-    otherwise, nothing was changed.
+    otherwise, this attempt changed nothing. An earlier attempt of the same call may have.
     """
 
 ERROR_REASON_UNSPECIFIED: ErrorReason.ValueType  # 0
@@ -206,7 +218,7 @@ ERROR_REASON_VIEW_CHANGED: ErrorReason.ValueType  # 9
 this.
 """
 ERROR_REASON_INTERNAL: ErrorReason.ValueType  # 10
-"""INTERNAL: a fault of the agent itself. See the log of the agent."""
+"""INTERNAL: a fault of the agent itself. See the log of the agent. The outcome of a change is unknown."""
 ERROR_REASON_QUORUM_LOST: ErrorReason.ValueType  # 11
 """UNAVAILABLE: the answering node knows no leader of the cluster database in its view, or the leader has no majority.
 Nothing was changed. Retry when there is quorum, or ask another agent.
@@ -317,5 +329,17 @@ ERROR_REASON_STALE: ErrorReason.ValueType  # 38
 the metadata `quorate-require-quorum: true`, which any call may have. A new node that still looks for its cluster gives
 this error for all calls that need the database. Ask another agent. Nothing was changed, but a
 session whose call was waiting for a lock, an election or a barrier keeps its place.
+"""
+ERROR_REASON_REVISION_COMPACTED: ErrorReason.ValueType  # 39
+"""OUT_OF_RANGE: the history of durable values no longer has this revision. The metadata "oldest_revision" has the
+oldest one that can be read. Read the current revision instead.
+"""
+ERROR_REASON_LEASE_NOT_FOUND: ErrorReason.ValueType  # 40
+"""NOT_FOUND: the lease has expired, was revoked, never existed, or belongs to another account. The metadata "lease_id"
+has its id. Nothing was changed.
+"""
+ERROR_REASON_REQUEST_FORGOTTEN: ErrorReason.ValueType  # 41
+"""FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
+The outcome is unknown. Do not retry: read the values.
 """
 Global___ErrorReason: _TypeAlias = ErrorReason  # noqa: Y015

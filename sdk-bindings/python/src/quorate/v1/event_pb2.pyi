@@ -1028,7 +1028,7 @@ Global___HistoryEviction: _TypeAlias = HistoryEviction  # noqa: Y015
 
 @_typing.final
 class HistoryRestore(_message.Message):
-    """A backup was restored. All later epochs are higher by 1,000,000,000."""
+    """A backup was restored. Later epochs are far higher than all before."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -1056,7 +1056,7 @@ Global___HistoryRestore: _TypeAlias = HistoryRestore  # noqa: Y015
 
 @_typing.final
 class HistoryForced(_message.Message):
-    """An operator formed a new cluster with ForceNewCluster. All later epochs are higher by 1,000,000,000."""
+    """An operator formed a new cluster with ForceNewCluster. Later epochs are far higher than all before."""
 
     DESCRIPTOR: _descriptor.Descriptor
 

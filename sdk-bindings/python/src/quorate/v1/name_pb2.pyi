@@ -610,10 +610,13 @@ class NameSnapshot(_message.Message):
     REASON_FIELD_NUMBER: _builtins.int
     BINDINGS_FIELD_NUMBER: _builtins.int
     MORE_FIELD_NUMBER: _builtins.int
+    FIRST_FIELD_NUMBER: _builtins.int
     reason: _membership_pb2.SnapshotReason.ValueType
     """Reason for sending the snapshot."""
     more: _builtins.bool
     """Whether more messages of the same snapshot follow."""
+    first: _builtins.bool
+    """True in the first message of a snapshot. Agents before 0.4.0 do not set it."""
     @_builtins.property
     def bindings(self) -> _containers.RepeatedCompositeFieldContainer[Global___Binding]:
         """The bindings."""
@@ -624,10 +627,11 @@ class NameSnapshot(_message.Message):
         reason: _membership_pb2.SnapshotReason.ValueType = ...,
         bindings: _abc.Iterable[Global___Binding] | None = ...,
         more: _builtins.bool = ...,
+        first: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bindings", b"bindings", "more", b"more", "reason", b"reason"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bindings", b"bindings", "first", b"first", "more", b"more", "reason", b"reason"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

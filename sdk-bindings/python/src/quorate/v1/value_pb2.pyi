@@ -34,6 +34,7 @@ class Value(_message.Message):
     CREATED_REVISION_FIELD_NUMBER: _builtins.int
     MODIFIED_REVISION_FIELD_NUMBER: _builtins.int
     MODIFIED_TIME_FIELD_NUMBER: _builtins.int
+    LEASE_ID_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
     value: _builtins.bytes
@@ -42,6 +43,8 @@ class Value(_message.Message):
     """Revision at which the value was created."""
     modified_revision: _builtins.int
     """Revision of the last change to the value."""
+    lease_id: _builtins.int
+    """Lease to which the value belongs; 0 for none."""
     @_builtins.property
     def modified_time(self) -> _timestamp_pb2.Timestamp:
         """Time of the last change, by the clock of the leader at that time."""
@@ -54,14 +57,49 @@ class Value(_message.Message):
         created_revision: _builtins.int = ...,
         modified_revision: _builtins.int = ...,
         modified_time: _timestamp_pb2.Timestamp | None = ...,
+        lease_id: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["modified_time", b"modified_time"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["created_revision", b"created_revision", "modified_revision", b"modified_revision", "modified_time", b"modified_time", "path", b"path", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["created_revision", b"created_revision", "lease_id", b"lease_id", "modified_revision", b"modified_revision", "modified_time", b"modified_time", "path", b"path", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___Value: _TypeAlias = Value  # noqa: Y015
+
+@_typing.final
+class ValueLease(_message.Message):
+    """A durable lease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ID_FIELD_NUMBER: _builtins.int
+    TTL_FIELD_NUMBER: _builtins.int
+    REMAINING_FIELD_NUMBER: _builtins.int
+    id: _builtins.int
+    """Id of the lease: 1 to 2^53 - 1."""
+    @_builtins.property
+    def ttl(self) -> _duration_pb2.Duration:
+        """Time to live."""
+
+    @_builtins.property
+    def remaining(self) -> _duration_pb2.Duration:
+        """Time until the lease expires, unless it is renewed or the leader changes."""
+
+    def __init__(
+        self,
+        *,
+        id: _builtins.int = ...,
+        ttl: _duration_pb2.Duration | None = ...,
+        remaining: _duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["remaining", b"remaining", "ttl", b"ttl"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["id", b"id", "remaining", b"remaining", "ttl", b"ttl"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ValueLease: _TypeAlias = ValueLease  # noqa: Y015
 
 @_typing.final
 class ValueCondition(_message.Message):
@@ -73,6 +111,7 @@ class ValueCondition(_message.Message):
     MODIFIED_REVISION_FIELD_NUMBER: _builtins.int
     OLDER_THAN_FIELD_NUMBER: _builtins.int
     HELD_UNDER_FIELD_NUMBER: _builtins.int
+    PERIOD_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of a value. With `held_under`: path of a lock, election or name."""
     modified_revision: _builtins.int
@@ -87,6 +126,14 @@ class ValueCondition(_message.Message):
         cannot change anything.
         """
 
+    @_builtins.property
+    def period(self) -> _duration_pb2.Duration:
+        """With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
+        Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+        (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+        `value-history` applies `older_than` instead.
+        """
+
     def __init__(
         self,
         *,
@@ -94,10 +141,11 @@ class ValueCondition(_message.Message):
         modified_revision: _builtins.int = ...,
         older_than: _duration_pb2.Duration | None = ...,
         held_under: _name_pb2.Token | None = ...,
+        period: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than", "period", b"period"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than", "path", b"path"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than", "path", b"path", "period", b"period"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_condition: _TypeAlias = _typing.Literal["modified_revision", "older_than", "held_under"]  # noqa: Y015
     _WhichOneofArgType_condition: _TypeAlias = _typing.Literal["condition", b"condition"]  # noqa: Y015
@@ -114,22 +162,26 @@ class ValueEdit(_message.Message):
     PATH_FIELD_NUMBER: _builtins.int
     PUT_FIELD_NUMBER: _builtins.int
     DELETE_FIELD_NUMBER: _builtins.int
+    LEASE_ID_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
     put: _builtins.bytes
     """Sets the value to these bytes."""
     delete: _builtins.bool
     """True to delete the value."""
+    lease_id: _builtins.int
+    """With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field."""
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
         put: _builtins.bytes = ...,
         delete: _builtins.bool = ...,
+        lease_id: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "edit", b"edit", "put", b"put"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "edit", b"edit", "path", b"path", "put", b"put"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "edit", b"edit", "lease_id", b"lease_id", "path", b"path", "put", b"put"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_edit: _TypeAlias = _typing.Literal["put", "delete"]  # noqa: Y015
     _WhichOneofArgType_edit: _TypeAlias = _typing.Literal["edit", b"edit"]  # noqa: Y015
@@ -145,11 +197,14 @@ class GetValueRequest(_message.Message):
 
     PATH_FIELD_NUMBER: _builtins.int
     CONSISTENCY_FIELD_NUMBER: _builtins.int
+    REVISION_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
     consistency: _name_pb2.Consistency.ValueType
     """How current the response must be."""
+    revision: _builtins.int
+    """Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
@@ -157,11 +212,12 @@ class GetValueRequest(_message.Message):
         *,
         path: _builtins.str = ...,
         consistency: _name_pb2.Consistency.ValueType = ...,
+        revision: _builtins.int = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path", "require_quorum", b"require_quorum", "revision", b"revision"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -207,15 +263,30 @@ class PutValueRequest(_message.Message):
     VALUE_FIELD_NUMBER: _builtins.int
     CONDITIONS_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    LEASE_ID_FIELD_NUMBER: _builtins.int
+    TTL_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
     value: _builtins.bytes
     """New content: at most 1 MiB."""
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request."""
+    lease_id: _builtins.int
+    """Lease to which the value belongs from now on; 0 for none."""
     @_builtins.property
     def conditions(self) -> _containers.RepeatedCompositeFieldContainer[Global___ValueCondition]:
         """Conditions that must all hold: at most 128."""
+
+    @_builtins.property
+    def ttl(self) -> _duration_pb2.Duration:
+        """Time to live, in place of `lease_id`: 1 s to 365 days. The value gets a new lease, which ends with its last value."""
+
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
 
     def __init__(
         self,
@@ -224,10 +295,13 @@ class PutValueRequest(_message.Message):
         value: _builtins.bytes = ...,
         conditions: _abc.Iterable[Global___ValueCondition] | None = ...,
         request_id: _builtins.str = ...,
+        lease_id: _builtins.int = ...,
+        ttl: _duration_pb2.Duration | None = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age", "ttl", b"ttl"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "path", b"path", "request_id", b"request_id", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "lease_id", b"lease_id", "path", b"path", "request_age", b"request_age", "request_id", b"request_id", "ttl", b"ttl", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -241,8 +315,11 @@ class PutValueResponse(_message.Message):
 
     HEADER_FIELD_NUMBER: _builtins.int
     MODIFIED_REVISION_FIELD_NUMBER: _builtins.int
+    LEASE_ID_FIELD_NUMBER: _builtins.int
     modified_revision: _builtins.int
     """Revision of this change."""
+    lease_id: _builtins.int
+    """Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0."""
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
@@ -252,10 +329,11 @@ class PutValueResponse(_message.Message):
         *,
         header: _common_pb2.ResponseHeader | None = ...,
         modified_revision: _builtins.int = ...,
+        lease_id: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "modified_revision", b"modified_revision"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "lease_id", b"lease_id", "modified_revision", b"modified_revision"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -270,6 +348,7 @@ class DeleteValueRequest(_message.Message):
     PATH_FIELD_NUMBER: _builtins.int
     CONDITIONS_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
     request_id: _builtins.str
@@ -278,16 +357,23 @@ class DeleteValueRequest(_message.Message):
     def conditions(self) -> _containers.RepeatedCompositeFieldContainer[Global___ValueCondition]:
         """Conditions that must all hold: at most 128."""
 
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
         conditions: _abc.Iterable[Global___ValueCondition] | None = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "path", b"path", "request_id", b"request_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "path", b"path", "request_age", b"request_age", "request_id", b"request_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -330,6 +416,7 @@ class ChangeValuesRequest(_message.Message):
     CONDITIONS_FIELD_NUMBER: _builtins.int
     EDITS_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request."""
     @_builtins.property
@@ -340,16 +427,23 @@ class ChangeValuesRequest(_message.Message):
     def edits(self) -> _containers.RepeatedCompositeFieldContainer[Global___ValueEdit]:
         """Changes: at most 128, with 2 MiB in total, and only one for each path."""
 
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
         conditions: _abc.Iterable[Global___ValueCondition] | None = ...,
         edits: _abc.Iterable[Global___ValueEdit] | None = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "edits", b"edits", "request_id", b"request_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "edits", b"edits", "request_age", b"request_age", "request_id", b"request_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -398,6 +492,9 @@ class ListValuesRequest(_message.Message):
     PATHS_ONLY_FIELD_NUMBER: _builtins.int
     PAGE_SIZE_FIELD_NUMBER: _builtins.int
     PAGE_TOKEN_FIELD_NUMBER: _builtins.int
+    REVISION_FIELD_NUMBER: _builtins.int
+    START_PATH_FIELD_NUMBER: _builtins.int
+    END_PATH_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
@@ -409,6 +506,12 @@ class ListValuesRequest(_message.Message):
     """Maximum number of values in a page: 1 to 1,000. 0 means 100. A page has at most 2 MiB."""
     page_token: _builtins.str
     """`next_page_token` of the previous page; empty for the first page."""
+    revision: _builtins.int
+    """Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field."""
+    start_path: _builtins.str
+    """First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`."""
+    end_path: _builtins.str
+    """First path after the range; empty for no upper bound. It narrows `prefix`."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
@@ -419,11 +522,14 @@ class ListValuesRequest(_message.Message):
         paths_only: _builtins.bool = ...,
         page_size: _builtins.int = ...,
         page_token: _builtins.str = ...,
+        revision: _builtins.int = ...,
+        start_path: _builtins.str = ...,
+        end_path: _builtins.str = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "page_size", b"page_size", "page_token", b"page_token", "paths_only", b"paths_only", "prefix", b"prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "end_path", b"end_path", "page_size", b"page_size", "page_token", b"page_token", "paths_only", b"paths_only", "prefix", b"prefix", "require_quorum", b"require_quorum", "revision", b"revision", "start_path", b"start_path"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -471,6 +577,9 @@ class WatchValuesRequest(_message.Message):
 
     PREFIX_FIELD_NUMBER: _builtins.int
     CURSOR_FIELD_NUMBER: _builtins.int
+    EXACT_FIELD_NUMBER: _builtins.int
+    WITH_PREVIOUS_FIELD_NUMBER: _builtins.int
+    AFTER_REVISION_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
@@ -478,6 +587,12 @@ class WatchValuesRequest(_message.Message):
     """Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
     values.
     """
+    exact: _builtins.bool
+    """True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field."""
+    with_previous: _builtins.bool
+    """True to get the previous value with each change."""
+    after_revision: _builtins.int
+    """Without `cursor`: starts with the changes after this revision, instead of a snapshot. 0 starts with a snapshot."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
     `header.stale` says so in each message.
@@ -487,11 +602,14 @@ class WatchValuesRequest(_message.Message):
         *,
         prefix: _builtins.str = ...,
         cursor: _builtins.str = ...,
+        exact: _builtins.bool = ...,
+        with_previous: _builtins.bool = ...,
+        after_revision: _builtins.int = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cursor", b"cursor", "prefix", b"prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["after_revision", b"after_revision", "cursor", b"cursor", "exact", b"exact", "prefix", b"prefix", "require_quorum", b"require_quorum", "with_previous", b"with_previous"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -509,6 +627,7 @@ class WatchValuesResponse(_message.Message):
     PUT_FIELD_NUMBER: _builtins.int
     DELETED_FIELD_NUMBER: _builtins.int
     BOOKMARK_FIELD_NUMBER: _builtins.int
+    PREVIOUS_FIELD_NUMBER: _builtins.int
     cursor: _builtins.str
     """Position of this message. Pass it to any agent of the cluster to resume the stream after this message. Empty while
     more messages of a snapshot or of one change follow.
@@ -533,6 +652,10 @@ class WatchValuesResponse(_message.Message):
     def bookmark(self) -> _membership_pb2.Bookmark:
         """Nothing changed for a while. The cursor of this message is up to date."""
 
+    @_builtins.property
+    def previous(self) -> Global___Value:
+        """With `with_previous`: the value that `put` or `deleted` replaced; unset if there was none."""
+
     def __init__(
         self,
         *,
@@ -542,10 +665,11 @@ class WatchValuesResponse(_message.Message):
         put: Global___Value | None = ...,
         deleted: Global___ValueDeleted | None = ...,
         bookmark: _membership_pb2.Bookmark | None = ...,
+        previous: Global___Value | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "deleted", b"deleted", "header", b"header", "message", b"message", "put", b"put", "snapshot", b"snapshot"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "deleted", b"deleted", "header", b"header", "message", b"message", "previous", b"previous", "put", b"put", "snapshot", b"snapshot"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "cursor", b"cursor", "deleted", b"deleted", "header", b"header", "message", b"message", "put", b"put", "snapshot", b"snapshot"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "cursor", b"cursor", "deleted", b"deleted", "header", b"header", "message", b"message", "previous", b"previous", "put", b"put", "snapshot", b"snapshot"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_message: _TypeAlias = _typing.Literal["snapshot", "put", "deleted", "bookmark"]  # noqa: Y015
     _WhichOneofArgType_message: _TypeAlias = _typing.Literal["message", b"message"]  # noqa: Y015
@@ -562,10 +686,13 @@ class ValueSnapshot(_message.Message):
     REASON_FIELD_NUMBER: _builtins.int
     VALUES_FIELD_NUMBER: _builtins.int
     MORE_FIELD_NUMBER: _builtins.int
+    FIRST_FIELD_NUMBER: _builtins.int
     reason: _membership_pb2.SnapshotReason.ValueType
     """Reason for sending the snapshot."""
     more: _builtins.bool
     """Whether more messages of the same snapshot follow."""
+    first: _builtins.bool
+    """True in the first message of a snapshot. Agents before 0.4.0 do not set it."""
     @_builtins.property
     def values(self) -> _containers.RepeatedCompositeFieldContainer[Global___Value]:
         """The values."""
@@ -576,10 +703,11 @@ class ValueSnapshot(_message.Message):
         reason: _membership_pb2.SnapshotReason.ValueType = ...,
         values: _abc.Iterable[Global___Value] | None = ...,
         more: _builtins.bool = ...,
+        first: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["more", b"more", "reason", b"reason", "values", b"values"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["first", b"first", "more", b"more", "reason", b"reason", "values", b"values"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -610,3 +738,397 @@ class ValueDeleted(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___ValueDeleted: _TypeAlias = ValueDeleted  # noqa: Y015
+
+@_typing.final
+class DeleteValuesRequest(_message.Message):
+    """Request message for DeleteValues."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    PREFIX_FIELD_NUMBER: _builtins.int
+    START_PATH_FIELD_NUMBER: _builtins.int
+    END_PATH_FIELD_NUMBER: _builtins.int
+    ALL_FIELD_NUMBER: _builtins.int
+    CONDITIONS_FIELD_NUMBER: _builtins.int
+    REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
+    prefix: _builtins.str
+    """Path prefix; empty matches all paths."""
+    start_path: _builtins.str
+    """First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`."""
+    end_path: _builtins.str
+    """First path after the range; empty for no upper bound. It narrows `prefix`."""
+    all: _builtins.bool
+    """True to confirm the deletion of all values. Required if `prefix`, `start_path` and `end_path` are empty."""
+    request_id: _builtins.str
+    """Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request."""
+    @_builtins.property
+    def conditions(self) -> _containers.RepeatedCompositeFieldContainer[Global___ValueCondition]:
+        """Conditions that must all hold: at most 128."""
+
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
+    def __init__(
+        self,
+        *,
+        prefix: _builtins.str = ...,
+        start_path: _builtins.str = ...,
+        end_path: _builtins.str = ...,
+        all: _builtins.bool = ...,
+        conditions: _abc.Iterable[Global___ValueCondition] | None = ...,
+        request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["all", b"all", "conditions", b"conditions", "end_path", b"end_path", "prefix", b"prefix", "request_age", b"request_age", "request_id", b"request_id", "start_path", b"start_path"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___DeleteValuesRequest: _TypeAlias = DeleteValuesRequest  # noqa: Y015
+
+@_typing.final
+class DeleteValuesResponse(_message.Message):
+    """Response message for DeleteValues."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    REVISION_FIELD_NUMBER: _builtins.int
+    DELETED_FIELD_NUMBER: _builtins.int
+    revision: _builtins.int
+    """Revision of this change. If no value was deleted, the latest revision."""
+    deleted: _builtins.int
+    """Number of values that were deleted."""
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        revision: _builtins.int = ...,
+        deleted: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["deleted", b"deleted", "header", b"header", "revision", b"revision"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___DeleteValuesResponse: _TypeAlias = DeleteValuesResponse  # noqa: Y015
+
+@_typing.final
+class CountValuesRequest(_message.Message):
+    """Request message for CountValues."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    PREFIX_FIELD_NUMBER: _builtins.int
+    START_PATH_FIELD_NUMBER: _builtins.int
+    END_PATH_FIELD_NUMBER: _builtins.int
+    CONSISTENCY_FIELD_NUMBER: _builtins.int
+    REVISION_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
+    prefix: _builtins.str
+    """Path prefix; empty matches all paths."""
+    start_path: _builtins.str
+    """First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`."""
+    end_path: _builtins.str
+    """First path after the range; empty for no upper bound. It narrows `prefix`."""
+    consistency: _name_pb2.Consistency.ValueType
+    """How current the response must be."""
+    revision: _builtins.int
+    """Revision at which to count; 0 for the current one."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
+    def __init__(
+        self,
+        *,
+        prefix: _builtins.str = ...,
+        start_path: _builtins.str = ...,
+        end_path: _builtins.str = ...,
+        consistency: _name_pb2.Consistency.ValueType = ...,
+        revision: _builtins.int = ...,
+        require_quorum: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "end_path", b"end_path", "prefix", b"prefix", "require_quorum", b"require_quorum", "revision", b"revision", "start_path", b"start_path"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___CountValuesRequest: _TypeAlias = CountValuesRequest  # noqa: Y015
+
+@_typing.final
+class CountValuesResponse(_message.Message):
+    """Response message for CountValues."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    COUNT_FIELD_NUMBER: _builtins.int
+    count: _builtins.int
+    """Number of values."""
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        count: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "header", b"header"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___CountValuesResponse: _TypeAlias = CountValuesResponse  # noqa: Y015
+
+@_typing.final
+class GrantLeaseRequest(_message.Message):
+    """Request message for GrantLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    TTL_FIELD_NUMBER: _builtins.int
+    REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
+    request_id: _builtins.str
+    """Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request."""
+    @_builtins.property
+    def ttl(self) -> _duration_pb2.Duration:
+        """Time to live: 1 s to 365 days."""
+
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
+    def __init__(
+        self,
+        *,
+        ttl: _duration_pb2.Duration | None = ...,
+        request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age", "ttl", b"ttl"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age", "request_id", b"request_id", "ttl", b"ttl"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GrantLeaseRequest: _TypeAlias = GrantLeaseRequest  # noqa: Y015
+
+@_typing.final
+class GrantLeaseResponse(_message.Message):
+    """Response message for GrantLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    LEASE_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    @_builtins.property
+    def lease(self) -> Global___ValueLease:
+        """The lease."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        lease: Global___ValueLease | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "lease", b"lease"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "lease", b"lease"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GrantLeaseResponse: _TypeAlias = GrantLeaseResponse  # noqa: Y015
+
+@_typing.final
+class RenewLeaseRequest(_message.Message):
+    """Request message for RenewLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    LEASE_ID_FIELD_NUMBER: _builtins.int
+    lease_id: _builtins.int
+    """Id of the lease."""
+    def __init__(
+        self,
+        *,
+        lease_id: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["lease_id", b"lease_id"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RenewLeaseRequest: _TypeAlias = RenewLeaseRequest  # noqa: Y015
+
+@_typing.final
+class RenewLeaseResponse(_message.Message):
+    """Response message for RenewLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    LEASE_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    @_builtins.property
+    def lease(self) -> Global___ValueLease:
+        """The lease."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        lease: Global___ValueLease | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "lease", b"lease"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "lease", b"lease"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RenewLeaseResponse: _TypeAlias = RenewLeaseResponse  # noqa: Y015
+
+@_typing.final
+class GetLeaseRequest(_message.Message):
+    """Request message for GetLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    LEASE_ID_FIELD_NUMBER: _builtins.int
+    REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
+    lease_id: _builtins.int
+    """Id of the lease."""
+    require_quorum: _builtins.bool
+    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
+    def __init__(
+        self,
+        *,
+        lease_id: _builtins.int = ...,
+        require_quorum: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["lease_id", b"lease_id", "require_quorum", b"require_quorum"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GetLeaseRequest: _TypeAlias = GetLeaseRequest  # noqa: Y015
+
+@_typing.final
+class GetLeaseResponse(_message.Message):
+    """Response message for GetLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    LEASE_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    @_builtins.property
+    def lease(self) -> Global___ValueLease:
+        """The lease."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        lease: Global___ValueLease | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "lease", b"lease"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "lease", b"lease"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GetLeaseResponse: _TypeAlias = GetLeaseResponse  # noqa: Y015
+
+@_typing.final
+class RevokeLeaseRequest(_message.Message):
+    """Request message for RevokeLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    LEASE_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
+    lease_id: _builtins.int
+    """Id of the lease."""
+    request_id: _builtins.str
+    """Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request."""
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
+    def __init__(
+        self,
+        *,
+        lease_id: _builtins.int = ...,
+        request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["lease_id", b"lease_id", "request_age", b"request_age", "request_id", b"request_id"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RevokeLeaseRequest: _TypeAlias = RevokeLeaseRequest  # noqa: Y015
+
+@_typing.final
+class RevokeLeaseResponse(_message.Message):
+    """Response message for RevokeLease."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    REVISION_FIELD_NUMBER: _builtins.int
+    DELETED_FIELD_NUMBER: _builtins.int
+    revision: _builtins.int
+    """Revision of this change. If no value was deleted, the latest revision."""
+    deleted: _builtins.int
+    """Number of values that were deleted."""
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        revision: _builtins.int = ...,
+        deleted: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["deleted", b"deleted", "header", b"header", "revision", b"revision"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RevokeLeaseResponse: _TypeAlias = RevokeLeaseResponse  # noqa: Y015

@@ -26,12 +26,15 @@ if _version_not_supported:
 
 
 class ValueServiceStub(object):
-    """Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
     Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    of this service, `ResponseHeader.revision` is the revision of the values.
+    stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    responses of this service, `ResponseHeader.revision` is the revision of the values.
+
+    The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -63,6 +66,36 @@ class ValueServiceStub(object):
                 request_serializer=quorate_dot_v1_dot_value__pb2.ChangeValuesRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_value__pb2.ChangeValuesResponse.FromString,
                 _registered_method=True)
+        self.DeleteValues = channel.unary_unary(
+                '/quorate.v1.ValueService/DeleteValues',
+                request_serializer=quorate_dot_v1_dot_value__pb2.DeleteValuesRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_value__pb2.DeleteValuesResponse.FromString,
+                _registered_method=True)
+        self.CountValues = channel.unary_unary(
+                '/quorate.v1.ValueService/CountValues',
+                request_serializer=quorate_dot_v1_dot_value__pb2.CountValuesRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_value__pb2.CountValuesResponse.FromString,
+                _registered_method=True)
+        self.GrantLease = channel.unary_unary(
+                '/quorate.v1.ValueService/GrantLease',
+                request_serializer=quorate_dot_v1_dot_value__pb2.GrantLeaseRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_value__pb2.GrantLeaseResponse.FromString,
+                _registered_method=True)
+        self.RenewLease = channel.unary_unary(
+                '/quorate.v1.ValueService/RenewLease',
+                request_serializer=quorate_dot_v1_dot_value__pb2.RenewLeaseRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_value__pb2.RenewLeaseResponse.FromString,
+                _registered_method=True)
+        self.GetLease = channel.unary_unary(
+                '/quorate.v1.ValueService/GetLease',
+                request_serializer=quorate_dot_v1_dot_value__pb2.GetLeaseRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_value__pb2.GetLeaseResponse.FromString,
+                _registered_method=True)
+        self.RevokeLease = channel.unary_unary(
+                '/quorate.v1.ValueService/RevokeLease',
+                request_serializer=quorate_dot_v1_dot_value__pb2.RevokeLeaseRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_value__pb2.RevokeLeaseResponse.FromString,
+                _registered_method=True)
         self.ListValues = channel.unary_unary(
                 '/quorate.v1.ValueService/ListValues',
                 request_serializer=quorate_dot_v1_dot_value__pb2.ListValuesRequest.SerializeToString,
@@ -76,12 +109,15 @@ class ValueServiceStub(object):
 
 
 class ValueServiceServicer(object):
-    """Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
     Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    of this service, `ResponseHeader.revision` is the revision of the values.
+    stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    responses of this service, `ResponseHeader.revision` is the revision of the values.
+
+    The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -91,7 +127,7 @@ class ValueServiceServicer(object):
         """Returns one value. Safe to retry.
 
         Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-        nodes that do not vote).
+        nodes that do not vote), REVISION_COMPACTED.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -99,10 +135,11 @@ class ValueServiceServicer(object):
 
     def PutValue(self, request, context):
         """Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-        `request_id`, also at another agent: the value is set once.
+        `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+        account has its own request ids.
 
         Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-        OUTCOME_UNKNOWN.
+        OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -127,9 +164,67 @@ class ValueServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def DeleteValues(self, request, context):
+        """Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+        every path with the prefix. Blocks and can be retried like PutValue.
+
+        Errors: those of PutValue.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def CountValues(self, request, context):
+        """Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+
+        Errors: those of GetValue.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GrantLease(self, request, context):
+        """Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+        restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+        it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+
+        Errors: those of PutValue.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def RenewLease(self, request, context):
+        """Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+        nothing to disk. Safe to retry.
+
+        Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetLease(self, request, context):
+        """Returns a lease with its remaining time. Safe to retry.
+
+        Errors: those of RenewLease.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def RevokeLease(self, request, context):
+        """Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+
+        Errors: those of PutValue.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ListValues(self, request, context):
-        """Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-        request. Safe to retry.
+        """Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+        retry. After REVISION_COMPACTED, start again from the first page.
 
         Errors: BAD_PAGE_TOKEN, and those of GetValue.
         """
@@ -145,7 +240,11 @@ class ValueServiceServicer(object):
         since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
         silently.
 
-        Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+        To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+        messages when the stream breaks, or when a snapshot with `first` arrives.
+
+        Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+        REVISION_COMPACTED (only for `after_revision`).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -174,6 +273,36 @@ def add_ValueServiceServicer_to_server(servicer, server):
                     request_deserializer=quorate_dot_v1_dot_value__pb2.ChangeValuesRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_value__pb2.ChangeValuesResponse.SerializeToString,
             ),
+            'DeleteValues': grpc.unary_unary_rpc_method_handler(
+                    servicer.DeleteValues,
+                    request_deserializer=quorate_dot_v1_dot_value__pb2.DeleteValuesRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_value__pb2.DeleteValuesResponse.SerializeToString,
+            ),
+            'CountValues': grpc.unary_unary_rpc_method_handler(
+                    servicer.CountValues,
+                    request_deserializer=quorate_dot_v1_dot_value__pb2.CountValuesRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_value__pb2.CountValuesResponse.SerializeToString,
+            ),
+            'GrantLease': grpc.unary_unary_rpc_method_handler(
+                    servicer.GrantLease,
+                    request_deserializer=quorate_dot_v1_dot_value__pb2.GrantLeaseRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_value__pb2.GrantLeaseResponse.SerializeToString,
+            ),
+            'RenewLease': grpc.unary_unary_rpc_method_handler(
+                    servicer.RenewLease,
+                    request_deserializer=quorate_dot_v1_dot_value__pb2.RenewLeaseRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_value__pb2.RenewLeaseResponse.SerializeToString,
+            ),
+            'GetLease': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetLease,
+                    request_deserializer=quorate_dot_v1_dot_value__pb2.GetLeaseRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_value__pb2.GetLeaseResponse.SerializeToString,
+            ),
+            'RevokeLease': grpc.unary_unary_rpc_method_handler(
+                    servicer.RevokeLease,
+                    request_deserializer=quorate_dot_v1_dot_value__pb2.RevokeLeaseRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_value__pb2.RevokeLeaseResponse.SerializeToString,
+            ),
             'ListValues': grpc.unary_unary_rpc_method_handler(
                     servicer.ListValues,
                     request_deserializer=quorate_dot_v1_dot_value__pb2.ListValuesRequest.FromString,
@@ -193,12 +322,15 @@ def add_ValueServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class ValueService(object):
-    """Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
     Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    of this service, `ResponseHeader.revision` is the revision of the values.
+    stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    responses of this service, `ResponseHeader.revision` is the revision of the values.
+
+    The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -302,6 +434,168 @@ class ValueService(object):
             '/quorate.v1.ValueService/ChangeValues',
             quorate_dot_v1_dot_value__pb2.ChangeValuesRequest.SerializeToString,
             quorate_dot_v1_dot_value__pb2.ChangeValuesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def DeleteValues(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.ValueService/DeleteValues',
+            quorate_dot_v1_dot_value__pb2.DeleteValuesRequest.SerializeToString,
+            quorate_dot_v1_dot_value__pb2.DeleteValuesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CountValues(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.ValueService/CountValues',
+            quorate_dot_v1_dot_value__pb2.CountValuesRequest.SerializeToString,
+            quorate_dot_v1_dot_value__pb2.CountValuesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GrantLease(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.ValueService/GrantLease',
+            quorate_dot_v1_dot_value__pb2.GrantLeaseRequest.SerializeToString,
+            quorate_dot_v1_dot_value__pb2.GrantLeaseResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def RenewLease(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.ValueService/RenewLease',
+            quorate_dot_v1_dot_value__pb2.RenewLeaseRequest.SerializeToString,
+            quorate_dot_v1_dot_value__pb2.RenewLeaseResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetLease(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.ValueService/GetLease',
+            quorate_dot_v1_dot_value__pb2.GetLeaseRequest.SerializeToString,
+            quorate_dot_v1_dot_value__pb2.GetLeaseResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def RevokeLease(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.ValueService/RevokeLease',
+            quorate_dot_v1_dot_value__pb2.RevokeLeaseRequest.SerializeToString,
+            quorate_dot_v1_dot_value__pb2.RevokeLeaseResponse.FromString,
             options,
             channel_credentials,
             insecure,

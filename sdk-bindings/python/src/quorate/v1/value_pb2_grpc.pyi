@@ -27,12 +27,15 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class ValueServiceStub:
-    """Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
     Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    of this service, `ResponseHeader.revision` is the revision of the values.
+    stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    responses of this service, `ResponseHeader.revision` is the revision of the values.
+
+    The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -46,14 +49,15 @@ class ValueServiceStub:
     """Returns one value. Safe to retry.
 
     Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-    nodes that do not vote).
+    nodes that do not vote), REVISION_COMPACTED.
     """
     PutValue: _grpc.UnaryUnaryMultiCallable[_value_pb2.PutValueRequest, _value_pb2.PutValueResponse]
     """Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-    `request_id`, also at another agent: the value is set once.
+    `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+    account has its own request ids.
 
     Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-    OUTCOME_UNKNOWN.
+    OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
     """
     DeleteValue: _grpc.UnaryUnaryMultiCallable[_value_pb2.DeleteValueRequest, _value_pb2.DeleteValueResponse]
     """Deletes a value. Succeeds if there is no such value. Blocks and can be retried like PutValue.
@@ -66,9 +70,43 @@ class ValueServiceStub:
 
     Errors: those of PutValue.
     """
+    DeleteValues: _grpc.UnaryUnaryMultiCallable[_value_pb2.DeleteValuesRequest, _value_pb2.DeleteValuesResponse]
+    """Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+    every path with the prefix. Blocks and can be retried like PutValue.
+
+    Errors: those of PutValue.
+    """
+    CountValues: _grpc.UnaryUnaryMultiCallable[_value_pb2.CountValuesRequest, _value_pb2.CountValuesResponse]
+    """Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+
+    Errors: those of GetValue.
+    """
+    GrantLease: _grpc.UnaryUnaryMultiCallable[_value_pb2.GrantLeaseRequest, _value_pb2.GrantLeaseResponse]
+    """Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+    restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+    it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+
+    Errors: those of PutValue.
+    """
+    RenewLease: _grpc.UnaryUnaryMultiCallable[_value_pb2.RenewLeaseRequest, _value_pb2.RenewLeaseResponse]
+    """Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+    nothing to disk. Safe to retry.
+
+    Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+    """
+    GetLease: _grpc.UnaryUnaryMultiCallable[_value_pb2.GetLeaseRequest, _value_pb2.GetLeaseResponse]
+    """Returns a lease with its remaining time. Safe to retry.
+
+    Errors: those of RenewLease.
+    """
+    RevokeLease: _grpc.UnaryUnaryMultiCallable[_value_pb2.RevokeLeaseRequest, _value_pb2.RevokeLeaseResponse]
+    """Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+
+    Errors: those of PutValue.
+    """
     ListValues: _grpc.UnaryUnaryMultiCallable[_value_pb2.ListValuesRequest, _value_pb2.ListValuesResponse]
-    """Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-    request. Safe to retry.
+    """Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+    retry. After REVISION_COMPACTED, start again from the first page.
 
     Errors: BAD_PAGE_TOKEN, and those of GetValue.
     """
@@ -80,17 +118,24 @@ class ValueServiceStub:
     since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
     silently.
 
-    Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+    To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+    messages when the stream breaks, or when a snapshot with `first` arrives.
+
+    Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+    REVISION_COMPACTED (only for `after_revision`).
     """
 
 @_typing.type_check_only
 class ValueServiceAsyncStub(ValueServiceStub):
-    """Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
     Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    of this service, `ResponseHeader.revision` is the revision of the values.
+    stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    responses of this service, `ResponseHeader.revision` is the revision of the values.
+
+    The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -101,14 +146,15 @@ class ValueServiceAsyncStub(ValueServiceStub):
     """Returns one value. Safe to retry.
 
     Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-    nodes that do not vote).
+    nodes that do not vote), REVISION_COMPACTED.
     """
     PutValue: _aio.UnaryUnaryMultiCallable[_value_pb2.PutValueRequest, _value_pb2.PutValueResponse]  # type: ignore[assignment]
     """Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-    `request_id`, also at another agent: the value is set once.
+    `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+    account has its own request ids.
 
     Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-    OUTCOME_UNKNOWN.
+    OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
     """
     DeleteValue: _aio.UnaryUnaryMultiCallable[_value_pb2.DeleteValueRequest, _value_pb2.DeleteValueResponse]  # type: ignore[assignment]
     """Deletes a value. Succeeds if there is no such value. Blocks and can be retried like PutValue.
@@ -121,9 +167,43 @@ class ValueServiceAsyncStub(ValueServiceStub):
 
     Errors: those of PutValue.
     """
+    DeleteValues: _aio.UnaryUnaryMultiCallable[_value_pb2.DeleteValuesRequest, _value_pb2.DeleteValuesResponse]  # type: ignore[assignment]
+    """Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+    every path with the prefix. Blocks and can be retried like PutValue.
+
+    Errors: those of PutValue.
+    """
+    CountValues: _aio.UnaryUnaryMultiCallable[_value_pb2.CountValuesRequest, _value_pb2.CountValuesResponse]  # type: ignore[assignment]
+    """Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+
+    Errors: those of GetValue.
+    """
+    GrantLease: _aio.UnaryUnaryMultiCallable[_value_pb2.GrantLeaseRequest, _value_pb2.GrantLeaseResponse]  # type: ignore[assignment]
+    """Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+    restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+    it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+
+    Errors: those of PutValue.
+    """
+    RenewLease: _aio.UnaryUnaryMultiCallable[_value_pb2.RenewLeaseRequest, _value_pb2.RenewLeaseResponse]  # type: ignore[assignment]
+    """Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+    nothing to disk. Safe to retry.
+
+    Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+    """
+    GetLease: _aio.UnaryUnaryMultiCallable[_value_pb2.GetLeaseRequest, _value_pb2.GetLeaseResponse]  # type: ignore[assignment]
+    """Returns a lease with its remaining time. Safe to retry.
+
+    Errors: those of RenewLease.
+    """
+    RevokeLease: _aio.UnaryUnaryMultiCallable[_value_pb2.RevokeLeaseRequest, _value_pb2.RevokeLeaseResponse]  # type: ignore[assignment]
+    """Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+
+    Errors: those of PutValue.
+    """
     ListValues: _aio.UnaryUnaryMultiCallable[_value_pb2.ListValuesRequest, _value_pb2.ListValuesResponse]  # type: ignore[assignment]
-    """Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-    request. Safe to retry.
+    """Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+    retry. After REVISION_COMPACTED, start again from the first page.
 
     Errors: BAD_PAGE_TOKEN, and those of GetValue.
     """
@@ -135,16 +215,23 @@ class ValueServiceAsyncStub(ValueServiceStub):
     since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
     silently.
 
-    Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+    To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+    messages when the stream breaks, or when a snapshot with `first` arrives.
+
+    Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+    REVISION_COMPACTED (only for `after_revision`).
     """
 
 class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
-    power failure of all machines. Names, in contrast, belong to sessions and end with them.
+    """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+    change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
     Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
-    stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
-    of this service, `ResponseHeader.revision` is the revision of the values.
+    stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+    responses of this service, `ResponseHeader.revision` is the revision of the values.
+
+    The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -159,7 +246,7 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
         """Returns one value. Safe to retry.
 
         Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-        nodes that do not vote).
+        nodes that do not vote), REVISION_COMPACTED.
         """
 
     @_abc_1.abstractmethod
@@ -169,10 +256,11 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_value_pb2.PutValueResponse, _abc.Awaitable[_value_pb2.PutValueResponse]]:
         """Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-        `request_id`, also at another agent: the value is set once.
+        `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+        account has its own request ids.
 
         Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-        OUTCOME_UNKNOWN.
+        OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
         """
 
     @_abc_1.abstractmethod
@@ -199,13 +287,83 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
         """
 
     @_abc_1.abstractmethod
+    def DeleteValues(
+        self,
+        request: _value_pb2.DeleteValuesRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_value_pb2.DeleteValuesResponse, _abc.Awaitable[_value_pb2.DeleteValuesResponse]]:
+        """Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+        every path with the prefix. Blocks and can be retried like PutValue.
+
+        Errors: those of PutValue.
+        """
+
+    @_abc_1.abstractmethod
+    def CountValues(
+        self,
+        request: _value_pb2.CountValuesRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_value_pb2.CountValuesResponse, _abc.Awaitable[_value_pb2.CountValuesResponse]]:
+        """Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+
+        Errors: those of GetValue.
+        """
+
+    @_abc_1.abstractmethod
+    def GrantLease(
+        self,
+        request: _value_pb2.GrantLeaseRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_value_pb2.GrantLeaseResponse, _abc.Awaitable[_value_pb2.GrantLeaseResponse]]:
+        """Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+        restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+        it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+
+        Errors: those of PutValue.
+        """
+
+    @_abc_1.abstractmethod
+    def RenewLease(
+        self,
+        request: _value_pb2.RenewLeaseRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_value_pb2.RenewLeaseResponse, _abc.Awaitable[_value_pb2.RenewLeaseResponse]]:
+        """Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+        nothing to disk. Safe to retry.
+
+        Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+        """
+
+    @_abc_1.abstractmethod
+    def GetLease(
+        self,
+        request: _value_pb2.GetLeaseRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_value_pb2.GetLeaseResponse, _abc.Awaitable[_value_pb2.GetLeaseResponse]]:
+        """Returns a lease with its remaining time. Safe to retry.
+
+        Errors: those of RenewLease.
+        """
+
+    @_abc_1.abstractmethod
+    def RevokeLease(
+        self,
+        request: _value_pb2.RevokeLeaseRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_value_pb2.RevokeLeaseResponse, _abc.Awaitable[_value_pb2.RevokeLeaseResponse]]:
+        """Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+
+        Errors: those of PutValue.
+        """
+
+    @_abc_1.abstractmethod
     def ListValues(
         self,
         request: _value_pb2.ListValuesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_value_pb2.ListValuesResponse, _abc.Awaitable[_value_pb2.ListValuesResponse]]:
-        """Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-        request. Safe to retry.
+        """Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+        retry. After REVISION_COMPACTED, start again from the first page.
 
         Errors: BAD_PAGE_TOKEN, and those of GetValue.
         """
@@ -223,7 +381,11 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
         since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
         silently.
 
-        Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+        To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+        messages when the stream breaks, or when a snapshot with `first` arrives.
+
+        Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+        REVISION_COMPACTED (only for `after_revision`).
         """
 
 def add_ValueServiceServicer_to_server(servicer: ValueServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...
