@@ -121,7 +121,11 @@ async fn a_site_that_is_lost_leaves_the_view_and_comes_back() {
     let without = sites.quorum().await;
     assert!(without > before);
     sites.client("berlin").put_value("a", "1").await.unwrap();
+    // The site has a view of its own before it reaches the others.
+    ["berlin", "paris"].iter().for_each(|name| sites.site(name).agent("n1").sigstop());
     sites.site_mut("rome").agent_mut("n1").restart();
+    wait_for("a view of rome alone", LIMIT, async || sites.client("rome").view().await).await;
+    ["berlin", "paris"].iter().for_each(|name| sites.site(name).agent("n1").sigcont());
     sites.quorum().await;
     assert_eq!(sites.client("rome").value("a").await.unwrap().unwrap().value, b"1");
 }

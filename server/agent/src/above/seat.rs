@@ -66,7 +66,10 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let shelf: Arc<dyn Shelf> = Arc::new(ground);
     let root = format!("{PREFIX}/{}", config.cluster);
     let prefix = if config.rejoin == 0 { root.clone() } else { format!("{root}/{AGAIN}{}", config.rejoin) };
-    let (shelf_too, prefix_too, site) = (shelf.clone(), prefix.clone(), below.handle.cluster());
+    let (shelf_too, prefix_too) = (shelf.clone(), prefix.clone());
+    // A site that joins again has forgotten its views and votes. Under its former id, the others would take it for an old copy.
+    let id =
+        if config.rejoin == 0 { below.handle.cluster().unwrap_or_default().0 } else { Uuid::new_v4().into_bytes() };
     let departure = (shelf.clone(), format!("{prefix}/left"));
     let epoch = reign.epoch();
     let opened = spawn_blocking(move || {
@@ -74,7 +77,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         if shelf_too.get(&format!("{prefix_too}/left"))?.is_some() {
             return Err(io::Error::other(LEFT));
         }
-        let known = identity(&*shelf_too, &prefix_too, NodeId(site.unwrap_or_default().0))?;
+        let known = identity(&*shelf_too, &prefix_too, NodeId(id))?;
         let (ledger, kept) = Ledger::open(shelf_too, prefix_too)?;
         Ok::<_, io::Error>((known, ledger.number_seat(epoch)?, ledger, kept))
     });
