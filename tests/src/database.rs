@@ -16,7 +16,7 @@ impl Agent {
         let (_store, identity, _) = Store::open(&spec.data, &spec.cluster, &name).expect("a good folder");
         let lease = std::time::Duration::from_millis(400);
         let runtime = tokio::runtime::Handle::current();
-        let council = Council::open(&spec.data, &identity, true, lease, &runtime, Problems::default())
+        let council = Council::open(&spec.data, &identity, true, lease, 1 << 24, &runtime, Problems::default())
             .await
             .expect("a good file");
         let (reply, copy) = tokio::sync::oneshot::channel();

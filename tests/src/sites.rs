@@ -99,8 +99,8 @@ impl Sites {
     }
 
     /// The same with agents that have this program installed.
-    pub async fn form_with_program(sites: &[(&str, usize)], program: &std::path::Path) -> Self {
-        let mut plans: Vec<_> = sites.iter().map(|(_, size)| Plan::new(*size)).collect();
+    pub async fn form_with_program(sites: &[(&str, usize)], program: &std::path::Path, flags: &[&str]) -> Self {
+        let mut plans: Vec<_> = sites.iter().map(|(_, size)| Plan::new(*size).flags(flags)).collect();
         plans.iter_mut().flat_map(Plan::specs).for_each(|spec| spec.install(program));
         Self::start(sites, plans, None, None, "").await
     }

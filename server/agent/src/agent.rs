@@ -9,6 +9,7 @@ mod carrier;
 mod disk;
 mod files;
 mod folder;
+mod free_space;
 mod listeners;
 mod pulse;
 mod remembered;
@@ -184,6 +185,7 @@ impl Agent {
         });
         let at = AtLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
         tokio::spawn(end_holders(ended, handle.clone()));
+        serving.spawn(cancel.clone().run_until_cancelled_owned(free_space::watch(handle.clone(), problems.clone())));
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
         tokio::spawn(remembered::run(folder, name, handle.clone(), findings, cancel.clone()));
@@ -261,6 +263,7 @@ impl Agent {
             Ended::Cancelled | Ended::Over => Ok(()),
             Ended::Outdated { newest } => Err(AgentError::Outdated { newest }),
             Ended::Unsupported(features) => Err(AgentError::Unsupported(features)),
+            Ended::Damaged => Err(AgentError::Renewed),
             Ended::StorageFailed => Err(AgentError::Disk),
         };
         self.close().await;

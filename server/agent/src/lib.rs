@@ -31,6 +31,7 @@ pub mod own_program;
 pub mod parent;
 pub mod problems;
 pub mod recovery_status;
+pub mod requests;
 pub mod scheduling;
 pub mod services;
 pub mod store;

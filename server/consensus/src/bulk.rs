@@ -25,6 +25,12 @@ pub trait Bulk: Send + Sync {
     /// Those of the disk.
     fn also_of(&self, cluster: ClusterUid) -> io::Result<()>;
 
+    /// Returns the index of the last entry that it has applied. Does not wait.
+    fn applied(&self) -> u64;
+
+    /// Returns its size in bytes. Does not wait.
+    fn bytes(&self) -> u64;
+
     /// Waits until all that was applied is on the disk.
     ///
     /// # Errors

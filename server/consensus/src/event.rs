@@ -26,6 +26,11 @@ pub enum Event {
     },
     /// It goes on after a failure, with all that was acknowledged.
     Mended,
+    /// After a failure, a file turned out to be damaged. The node must not take part under this identity again.
+    Damaged {
+        /// The file and its damage.
+        why: String,
+    },
 }
 
 /// The part this node takes.

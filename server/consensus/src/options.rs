@@ -16,7 +16,9 @@ pub struct Options {
     pub snapshot_every: u64,
     /// Entries that are kept although a snapshot has them, for followers that are a little behind; at most 1,000,000.
     pub keep: u64,
-    /// Bytes of entries after which the log is cut off at its beginning, whatever `keep` says; 1 KiB to 1 GiB.
+    /// Bytes of memory for pages of the file.
+    pub cache_bytes: usize,
+    /// Bytes of entries between two snapshots. The log keeps as many, and a share of the bulk, whatever `keep` says; 1 KiB to 1 GiB.
     pub log_bytes: u64,
     /// Bytes of the journal, in which new entries are written first; 64 KiB to 1 GiB.
     pub journal_bytes: u64,
@@ -43,8 +45,9 @@ impl Default for Options {
             lease: Duration::from_millis(300),
             snapshot_every: 5000,
             keep: 50_000,
-            log_bytes: 64 * 1024 * 1024,
-            journal_bytes: 16 * 1024 * 1024,
+            cache_bytes: 16 * 1024 * 1024,
+            log_bytes: 4 * 1024 * 1024,
+            journal_bytes: 8 * 1024 * 1024,
             chunk: 256 * 1024,
             request_timeout: Duration::from_secs(2),
             snapshot_timeout: Duration::from_secs(60),
@@ -102,7 +105,9 @@ impl Options {
             // Nor does a leader lead on after a restart as if nothing had been: its machine may lack what it had
             // acknowledged.
             enable_leader_restore: Some(false),
-            // A follower whose disk lost something, or was restored, is sent it again; the library would end the leader instead.
+            // openraft warns of this setting, because a voter that forgot entries can help to elect a leader without them. The
+            // setting neither causes nor prevents that: it only has the leader send the entries again instead of a panic. The
+            // watermark keeps such a voter out. The setting is for a whole data folder that was rolled back, which no file shows.
             allow_log_reversion: Some(true),
             // Followers come back with a new link, so long waits help nobody.
             backoff: "20ms 50ms 100ms 200ms ...400ms".into(),

@@ -32,10 +32,12 @@ pub mod link;
 pub mod node;
 pub mod quorum;
 pub mod recovery;
+pub mod request;
 pub mod seat;
 pub mod settings;
 pub mod status;
 pub mod types;
+pub mod values;
 pub mod wire;
 
 pub use discovery::REMEMBERED;

@@ -1,5 +1,7 @@
 //! Files that are complete and durable under their names, or not there: each is written under another name, and renamed.
 
+pub mod frame;
+
 use std::{
     fs::{self, File},
     io,

@@ -24,4 +24,5 @@ pub mod returns;
 pub mod run;
 pub mod site;
 pub mod storm;
+pub mod values;
 pub mod world;

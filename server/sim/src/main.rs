@@ -57,6 +57,9 @@ struct Args {
     /// The nodes inside the sites are simulated, too, and faults hit them.
     #[arg(long, requires = "sites")]
     nested: bool,
+    /// Durable values and their clients, over a model of the log.
+    #[arg(long, conflicts_with_all = ["checked", "trace", "least", "most", "faults", "eager", "quorum", "jobs"])]
+    values: bool,
     /// Stop once this many seeds have failed.
     #[arg(long, default_value_t = usize::MAX, hide_default_value = true)]
     enough: usize,
@@ -79,6 +82,7 @@ fn main() -> ExitCode {
         nested: args.nested,
     };
     let clean = match args.seed {
+        _ if args.values => values(&args),
         Some(seed) => {
             let outcome = random(seed, size, args.trace);
             let mut out = stdout().lock();
@@ -95,6 +99,29 @@ fn main() -> ExitCode {
         }
     };
     if clean { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn values(args: &Args) -> bool {
+    let seeds = args.seed.map_or(args.from..args.from + args.seeds, |seed| seed..seed + 1);
+    let (mut ran, mut changes, mut failed) = (0, 0, 0);
+    for seed in seeds {
+        ran += 1;
+        match quorate_sim::values::run(seed) {
+            Ok(coverage) => changes += coverage.changes,
+            Err(found) => {
+                println!(
+                    "seed {seed}: {} violated: {}\n  replay: quorate-sim --seed {seed} --values",
+                    found.invariant, found.what
+                );
+                failed += 1;
+            }
+        }
+        if failed >= args.enough {
+            break;
+        }
+    }
+    println!("{ran} seeds, {changes} changes confirmed, {failed} failed");
+    failed == 0
 }
 
 /// Runs many seeds and tells of each that fails; a panic of the core counts as a failure of its seed.

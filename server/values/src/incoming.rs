@@ -1,26 +1,23 @@
-//! The copy of another node's values, as it comes in.
+//! The copy of another node's values, as it arrives.
 
-use std::{io, sync::Arc};
+use std::io;
 
-use redb::{Database, Durability};
+use quorate_core::values::{Machine, StorageError, Table, TablesMut, import};
+use redb::Database;
 
 use crate::{
-    pieces::{checked, entries},
     place::Place,
-    requests,
-    store::Store,
-    table::{self, Fault, Head, META, REQUESTS, STAGE, STAGED, VALUES, damaged, number, table_with},
+    store::{CLUSTERS, Store, UNSETTLED_BYTES},
+    tables::{Result, Writing, error},
 };
 
-/// Bytes that are written before they have to be on the disk: no more is kept in memory.
-const UNSETTLED: usize = 32 * 1024 * 1024;
-
-/// A copy that comes in. It takes the place of the values when it is complete, and leaves nothing when it is dropped before.
+/// A copy that arrives. It replaces the values when it is complete, and leaves nothing when it is dropped before.
+#[derive(Debug)]
 pub struct Incoming {
     store: Store,
     place: Place,
     database: Option<Database>,
-    unsettled: usize,
+    unsettled: u64,
     is_complete: bool,
 }
 
@@ -30,8 +27,9 @@ impl Store {
     /// # Errors
     /// Those of the disk.
     pub fn receive(&self) -> io::Result<Incoming> {
-        let (place, database) = self.spare()?;
-        Ok(Incoming { store: self.clone(), place, database: Some(database), unsettled: 0, is_complete: false })
+        let place = self.place().spare();
+        let database = Some(place.make().map_err(|why| place.named(why))?);
+        Ok(Incoming { store: self.clone(), place, database, unsettled: 0, is_complete: false })
     }
 }
 
@@ -39,69 +37,48 @@ impl Incoming {
     /// Takes the next piece.
     ///
     /// # Errors
-    /// Those of the disk, and what is no piece.
+    /// Those of the disk; an invalid piece; [`io::ErrorKind::StorageFull`] before the copy would fill the disk.
     pub fn take(&mut self, piece: &[u8]) -> io::Result<()> {
-        self.write(piece).map_err(|fault| fault.with(&self.place.file()))
+        self.write(piece).map_err(|why| self.place.named(why))
     }
 
-    fn write(&mut self, piece: &[u8]) -> Result<(), Fault> {
-        let database = self.database.as_ref().ok_or_else(|| damaged("it is complete"))?;
-        self.unsettled += piece.len();
-        let is_due = self.unsettled > UNSETTLED;
-        let mut write = database.begin_write()?;
-        write.set_durability(if is_due { Durability::Immediate } else { Durability::None })?;
-        {
-            let (mut values, mut done) = (write.open_table(VALUES)?, write.open_table(REQUESTS)?);
-            for entry in entries(piece) {
-                let (table, key, value) = entry?;
-                match table {
-                    b'v' => {
-                        values.insert(checked(key, value)?, value)?;
-                    }
-                    b'r' => {
-                        requests::check(value)?;
-                        done.insert(number(&mut &*key)?, value)?;
-                    }
-                    b's' => {
-                        write.open_table(STAGED)?.insert(checked(key, value)?, value)?;
-                    }
-                    b'g' => {
-                        let stage = Head::decode(value)?;
-                        write.open_table(STAGED)?;
-                        write.open_table(META)?.insert(STAGE, stage.encode().as_slice())?;
-                    }
-                    b'h' => {
-                        let head = Head::decode(value)?;
-                        table::put_head(&mut write.open_table(META)?, &head)?;
-                        self.is_complete = true;
-                    }
-                    _ => return Err(damaged("a piece has an entry of an unknown table").into()),
-                }
-            }
-        }
-        write.commit()?;
-        if is_due {
-            self.unsettled = 0;
-        }
-        Ok(())
+    fn begin(&self) -> Result<Writing> {
+        Writing::begin(self.database.as_ref().ok_or_else(|| StorageError::Io("the copy is finished".into()))?)
     }
 
-    /// Puts the copy in the place of the values there were. `clusters`: to which it belongs.
+    fn write(&mut self, piece: &[u8]) -> Result<()> {
+        if self.unsettled > 0 && self.place.spare_bytes() == 0 {
+            return Err(StorageError::Full("the disk has no room for a copy of the values".into()));
+        }
+        let mut tables = self.begin()?;
+        self.is_complete = import(&mut tables, piece)?;
+        self.unsettled += piece.len() as u64;
+        if self.unsettled <= UNSETTLED_BYTES {
+            return tables.0.commit().map_err(error);
+        }
+        self.unsettled = 0;
+        tables.sync()
+    }
+
+    /// Replaces the values by the copy, which belongs to this cluster.
     ///
     /// # Errors
-    /// Those of the disk, and when it is not complete: the values stay as they are then.
-    pub fn finish(mut self, cluster: [u8; 16]) -> io::Result<()> {
-        let file = self.place.file();
+    /// Those of the disk, and an incomplete copy. The values then stay as they are.
+    pub fn finish(self, cluster: [u8; 16]) -> io::Result<()> {
         if !self.is_complete {
-            return Err(damaged("the copy is not complete"));
+            return Err(self.place.named(StorageError::Damaged("the copy is not complete".into())));
         }
-        let Some(database) = self.database.take() else { return Err(damaged("it was finished before")) };
-        let named = table_with(&database, META, |meta| {
-            meta.insert(table::CLUSTERS, cluster.as_slice())?;
-            Ok(())
+        self.install(cluster)
+    }
+
+    pub(crate) fn install(mut self, cluster: [u8; 16]) -> io::Result<()> {
+        let synced = self.begin().and_then(|mut tables| {
+            Machine::finish_import(&mut tables)?;
+            tables.insert(Table::Meta, CLUSTERS, &cluster)?;
+            tables.sync()
         });
-        named.map_err(|fault| fault.with(&file))?;
-        self.store.replace(&self.place, Arc::new(database))
+        synced.map_err(|why| self.place.named(why))?;
+        self.database.take().map_or(Ok(()), |database| self.store.replace(database))
     }
 }
 
@@ -110,11 +87,5 @@ impl Drop for Incoming {
         if self.database.take().is_some() {
             self.place.remove();
         }
-    }
-}
-
-impl std::fmt::Debug for Incoming {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Incoming").field("is_complete", &self.is_complete).finish_non_exhaustive()
     }
 }

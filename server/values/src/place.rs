@@ -1,87 +1,95 @@
-//! The file that has the values.
+//! The location of the file, and how it is opened.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    io,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+};
 
-use quorate_volume::{Files, Shared, spare};
-use redb::{Database, backends::InMemoryBackend};
+use quorate_core::values::{Machine, StorageError, Table};
+use quorate_volume::{Checked, Files, spare};
+use redb::{Database, StorageBackend, backends::InMemoryBackend};
 
-use crate::table::{FORMAT, Fault, META, REQUESTS, VALUES, VERSION};
+use crate::tables::{Result, Writing, error};
 
-/// Bytes of the file that are kept in memory at most.
-const CACHE: usize = 32 * 1024 * 1024;
+#[derive(Debug, thiserror::Error)]
+#[error("{subject} {source}")]
+struct FileError {
+    subject: String,
+    source: StorageError,
+}
 
-/// Where the values are.
 #[derive(Clone, Debug)]
-pub enum Place {
-    /// In the file of this name.
-    File(Files, String),
-    Memory,
+pub struct Place {
+    /// None for values in memory.
+    pub files: Option<Files>,
+    pub name: String,
+    /// Bytes of memory for pages and for the last changes.
+    pub cache_bytes: usize,
 }
 
 impl Place {
-    /// Its path, for messages.
-    pub fn file(&self) -> PathBuf {
-        match self {
-            Self::File(files, name) => files.path(name),
-            Self::Memory => "values in memory".into(),
-        }
+    /// Adds the path of the file to an error.
+    pub fn named(&self, why: StorageError) -> io::Error {
+        let path = self.files.as_ref().map_or_else(|| self.name.clone().into(), |files| files.path(&self.name));
+        let (kind, separator) = match why {
+            StorageError::Damaged(_) => (io::ErrorKind::InvalidData, " is damaged:"),
+            StorageError::Full(_) => (io::ErrorKind::StorageFull, ":"),
+            StorageError::Newer(_) | StorageError::Io(_) => (io::ErrorKind::Other, ":"),
+        };
+        io::Error::new(kind, FileError { subject: format!("{}{separator}", path.display()), source: why })
     }
 
-    /// Where the next ones are made.
+    /// Returns the place in which a replacement is made.
     pub fn spare(&self) -> Self {
-        match self {
-            Self::File(files, name) => Self::File(files.clone(), spare(name)),
-            Self::Memory => Self::Memory,
-        }
+        Self { name: spare(&self.name), ..self.clone() }
+    }
+
+    pub fn spare_bytes(&self) -> u64 {
+        self.files.as_ref().map_or(u64::MAX, Files::spare_bytes)
     }
 
     pub fn remove(&self) {
-        if let Self::File(files, name) = self {
-            // What is left is removed when the next copy begins.
-            let _ = files.remove(name);
-        }
+        // The next copy removes what is left.
+        let _ = self.files.as_ref().map(|files| files.remove(&self.name));
     }
 
-    /// The values there are, if any.
-    pub fn open(&self) -> Result<Option<Database>, Fault> {
-        match self {
-            Self::File(files, name) => Ok(files.open(name)?.map(|file| database(Shared(file))).transpose()?),
-            Self::Memory => Ok(None),
+    /// Opens the file, if it exists, and verifies every page of it (D2). The store under a volume has done so already.
+    pub fn open(&self) -> Result<Option<Database>> {
+        let Some(files) = &self.files else { return Ok(None) };
+        let Some(file) = files.open(&self.name).map_err(error)? else { return Ok(None) };
+        if file.len().map_err(error)? == 0 {
+            return Err(StorageError::Damaged("it is empty".into()));
         }
+        // redb asserts some properties of the header instead of reporting them.
+        let open = AssertUnwindSafe(|| self.database(file, matches!(files, Files::Folder(_))).map(Some));
+        catch_unwind(open).unwrap_or_else(|_| Err(StorageError::Damaged("its header is invalid".into())))
     }
 
-    /// Makes an empty one, and removes what there was.
-    pub fn make(&self) -> Result<Database, Fault> {
+    /// Makes an empty file in place of the existing one.
+    pub fn make(&self) -> Result<Database> {
         self.remove();
-        let database = match self {
-            Self::File(files, name) => database(Shared(files.make(name)?))?,
-            Self::Memory => database(Shared(Arc::new(InMemoryBackend::new())))?,
+        let file = match &self.files {
+            Some(files) => files.make(&self.name).map_err(error)?,
+            None => Arc::new(InMemoryBackend::new()),
         };
-        let write = database.begin_write()?;
-        write.open_table(VALUES)?;
-        write.open_table(REQUESTS)?;
-        write.open_table(META)?.insert(FORMAT, VERSION.to_le_bytes().as_slice())?;
-        write.commit()?;
+        let database = self.database(file, false)?;
+        let mut tables = Writing::begin(&database)?;
+        // Release 0.3.0 needs these tables.
+        [Table::Values, Table::Requests].into_iter().try_for_each(|table| tables.create(table))?;
+        Machine::default().flush(&mut tables)?;
+        tables.sync()?;
         Ok(database)
     }
 
-    /// The same for the first time: complete or not at all.
-    pub fn found(&self) -> Result<Database, Fault> {
-        let new = self.spare();
-        let database = new.make()?;
-        self.take(&new)?;
-        Ok(database)
+    /// Moves the file from the spare place to this one.
+    pub fn take_spare(&self) -> Result<()> {
+        self.files.as_ref().map_or(Ok(()), |files| files.rename(&spare(&self.name), &self.name).map_err(error))
     }
 
-    /// Puts another one in its place.
-    pub fn take(&self, from: &Self) -> Result<(), Fault> {
-        match (from, self) {
-            (Self::File(files, from), Self::File(_, to)) => Ok(files.rename(from, to)?),
-            _ => Ok(()),
-        }
+    fn database(&self, file: Arc<dyn StorageBackend>, verifies: bool) -> Result<Database> {
+        let mut builder = Database::builder();
+        builder.set_cache_size(self.cache_bytes / 3 * 2).set_check_integrity_on_open(verifies);
+        builder.create_with_backend(Checked::new(file)).map_err(error)
     }
-}
-
-fn database(file: Shared) -> Result<Database, redb::DatabaseError> {
-    Database::builder().set_cache_size(CACHE).create_with_backend(file)
 }

@@ -1,6 +1,9 @@
-//! The values and how they are changed.
+//! The store: the life of the file, and access to it from several threads.
 
-mod pending;
+#[cfg(test)]
+mod damage_tests;
+mod file;
+mod space;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -8,324 +11,238 @@ mod volume_tests;
 
 use std::{
     io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
-    thread,
-    time::{Duration, Instant},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicBool},
+    time::Duration,
 };
 
 use quorate_core::{
-    database::values::{Outcome, ValuesChange},
-    types::{Epoch, WallTime},
+    types::WallTime,
+    values::{Command, Entry, Export, Machine, Outcome, Since, StorageError, Table, Tables, TablesMut, Usage},
 };
-use quorate_volume::Files;
-use redb::{Database, ReadableDatabase, Table, WriteTransaction};
+use quorate_volume::{Compaction, Files};
+use redb::Database;
 use tokio::sync::watch;
 
-use self::pending::Pending;
+use self::file::File;
 use crate::{
-    pieces::Pieces,
     place::Place,
-    recent::Since,
-    table::{self, CLUSTERS, Fault, META, table_with},
-    view::View,
+    tables::{Result, Writing, error},
+    view::{Pieces, View},
 };
 
 /// Name of the file.
 pub const FILE: &str = "values.redb";
-/// Bytes that are changed before they have to be on the disk: no more is kept in memory.
-const UNSETTLED: u64 = 32 * 1024 * 1024;
-
-/// How long closing the file waits for whoever reads it.
+/// Key of the clusters to which the values belong, 16 bytes each. There are several while a cluster is formed anew.
+pub(crate) const CLUSTERS: &[u8] = b"clusters";
+/// Bytes of changes after which the store waits for the disk. Pages that they replaced are free only then.
+pub(crate) const UNSETTLED_BYTES: u64 = 8 * 1024 * 1024;
+/// Time for which closing the file waits for readers.
 const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 
-/// Durable values. Clones are the same ones.
+/// Durable values. Clones are the same store.
+///
+/// Calls block unless they say otherwise. Their errors name the file: [`io::ErrorKind::InvalidData`] means damage. After an error all
+/// calls fail until the store is [mended](Self::mend).
 #[derive(Clone)]
 pub struct Store(Arc<Inner>);
 
 struct Inner {
     place: Place,
-    /// None while the file is reopened, and after it was closed.
-    database: RwLock<Option<Arc<Database>>>,
-    pending: Mutex<Pending>,
-    /// As it was after the last change: nobody has to wait for the disk to know it.
+    /// None while the file is closed.
+    file: Mutex<Option<File>>,
     usage: watch::Sender<Usage>,
+    /// The first failure since the file was opened.
+    failure: watch::Sender<Option<StorageError>>,
+    compaction: Mutex<Compaction>,
+    is_compacting: AtomicBool,
 }
 
-/// How much there is.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Usage {
-    /// Values.
-    pub count: u64,
-    /// Bytes of all paths and values.
-    pub bytes: u64,
-    /// The revision of the last change.
-    pub revision: u64,
-}
-
+#[allow(clippy::missing_errors_doc)]
 impl Store {
-    /// Opens the values among the files of a node, in a folder or in a [volume](quorate_volume::Volume), and makes the file when there is
-    /// none. Blocks.
-    ///
-    /// # Errors
-    /// Those of the disk; what is damaged, or of a later version. Nothing was changed then.
-    pub fn open(files: impl Into<Files>) -> io::Result<Self> {
-        Self::at(Place::File(files.into(), FILE.to_owned()))
+    /// Opens the values among the files of a node, and makes the file if there is none. The caches may take `cache_bytes`.
+    pub fn open(files: impl Into<Files>, cache_bytes: usize) -> io::Result<Self> {
+        Self::at(Place { files: Some(files.into()), name: FILE.into(), cache_bytes })
     }
 
-    /// Values that are gone with this: for tests.
-    ///
-    /// # Errors
-    /// None that can be expected.
+    /// Makes a store without a file, for tests.
     pub fn in_memory() -> io::Result<Self> {
-        Self::at(Place::Memory)
+        Self::at(Place { files: None, name: FILE.into(), cache_bytes: 16 * 1024 * 1024 })
     }
 
     fn at(place: Place) -> io::Result<Self> {
-        let file = place.file();
         place.spare().remove();
-        let opened = place.open().and_then(|known| known.map_or_else(|| place.found(), Ok));
-        let loaded = opened.and_then(|database| Ok((Pending::load(&database)?, database)));
-        let (pending, database) = loaded.map_err(|fault| fault.with(&file))?;
-        let usage = watch::Sender::new(pending.usage());
-        let (database, pending) = (RwLock::new(Some(Arc::new(database))), Mutex::new(pending));
-        Ok(Self(Arc::new(Inner { place, database, pending, usage })))
+        let make = || place.spare().make().and_then(|database| place.take_spare().map(|()| database));
+        let file = place.open().and_then(|known| File::load(known.map_or_else(make, Ok)?, &place));
+        let file = file.map_err(|why| place.named(why))?;
+        let (usage, file) = (watch::Sender::new(file.machine.usage()), Mutex::new(Some(file)));
+        let (failure, compaction, is_compacting) = Default::default();
+        Ok(Self(Arc::new(Inner { place, file, usage, failure, compaction, is_compacting })))
     }
 
-    fn database(&self) -> io::Result<Arc<Database>> {
-        let open = self.0.database.read().unwrap_or_else(PoisonError::into_inner).clone();
-        let closed = || Fault::Io(io::Error::new(io::ErrorKind::NotConnected, "it is closed"));
-        self.named(open.ok_or_else(closed))
+    pub(crate) fn place(&self) -> &Place {
+        &self.0.place
     }
 
-    /// The same with all that was applied.
-    fn current(&self) -> io::Result<Arc<Database>> {
-        self.named(self.pending().commit())?;
-        self.database()
+    fn lock(&self) -> MutexGuard<'_, Option<File>> {
+        self.0.file.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn put(&self, database: Option<Arc<Database>>) {
-        *self.0.database.write().unwrap_or_else(PoisonError::into_inner) = database;
+    /// Records a failure of the file.
+    pub(crate) fn checked<T>(&self, result: Result<T>) -> io::Result<T> {
+        result.map_err(|why| {
+            self.0.failure.send_if_modified(|first| first.is_none() && first.replace(why.clone()).is_none());
+            self.0.place.named(why)
+        })
     }
 
-    fn pending(&self) -> MutexGuard<'_, Pending> {
-        self.0.pending.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn named<T>(&self, result: Result<T, Fault>) -> io::Result<T> {
-        result.map_err(|fault| fault.with(&self.0.place.file()))
-    }
-
-    /// The values belong to this cluster from now on: those of another one are removed. Blocks.
-    ///
-    /// # Errors
-    /// Those of the disk.
-    pub fn begin(&self, cluster: [u8; 16]) -> io::Result<()> {
-        let database = self.current()?;
-        let known = self.named(clusters(&database))?;
-        if known == [cluster] {
-            return Ok(());
+    fn with_file<T>(&self, work: impl FnOnce(&mut File) -> Result<T>) -> io::Result<T> {
+        let mut file = self.lock();
+        if let Some(why) = self.0.failure.borrow().clone() {
+            return Err(self.0.place.named(why));
         }
-        if known.contains(&cluster) {
-            return self.named(table_with(&database, META, |meta| name(meta, &[cluster])));
-        }
-        drop(database);
-        let (spare, database) = self.spare()?;
-        self.named(table_with(&database, META, |meta| name(meta, &[cluster])))?;
-        self.replace(&spare, Arc::new(database))
+        let file = file.as_mut().ok_or_else(|| self.0.place.named(StorageError::Io("it is closed".into())))?;
+        let result = self.checked(work(file))?;
+        let usage = file.machine.usage();
+        self.0.usage.send_if_modified(|known| std::mem::replace(known, usage) != usage);
+        Ok(result)
     }
 
-    /// The values belong to this cluster, too: it is formed anew from what is here. Blocks until that is on the disk.
-    ///
-    /// # Errors
-    /// Those of the disk.
+    fn clusters(&self) -> io::Result<Vec<[u8; 16]>> {
+        self.consult(|_, tables| Ok(tables.get(Table::Meta, CLUSTERS)?.unwrap_or_default().as_chunks().0.to_vec()))
+    }
+
+    fn set_clusters(&self, clusters: &[[u8; 16]], skip: Option<WallTime>) -> io::Result<()> {
+        self.with_file(|file| {
+            file.commit()?;
+            let mut tables = Writing::begin(&file.database)?;
+            skip.into_iter().for_each(|now| file.machine.skip_revisions(now));
+            file.machine.flush(&mut tables)?;
+            tables.insert(Table::Meta, CLUSTERS, &clusters.concat())?;
+            tables.sync()
+        })
+    }
+
+    /// Makes the values those of this cluster. Values of another cluster are removed.
+    pub fn begin(&self, cluster: [u8; 16], now: WallTime) -> io::Result<()> {
+        match self.clusters()?.as_slice() {
+            [only] if *only == cluster => Ok(()),
+            // The lost majority may have given revisions that a forced cluster does not know (D4).
+            known if known.contains(&cluster) => self.set_clusters(&[cluster], (known[0] != cluster).then_some(now)),
+            _ => self.receive()?.install(cluster),
+        }
+    }
+
+    /// Lets the values also belong to a cluster that is being formed from them.
     pub fn also_of(&self, cluster: [u8; 16]) -> io::Result<()> {
-        let database = self.current()?;
-        let known = self.named(clusters(&database))?;
-        let all: Vec<_> = known.into_iter().filter(|known| *known != cluster).chain([cluster]).collect();
-        self.named(table_with(&database, META, |meta| name(meta, &all)))
+        let others = self.clusters()?.into_iter().filter(|known| *known != cluster);
+        self.set_clusters(&others.chain([cluster]).collect::<Vec<_>>(), None)
     }
 
-    /// Applies the change at `index` of the log; one that was applied before changes nothing.
-    ///
-    /// # Errors
-    /// Those of the disk. Then nothing works until this was [mended](Self::mend), and changes may have to be applied again.
-    pub fn apply(&self, index: u64, now: WallTime, epoch: Epoch, change: &ValuesChange) -> io::Result<Outcome> {
-        let mut pending = self.pending();
-        let database = self.database()?;
-        let outcome = pending.apply(&database, index, now, epoch, change);
-        let outcome = self.named(pending.checked(outcome))?;
-        let is_due = pending.unsettled > UNSETTLED;
-        self.tell(&pending);
-        drop(pending);
-        if is_due {
+    /// Applies an entry of the log. After a failure, earlier entries may have to be applied again.
+    pub fn apply(&self, entry: Entry, command: Command<'_>) -> io::Result<Outcome> {
+        let (outcome, unsettled) = self.with_file(|file| Ok((file.apply(entry, command)?, file.unsettled)))?;
+        if unsettled > UNSETTLED_BYTES {
             self.settle()?;
         }
         Ok(outcome)
     }
 
-    /// Waits until all that was applied is on the disk. Blocks.
-    ///
-    /// # Errors
-    /// Those of the disk.
+    /// Calls the machine for a decision of the leader.
+    pub fn consult<T>(&self, call: impl FnOnce(&mut Machine, &dyn Tables) -> Result<T>) -> io::Result<T> {
+        self.with_file(|file| file.consult(call))
+    }
+
+    /// Waits until all applied entries are on the disk.
     pub fn settle(&self) -> io::Result<()> {
-        let (unsettled, write) = {
-            let mut pending = self.pending();
-            self.named(pending.commit())?;
-            if pending.unsettled == 0 {
-                return Ok(());
-            }
-            // It has to begin before the next batch does, which may stay open for long.
-            let write = self.named(self.database()?.begin_write().map_err(Fault::from))?;
-            (std::mem::take(&mut pending.unsettled), write)
-        };
-        let settled = self.named(sync(write));
-        if settled.is_err() {
-            self.pending().unsettled += unsettled;
-        }
-        settled
+        // The transaction waits for an earlier sync, which may still be under way. It begins before the next batch does, which may
+        // stay open for long. Readers do not wait for it.
+        let (_database, tables, unsettled) = self.with_file(|file| {
+            file.commit()?;
+            Ok((file.database.clone(), Writing::begin(&file.database)?, std::mem::take(&mut file.unsettled)))
+        })?;
+        self.checked(if unsettled == 0 { tables.0.abort().map_err(error) } else { tables.sync() })
     }
 
-    /// Closes the file for all clones. Blocks until those who read it have ended, for 5 s at most.
+    /// Closes the file for all clones. Waits up to 5 s for readers.
     pub fn close(&self) {
-        let open = {
-            // Nobody begins a batch meanwhile.
-            let mut pending = self.pending();
-            pending.drop_batch();
-            self.0.database.write().unwrap_or_else(PoisonError::into_inner).take()
-        };
-        if let Some(database) = open {
-            let begun = Instant::now();
-            while Arc::strong_count(&database) > 1 && begun.elapsed() < CLOSE_LIMIT {
-                thread::sleep(Duration::from_millis(1));
-            }
+        let file = self.lock().take();
+        if let Some(mut file) = file {
+            file.exclusive(CLOSE_LIMIT);
         }
     }
 
-    /// The values at this moment.
-    ///
-    /// # Errors
-    /// Those of the disk.
+    /// Returns the values at this moment.
     pub fn view(&self) -> io::Result<View> {
-        let file = Arc::from(self.0.place.file());
-        self.named(View::new(self.current()?, file))
+        self.with_file(|file| {
+            let revision = file.machine.usage().revision;
+            Ok(View { tables: file.read()?, revision, store: self.clone(), _database: file.database.clone() })
+        })
     }
 
-    /// Whether it has to be [mended](Self::mend).
-    #[must_use]
-    pub fn is_broken(&self) -> bool {
-        self.pending().is_broken
+    /// Returns everything at this moment, for another node.
+    pub fn pieces(&self) -> io::Result<Pieces> {
+        Ok(Arc::new(self.view()?).pieces(Export::for_peer()))
     }
 
-    /// How much there is. Does not block.
+    /// Returns the amount of data. Does not block.
     #[must_use]
     pub fn usage(&self) -> Usage {
         *self.0.usage.borrow()
     }
 
-    fn tell(&self, pending: &Pending) {
-        let now = pending.usage();
-        self.0.usage.send_if_modified(|known| std::mem::replace(known, now) != now);
-    }
-
-    /// What changed after a revision, of about so many bytes.
-    #[must_use]
-    pub fn since(&self, revision: u64, bytes: usize) -> Since {
-        self.pending().recent.since(revision, bytes)
-    }
-
-    /// The same without blocking; none while a change is being written.
-    #[must_use]
-    pub fn try_since(&self, revision: u64, bytes: usize) -> Option<Since> {
-        Some(self.0.pending.try_lock().ok()?.recent.since(revision, bytes))
-    }
-
-    /// The usage, as it changes.
+    /// Returns the amount of data, as it changes.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Usage> {
         self.0.usage.subscribe()
     }
 
-    /// All values at this moment, for another node.
-    ///
-    /// # Errors
-    /// Those of the disk.
-    pub fn pieces(&self) -> io::Result<Pieces> {
-        Ok(Pieces::new(self.view()?, true))
+    /// Waits until the store must be mended, and returns the cause.
+    pub async fn failure(&self) -> io::Error {
+        let first = self.0.failure.subscribe().wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
+        first.map_or_else(|| io::ErrorKind::NotConnected.into(), |why| self.0.place.named(why))
     }
 
-    /// All values at this moment, for a backup.
-    ///
-    /// # Errors
-    /// Those of the disk.
-    pub fn backup(&self) -> io::Result<Pieces> {
-        Ok(Pieces::new(self.view()?, false))
+    /// Returns about so many bytes of the changes after a revision.
+    pub fn since(&self, revision: u64, bytes: usize) -> io::Result<Since> {
+        self.with_file(|file| Ok(file.machine.since(revision, bytes)))?
+            .map_or_else(|| self.view()?.since(revision, bytes), Ok)
     }
 
-    /// Keeps a piece of a backup beside the values, for the restore with this id. Pieces come in order, and the first begins anew.
-    ///
-    /// # Errors
-    /// Those of the disk, and what is no piece or not the next one.
-    pub fn stage(&self, index: u64, id: u64, number: u64, piece: &[u8]) -> io::Result<()> {
-        let mut pending = self.pending();
-        self.named(pending.commit())?;
-        self.named(pending.stage(&*self.database()?, index, id, number, piece))?;
-        let is_due = pending.unsettled > UNSETTLED;
-        drop(pending);
-        if is_due {
-            self.settle()?;
-        }
-        Ok(())
+    /// Returns the same if that needs no waiting.
+    #[must_use]
+    pub fn try_since(&self, revision: u64, bytes: usize) -> Option<Since> {
+        self.0.file.try_lock().ok()?.as_ref()?.machine.since(revision, bytes)
     }
 
-    /// Puts what was kept for this restore in the place of the values.
-    ///
-    /// # Errors
-    /// Those of the disk, and when nothing was kept.
-    pub fn activate(&self, index: u64, id: u64) -> io::Result<()> {
-        let mut pending = self.pending();
-        self.named(pending.commit())?;
-        self.named(pending.activate(&*self.database()?, index, id))?;
-        self.tell(&pending);
-        Ok(())
-    }
-
-    /// An empty file beside this one.
-    pub(crate) fn spare(&self) -> io::Result<(Place, Database)> {
-        let spare = self.0.place.spare();
-        let database = self.named(spare.make())?;
-        Ok((spare, database))
-    }
-
-    /// Goes on after a failure, from what the disk has. All is written once more: when the system could not write something, it forgets
-    /// that it has to, though it still shows it to whoever reads. Blocks.
-    ///
-    /// # Errors
-    /// Those of the disk, and while somebody still reads.
+    /// Opens the file again if it has failed. Takes no disk space, and fails while somebody still reads.
     pub fn mend(&self) -> io::Result<()> {
-        let mut pending = self.pending();
-        let Place::File(files, name) = &self.0.place else { return Ok(()) };
-        pending.drop_batch();
-        self.put(None);
-        files.rewrite(name)?;
-        let missing = || Fault::Io(io::ErrorKind::NotFound.into());
-        let opened = self.0.place.open().and_then(|known| known.ok_or_else(missing));
-        let opened = opened.and_then(|database| Ok((Pending::load(&database)?, database)));
-        let (loaded, database) = self.named(opened)?;
-        self.put(Some(Arc::new(database)));
-        *pending = loaded;
-        self.tell(&pending);
+        let (mut file, place) = (self.lock(), &self.0.place);
+        let (Some(files), Some(failure)) = (&place.files, self.0.failure.borrow().clone()) else { return Ok(()) };
+        if file.as_mut().is_some_and(|file| file.exclusive(Duration::ZERO).is_none()) {
+            return Err(place.named(StorageError::Io(format!("it is still being read after this failure: {failure}"))));
+        }
+        *file = None;
+        if !matches!(failure, StorageError::Damaged(_)) {
+            files.rewrite(FILE)?;
+        }
+        let missing = || StorageError::Damaged("it is missing".into());
+        let opened = place.open().and_then(|known| File::load(known.ok_or_else(missing)?, place));
+        self.set_file(&mut file, opened.map_err(|why| place.named(why))?);
         Ok(())
     }
 
-    /// Puts other values in the place of these.
-    pub(crate) fn replace(&self, from: &Place, database: Arc<Database>) -> io::Result<()> {
-        let mut pending = self.pending();
-        let loaded = self.named(Pending::load(&database))?;
-        self.named(self.0.place.take(from))?;
-        self.put(Some(database));
-        *pending = loaded;
-        self.tell(&pending);
+    /// Replaces the values by those in the spare place.
+    pub(crate) fn replace(&self, database: Database) -> io::Result<()> {
+        let new = File::load(database, &self.0.place).map_err(|why| self.0.place.spare().named(why))?;
+        let mut file = self.lock();
+        self.checked(self.0.place.take_spare())?;
+        self.set_file(&mut file, new);
         Ok(())
+    }
+
+    fn set_file(&self, slot: &mut Option<File>, file: File) {
+        self.0.usage.send_replace(slot.insert(file).machine.usage());
+        self.0.failure.send_replace(None);
     }
 }
 
@@ -333,21 +250,4 @@ impl std::fmt::Debug for Store {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Store").field("place", &self.0.place).finish_non_exhaustive()
     }
-}
-
-/// Has everything on the disk that was committed before.
-fn sync(mut write: WriteTransaction) -> Result<(), Fault> {
-    write.set_quick_repair(true);
-    drop(write.open_table(META)?);
-    Ok(write.commit()?)
-}
-
-fn clusters(database: &Database) -> Result<Vec<[u8; 16]>, Fault> {
-    let known = table::meta(&database.begin_read()?.open_table(META)?, CLUSTERS)?.unwrap_or_default();
-    Ok(known.as_chunks().0.to_vec())
-}
-
-fn name(meta: &mut Table<'_, &'static str, &'static [u8]>, clusters: &[[u8; 16]]) -> Result<(), Fault> {
-    meta.insert(CLUSTERS, clusters.concat().as_slice())?;
-    Ok(())
 }

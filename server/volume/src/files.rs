@@ -2,21 +2,20 @@
 
 use std::{
     fs::{self, File, OpenOptions},
-    io::{self, Read, Write},
-    os::unix::fs::OpenOptionsExt,
+    io,
+    os::unix::fs::{FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use quorate_files::{MODE, put_in_place};
 use redb::{StorageBackend, backends::FileBackend};
+use rustix::fs::{SeekFrom, seek};
 
 use crate::volume::Volume;
 
 /// Bytes that are copied at once.
 const PIECE: usize = 1024 * 1024;
-/// A large file is only made where there is room for so many: others need some, too.
-const LEAVES: u64 = 4;
 
 /// Where a node keeps its databases. All calls may block.
 #[derive(Clone, Debug)]
@@ -106,38 +105,28 @@ impl Files {
         }
     }
 
-    /// Writes a file once more after a failure, while nobody has it open. When the system could not write something it forgets that it has
-    /// to, though it still shows it to whoever reads. So all is read and written to a new file. The library's own copy might share what is
-    /// on the disk instead. A volume shows only what is durable.
+    /// Writes a file once more after a failure, while nobody has it open. After a failed write, the kernel still shows the data to
+    /// readers, but forgets that it is not on the disk. The bytes go to their old places, so this takes no space. A volume shows only
+    /// what is durable.
     ///
     /// # Errors
     /// Those of the disk.
     pub fn rewrite(&self, name: &str) -> io::Result<()> {
         let Self::Folder(folder) = self else { return Ok(()) };
-        let (path, spare) = (folder.join(name), folder.join(spare(name)));
-        let (mut from, mut to) = (File::open(&path)?, create(&spare)?);
-        let mut piece = vec![0; PIECE];
+        let file = OpenOptions::new().read(true).write(true).open(folder.join(name))?;
+        let (mut buffer, mut end) = (vec![0; PIECE], 0);
         loop {
-            match from.read(&mut piece)? {
-                0 => break,
-                read => to.write_all(&piece[..read])?,
+            let start = match seek(&file, SeekFrom::Data(end)) {
+                Err(rustix::io::Errno::NXIO) => return file.sync_all(),
+                start => start?,
+            };
+            end = seek(&file, SeekFrom::Hole(start))?;
+            for at in (start..end).step_by(PIECE) {
+                let piece = &mut buffer[..(end - at).min(PIECE as u64) as usize];
+                file.read_exact_at(piece, at)?;
+                file.write_all_at(piece, at)?;
             }
         }
-        to.sync_all()?;
-        put_in_place(&spare, &path)
-    }
-
-    /// Whether there is room for a file that takes all its bytes at once.
-    ///
-    /// # Errors
-    /// [`io::ErrorKind::StorageFull`], and those of the disk.
-    pub fn has_room(&self, bytes: u64) -> io::Result<()> {
-        let Self::Folder(folder) = self else { return Ok(()) };
-        let disk = rustix::fs::statvfs(folder)?;
-        if disk.f_bavail.saturating_mul(disk.f_frsize) < bytes * LEAVES {
-            return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full"));
-        }
-        Ok(())
     }
 }
 
@@ -145,6 +134,6 @@ fn storage(file: File) -> io::Result<Arc<dyn StorageBackend>> {
     Ok(Arc::new(FileBackend::new(file).map_err(io::Error::other)?))
 }
 
-fn create(path: &Path) -> io::Result<File> {
+pub(crate) fn create(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).create(true).truncate(true).mode(MODE).open(path)
 }

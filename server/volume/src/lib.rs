@@ -10,19 +10,21 @@
 //! the durable values of another cluster: whoever reaches these continues with the same files, on whichever machine. [`Files`] are those of
 //! a node, in a volume or in a folder.
 
+mod checked;
 mod directory;
 mod file;
 mod files;
 mod memory;
-mod shared;
 mod shelf;
+mod space;
 #[cfg(test)]
 mod tests;
 mod volume;
 
+pub use checked::Checked;
 pub use file::PAGE;
 pub use files::{Files, spare};
 pub use memory::{Memory, Used};
-pub use shared::Shared;
 pub use shelf::{Edit, MAX_BYTES, MAX_EDITS, Shelf};
+pub use space::Compaction;
 pub use volume::Volume;

@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc};
 
-use quorate_core::database::values;
+use quorate_core::values;
 
 /// Most edits of one [`put`](Shelf::put). Whoever implements it may add some of its own up to the limit of a change of durable values.
 pub const MAX_EDITS: usize = values::MAX_EDITS - 8;

@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, io, sync::Arc};
 
 use proptest::prelude::*;
-use quorate_core::{database::values, types::Path};
+use quorate_core::{types::Path, values};
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition};
 
 use crate::{
     PAGE, Volume,
+    checked::Checked,
     memory::Memory,
-    shared::Shared,
     shelf::{Edit, Shelf},
 };
 
@@ -180,7 +180,7 @@ fn after_a_failure_nothing_goes_on_until_the_file_is_opened_anew() {
 fn only_one_database_at_a_time_has_a_file() {
     let volume = volume(&Memory::default());
     volume.make("a").unwrap();
-    let open = || Database::builder().create_with_backend(Shared(volume.open("a").unwrap().unwrap()));
+    let open = || Database::builder().create_with_backend(Checked::new(volume.open("a").unwrap().unwrap()));
     let first = open().unwrap();
     assert!(matches!(open().unwrap_err(), redb::DatabaseError::DatabaseAlreadyOpen));
     drop(first);
@@ -190,7 +190,7 @@ fn only_one_database_at_a_time_has_a_file() {
 /// Writes until the shelf fails, then opens the file again. Returns how many transactions it has, and how many were acknowledged.
 fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
     let open = |volume: Volume| {
-        let open = |file| Database::builder().set_cache_size(1 << 20).create_with_backend(Shared(file));
+        let open = |file| Database::builder().set_cache_size(1 << 20).create_with_backend(Checked::new(file));
         if let Some(file) = volume.open("db")? {
             return open(file).map_err(io::Error::other);
         }

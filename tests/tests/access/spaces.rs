@@ -71,13 +71,22 @@ async fn a2_nothing_reveals_what_a_get_refuses() {
         }
         assert!(!bob.names("visible/").await.unwrap().header.unwrap().filtered);
 
+        for prefix in ["", "sec", "secret/old/"] {
+            let request = || v1::DeleteValuesRequest { prefix: prefix.into(), all: true, ..<_>::default() };
+            let delete =
+                |attempt: Attempt| async move { attempt.values().delete_values(attempt.request(request())).await };
+            denied(bob.call(Safety::Idempotent, delete).await);
+        }
+
         // The answer is the same whether the path is in use or not.
         for path in ["secret/old/lock", "secret/old/barrier", "secret/old/last", "secret/none"] {
             let absent = v1::ValueCondition {
                 path: path.into(),
                 condition: Some(v1::value_condition::Condition::ModifiedRevision(0)),
+                period: None,
             };
-            let edits = vec![v1::ValueEdit { path: "a".into(), edit: Some(v1::value_edit::Edit::Delete(true)) }];
+            let edits =
+                vec![v1::ValueEdit { path: "a".into(), edit: Some(v1::value_edit::Edit::Delete(true)), lease_id: 0 }];
             denied(
                 bob.change_values(v1::ChangeValuesRequest { conditions: vec![absent], edits, ..<_>::default() }).await,
             );

@@ -8,5 +8,4 @@ mod grants;
 mod sessions;
 mod silence;
 mod streamed;
-mod values;
 mod watchers;

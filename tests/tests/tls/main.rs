@@ -4,6 +4,7 @@
 
 mod admission;
 mod clients;
+mod damage;
 mod invited;
 mod modes;
 mod peers;

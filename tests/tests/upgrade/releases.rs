@@ -43,7 +43,12 @@ async fn crash(cluster: &mut Cluster, probe: &Probe) {
 async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
     let previous = Previous::latest();
     let (old, new) = (previous.file("quorated"), agent_program());
-    let mut sites = Sites::form_with_program(&[("berlin", 5), ("paris", 1), ("rome", 1)], &old).await;
+    let mut sites = Sites::form_with_program(
+        &[("berlin", 5), ("paris", 1), ("rome", 1)],
+        &old,
+        &["--disable-feature=value-history"],
+    )
+    .await;
     let (stage, shop, client) = (Stage::default(), Shop::default(), client(sites.site("berlin")));
     shop.open(&sites, &["berlin", "paris"]).await;
     shop.allow(&cli(sites.site("paris")), "sites = [\"berlin\", \"paris\"]\n").await;
@@ -121,6 +126,10 @@ async fn upgrade_each_release(certificates: Option<&Certificates>) {
         }
         assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
         assert!(holder.is_live());
+        let before = client.value("count").await.unwrap().unwrap();
+        load.goes_on().await;
+        let old = cli.stdout(&["value", "get", "count", "--revision", &before.modified_revision.to_string()]).await;
+        assert_eq!(old.trim().as_bytes(), before.value, "the history has started by itself");
     }
 }
 

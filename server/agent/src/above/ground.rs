@@ -12,13 +12,9 @@ use std::{
 };
 
 use quorate_core::{
-    database::values::{Edit as Change, Outcome, ValuesChange},
     types::Path,
+    values::{Edit as Change, Outcome, PathRange, Query, ValuesChange},
 };
-use quorate_proto::store::v1::{
-    ValuesRequest, leader_answer::Kind as Answered, values_answer::Kind as Told, values_request::Kind as Asked,
-};
-use quorate_values::Span;
 use quorate_volume::{Edit, Shelf};
 use tokio::{runtime::Handle as Runtime, task::block_in_place, time::sleep};
 use tokio_util::sync::CancellationToken;
@@ -26,13 +22,13 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     consensus::Values,
     driver::Reign,
-    values::{self, Fence},
+    requests::{self, Response, ValuesRequest, ValuesResponse},
 };
 
 /// Pause before a change is made again of which nobody knows whether it was.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Paths that are looked up at once.
-const PAGE: usize = 4096;
+const PAGE: u32 = 4096;
 
 /// The durable values of a cluster, for one reign.
 #[derive(Clone, Debug)]
@@ -80,24 +76,20 @@ impl Ground {
 
     /// Sets and deletes values: all of them, or none when the reign is over.
     async fn change(&self, edits: Vec<Change>) -> io::Result<()> {
-        let change = values::change_out(&ValuesChange { edits, ..ValuesChange::default() });
-        let request = ValuesRequest { kind: Some(Asked::Change(change)), ..ValuesRequest::default() };
         while let Some(epoch) = self.reign.grant().await {
-            let pass = self.values.enter(&request);
-            let answer = self.values.clone().serve(request.clone(), Fence::Held(epoch), pass).await;
-            match answer {
-                Answered::Values(answer) => match answer.kind {
-                    Some(Told::Outcome(outcome)) => match values::outcome(outcome).map_err(io::Error::other)? {
-                        Outcome::Done { .. } => return Ok(()),
-                        // The cluster database has the next grant, which may be this agent's.
-                        Outcome::Fenced => drop(self.reign.grant_after(epoch).await),
-                        other => return Err(io::Error::other(format!("the values were not changed: {other:?}"))),
-                    },
-                    Some(Told::FullCount(_) | Told::FullBytes(_)) => {
-                        let why = "the cluster has no room for more durable values";
-                        return Err(io::Error::new(io::ErrorKind::StorageFull, why));
+            let change = ValuesChange { edits: edits.clone(), fence: Some(epoch), ..ValuesChange::default() };
+            match self.values.serve(ValuesRequest::Change(requests::Change { change, held: Vec::new() }), None).await {
+                Ok(Response::Values(ValuesResponse::Change(outcome))) => match outcome {
+                    Outcome::Done { .. } => return Ok(()),
+                    // The cluster database has the next grant, which may be this agent's.
+                    Outcome::Fenced => drop(self.reign.grant_after(epoch).await),
+                    Outcome::Limit(_) => {
+                        return Err(io::Error::new(
+                            io::ErrorKind::StorageFull,
+                            "the cluster has no room for more durable values",
+                        ));
                     }
-                    other => return Err(io::Error::other(format!("unexpected answer: {other:?}"))),
+                    other => return Err(io::Error::other(format!("the values were not changed: {other:?}"))),
                 },
                 // Whether it was made is not known, or it was not: the next try decides, or the end of the reign.
                 _ => sleep(PAUSE).await,
@@ -119,8 +111,9 @@ impl Shelf for Ground {
         let (view, mut found) = (self.values.store().view()?, Vec::<String>::new());
         loop {
             let after = found.last().cloned().unwrap_or_default();
-            let span = Span { prefix, after: &after, count: PAGE, bytes: usize::MAX, paths_only: true };
-            let page = view.page(span)?;
+            let query =
+                Query { range: PathRange::under(prefix), after, count: PAGE, paths_only: true, ..Query::default() };
+            let page = view.page(&query)?.unwrap_or_default();
             found.extend(page.values.iter().map(|(path, _)| path.to_string()));
             if !page.more {
                 return Ok(found);
@@ -129,7 +122,7 @@ impl Shelf for Ground {
     }
 
     fn put(&self, edits: Vec<Edit>) -> io::Result<()> {
-        let change = |(path, value): Edit| Ok(Change { path: path_of(&path)?, value });
+        let change = |(path, value): Edit| Ok(Change { path: path_of(&path)?, value, lease: 0 });
         let edits = edits.into_iter().map(change).collect::<io::Result<_>>()?;
         self.wait(self.change(edits))
     }

@@ -94,8 +94,15 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let identity = Identity { name: config.node_name.clone(), id, boot };
     let volume = Volume::new(shelf, format!("{prefix}/disk"));
     let (lease, threads) = (config.quorum.lease, Threads::start().map_err(in_words)?);
-    let council =
-        Council::open(volume, &identity, kept.durable.cluster.is_some(), lease, threads.handle(), problems.clone());
+    let council = Council::open(
+        volume,
+        &identity,
+        kept.durable.cluster.is_some(),
+        lease,
+        config.cache_bytes() / 2,
+        threads.handle(),
+        problems.clone(),
+    );
     let council = council.await.map_err(|why| why.to_string())?;
 
     let mut settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
@@ -168,7 +175,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let _ = keeper.await;
     drop((desk, report, sampling, following, threads));
     match how {
-        Ok(Ended::Over | Ended::Cancelled | Ended::StorageFailed) => Ok(()),
+        Ok(Ended::Over | Ended::Cancelled | Ended::StorageFailed | Ended::Damaged) => Ok(()),
         Ok(Ended::Departed { .. }) => {
             let (shelf, path) = departure;
             let noted = spawn_blocking(move || shelf.put(vec![(path, Some(Vec::new().into()))]));

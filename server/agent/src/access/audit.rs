@@ -6,10 +6,9 @@ use std::{
     time::Duration,
 };
 
-use prost::Message;
 use quorate_core::access::Author;
 use quorate_proto::{
-    store::v1::{AuditNote, AuditNotes, AuditText, Change, change::Kind},
+    store::v1::{AuditNote, AuditNotes, AuditText, change::Kind},
     v1::Refusal,
 };
 use tokio::{
@@ -18,11 +17,7 @@ use tokio::{
 };
 
 use super::{lock, records};
-use crate::{
-    clock::wall,
-    consensus::{self, Answer},
-    driver::Handle,
-};
+use crate::{clock::wall, consensus::Proposal, driver::Handle};
 
 /// An agent reports refusals at most this often.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -124,9 +119,8 @@ impl Audit {
         let batch = |all: watch::Ref<'_, VecDeque<AuditNote>>| all.iter().take(BATCH).cloned().collect::<Vec<_>>();
         while let Ok(notes) = waiting.wait_for(|all| !all.is_empty()).await.map(batch) {
             let count = notes.len();
-            let change = Change { unix_millis: wall().0, author: None, kind: Some(Kind::Audit(AuditNotes { notes })) };
-            match handle.propose(consensus::proposal_of(change.encode_to_vec())).await {
-                Ok(Answer::Applied(_)) => self.waiting.send_modify(|all| drop(all.drain(..count))),
+            match handle.request(None, Proposal::from(Kind::Audit(AuditNotes { notes }))).await {
+                Ok(_) => self.waiting.send_modify(|all| drop(all.drain(..count))),
                 _ => sleep(RETRY).await,
             }
         }

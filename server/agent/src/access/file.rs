@@ -4,11 +4,12 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_core::access::AccessState;
+use quorate_files::frame::Shell;
 use quorate_proto::store::v1 as pb;
 use tokio::{sync::watch, task::spawn_blocking, time::sleep};
 
 use super::records;
-use crate::store::{frame::Shell, replace};
+use crate::store::replace;
 
 const FILE: &str = "access.quorate";
 const SHELL: Shell = Shell { magic: b"QACCESS\n", version: 1 };

@@ -4,30 +4,29 @@ use std::{sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_core::types::NodeName;
-use quorate_proto::store::v1::{
-    AccessAnswer, AccessRequest, access_request::Kind as Question, leader_answer::Kind as Answered,
-    leader_request::Kind as Asked,
-};
+use quorate_proto::store::v1::{AccessAnswer, AccessRequest, access_request::Kind as Question};
+use tokio::time::timeout;
 
 use super::{gate::Gate, records};
 use crate::{
     driver::{Handle, Questions},
     members,
+    requests::{RequestError, Response},
 };
 
 /// How long an agent may take to answer.
 pub const PATIENCE: Duration = Duration::from_secs(2);
 
-fn request(question: Question, for_node: String) -> Asked {
-    Asked::Access(AccessRequest { kind: Some(question), for_node })
+fn request(question: Question, for_node: String) -> AccessRequest {
+    AccessRequest { kind: Some(question), for_node }
 }
 
-fn read(answer: Option<Answered>) -> Option<AccessAnswer> {
-    if let Answered::Access(answer) = answer? { Some(answer) } else { None }
+async fn ask(handle: &Handle, to: Option<NodeName>, question: Question) -> Option<AccessAnswer> {
+    timeout(PATIENCE, handle.request(to, request(question, String::new()))).await.ok()?.ok()
 }
 
 pub(super) async fn ask_leader(handle: &Handle, question: Question) -> Option<AccessAnswer> {
-    read(members::ask(handle, None, request(question, String::new()), PATIENCE).await)
+    ask(handle, None, question).await
 }
 
 /// Asks all members of the view.
@@ -36,8 +35,7 @@ pub async fn ask_members(
     question: Question,
     patience: Duration,
 ) -> Vec<(NodeName, Option<AccessAnswer>)> {
-    let answers = members::ask_members(handle, |for_node| request(question, for_node), patience).await;
-    answers.into_iter().map(|(name, answer)| (name, read(answer))).collect()
+    members::ask_members(handle, |for_node| request(question, for_node), patience).await
 }
 
 /// Answers the questions of other agents, and of this one.
@@ -46,14 +44,16 @@ pub(super) async fn serve(gate: Arc<Gate>, mut questions: Questions<AccessReques
         let gate = gate.clone();
         tokio::spawn(async move {
             // The driver may have stopped.
-            let _ = reply.send(answer(&gate, request).await.unwrap_or(Answered::Unknown(true)));
+            let _ = reply.send(
+                answer(&gate, request).await.map(Box::new).map(Response::Access).ok_or(RequestError::OutcomeUnknown),
+            );
         });
     }
 }
 
-async fn answer(gate: &Gate, AccessRequest { kind, for_node }: AccessRequest) -> Option<Answered> {
+async fn answer(gate: &Gate, AccessRequest { kind, for_node }: AccessRequest) -> Option<AccessAnswer> {
     if let Ok(node) = NodeName::new(&for_node) {
-        return members::ask(&gate.handle, Some(node), request(kind?, String::new()), PATIENCE).await;
+        return ask(&gate.handle, Some(node), kind?).await;
     }
     let mut answer = AccessAnswer::default();
     match kind? {
@@ -69,5 +69,5 @@ async fn answer(gate: &Gate, AccessRequest { kind, for_node }: AccessRequest) ->
             answer.report = gate.report.under(&rules).encode_to_vec();
         }
     }
-    Some(Answered::Access(answer))
+    Some(answer)
 }

@@ -9,10 +9,7 @@ use quorate_core::{
 use tokio::time::sleep;
 
 use super::gate::Gate;
-use crate::{
-    clock::wall,
-    consensus::{self, Answer},
-};
+use crate::{clock::wall, consensus::Proposal};
 
 /// Pause between two attempts.
 const RETRY: Duration = Duration::from_millis(500);
@@ -38,7 +35,7 @@ async fn end(gate: &Gate, trial: Trial) {
             let next =
                 AccessState { revision: rules.revision + 1, mode: trial.before, trial: None, ..(*rules).clone() };
             let change = Change { wall: wall(), kind: ChangeKind::Access(Arc::new(next)) };
-            if !matches!(gate.handle.propose(consensus::proposal(&change)).await, Ok(Answer::Applied(_))) {
+            if gate.handle.request(None, Proposal::from(&change)).await.is_err() {
                 tracing::debug!("the end of the trial is not recorded yet");
             }
         }

@@ -2,18 +2,15 @@
 
 use std::time::Duration;
 
-use prost::Message;
-use quorate_core::{quorum::Unanswered, types::NodeName};
+use quorate_core::types::NodeName;
 use quorate_proto::store::v1::{
-    AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, Author, LeaderAnswer, LeaderRequest,
-    admission_request::Kind, leader_answer::Kind as Answered, leader_request::Kind as Asked,
+    AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, Author, admission_request::Kind,
 };
-use tokio::time::timeout;
 
-use crate::driver::Handle;
-
-/// How long a member may take to answer.
-const LIMIT: Duration = Duration::from_secs(4);
+use crate::{
+    driver::Handle,
+    requests::{Obstacle, Request, RequestError, Response, TypedRequest, unexpected},
+};
 
 /// The result of a request.
 pub type Outcome = Result<AdmissionAnswer, Refusal>;
@@ -23,16 +20,39 @@ pub type Outcome = Result<AdmissionAnswer, Refusal>;
 /// # Errors
 /// Why the request was refused, or has no answer.
 pub async fn ask(handle: &Handle, to: Option<NodeName>, kind: Kind, author: Option<Author>) -> Outcome {
-    let request = LeaderRequest { kind: Some(Asked::Admission(AdmissionRequest { kind: Some(kind), author })) };
-    match timeout(LIMIT, handle.ask_node(to, request.encode_to_vec())).await {
-        Ok(Ok(Ok(bytes))) => match LeaderAnswer::decode(bytes.as_slice()).ok().and_then(|answer| answer.kind) {
-            Some(Answered::Admission(answer)) => outcome_of(answer),
-            Some(Answered::Busy(_)) => Err(Refusal::Unavailable),
-            // An agent of an earlier release.
-            _ => Err(Refusal::NotConfigured),
-        },
-        Ok(Ok(Err(Unanswered::Unsent))) => Err(Refusal::Unavailable),
-        Ok(Ok(Err(Unanswered::Lost)) | Err(_)) | Err(_) => Err(Refusal::Uncertain),
+    handle.request_as(author, to, kind).await.map_err(|failure| match failure {
+        // An agent of an earlier release does not know the request.
+        RequestError::NotDone(Obstacle::NotLeader) => Refusal::NotConfigured,
+        RequestError::NotDone(_) => Refusal::Unavailable,
+        RequestError::Refused(_) => Refusal::Outdated,
+        RequestError::OutcomeUnknown | RequestError::Internal(_) => Refusal::Uncertain,
+    })?
+}
+
+impl TypedRequest for Kind {
+    type Response = Outcome;
+
+    fn wrap(self, author: Option<Author>) -> Request {
+        Request::Admission(Box::new(AdmissionRequest { kind: Some(self), author }))
+    }
+
+    fn response(response: Response) -> Result<Outcome, RequestError> {
+        let Response::Admission(answer) = response else { return Err(unexpected()) };
+        match outcome_of(*answer) {
+            Err(Refusal::Unavailable) => Err(RequestError::NotDone(Obstacle::NoQuorum)),
+            Err(Refusal::Uncertain) => Err(RequestError::OutcomeUnknown),
+            // The answer does not name the revision.
+            Err(Refusal::Outdated) => Err(RequestError::Refused(0)),
+            outcome => Ok(outcome),
+        }
+    }
+
+    fn is_change(&self) -> bool {
+        !matches!(self, Self::Read(_))
+    }
+
+    fn time_limit(&self) -> Duration {
+        Duration::from_secs(4)
     }
 }
 

@@ -3,12 +3,9 @@
 use std::{fs, io, path::Path};
 
 use prost::Message;
+use quorate_files::frame::{Fault, Shell};
 
-use crate::store::{
-    error::StoreError,
-    frame::{Fault, Shell},
-    replace,
-};
+use crate::store::{error::StoreError, replace};
 
 const SHELL: Shell = Shell { magic: b"QRTKEYS\n", version: 1 };
 

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     clock::wall,
-    consensus::{Keeper, proposal},
+    consensus::{Keeper, Proposal},
 };
 
 const HOUR: u64 = 3_600_000;
@@ -59,10 +59,8 @@ impl Cluster {
     fn set_evicted(&mut self, node: &str, evicted: bool) {
         self.stamp += 1;
         let entry = Eviction { name: NodeName::new(node).unwrap(), stamp: self.stamp, evicted, reason: String::new() };
-        let request = proposal(&Change { wall: WallTime(0), kind: ChangeKind::Evictions(vec![entry]) });
-        let request = pb::LeaderRequest::decode(&*request).unwrap();
-        let Some(pb::leader_request::Kind::Propose(change)) = request.kind else { panic!() };
-        self.keeper.apply(1, &change).unwrap();
+        let proposal = Proposal::from(&Change { wall: WallTime(0), kind: ChangeKind::Evictions(vec![entry]) });
+        self.keeper.apply(1, &proposal.entry).unwrap();
     }
 
     fn restart(&mut self) {

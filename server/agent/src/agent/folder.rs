@@ -33,6 +33,7 @@ pub(super) async fn until_usable(folder: &Path) {
     if !folder.exists() {
         return;
     }
+    quorate_volume::Files::from(folder).use_reserve();
     let mut told = String::new();
     while let Err(StoreError::Io { source, action, path }) = store::try_out(folder) {
         if !may_pass(&source) {
@@ -82,6 +83,8 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
     // A new identity has not voted yet, whatever cluster it is to join.
     let has_voted = durable.cluster.is_some() && store.starts() > 1;
     let lease = config.quorum.lease;
-    let council = Council::open(&config.data_dir, &identity, has_voted, lease, runtime, problems.clone()).await?;
+    let council =
+        Council::open(&config.data_dir, &identity, has_voted, lease, config.cache_bytes(), runtime, problems.clone())
+            .await?;
     Ok(Opened { store, identity, durable, council })
 }

@@ -23,7 +23,7 @@ use hyper::{
     Request, Response,
     body::{Bytes, Frame},
 };
-use quorate_core::database::values::MAX_CHANGE_BYTES;
+use quorate_core::values::MAX_CHANGE_BYTES;
 use tokio::time::{Sleep, sleep};
 use tonic::{Code, Status, body::Body};
 use tower::{Layer, Service};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_core::database::values::MAX_CHANGE_BYTES;
+use quorate_core::values::MAX_CHANGE_BYTES;
 use quorate_proto::v1::{
     access_service_server::{AccessServiceServer, SERVICE_NAME as ACCESS},
     admin_service_server::{AdminServiceServer, SERVICE_NAME as ADMIN},

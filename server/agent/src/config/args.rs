@@ -224,6 +224,9 @@ pub struct LimitsArgs {
     /// How many nodes may be known at once [default: 2048]
     #[arg(long, env = "QUORATE_MAX_NODES", value_name = "COUNT")]
     pub max_nodes: Option<String>,
+    /// Memory for the caches of stored data, in MiB; 0 follows the memory limit of the control group [default: 0]
+    #[arg(long, env = "QUORATE_CACHE_MIB", value_name = "MIB")]
+    pub cache_mib: Option<String>,
     /// How many watch streams may be open at once [default: 10000]
     #[arg(long, env = "QUORATE_MAX_WATCHERS", value_name = "COUNT")]
     pub max_watchers: Option<String>,
@@ -387,6 +390,7 @@ impl Put<'_> {
         let limits = &mut draft.limits;
         self.one("history", "limits.history", &mut limits.history)?;
         self.one("max_nodes", "limits.max_nodes", &mut limits.max_nodes)?;
+        self.one("cache_mib", "limits.cache_mib", &mut limits.cache_mib)?;
         self.one("max_watchers", "limits.max_watchers", &mut limits.max_watchers)?;
         self.one("max_connections", "limits.max_connections", &mut limits.max_connections)?;
         self.one("handshake_timeout", "limits.handshake_timeout", &mut limits.handshake_timeout)?;

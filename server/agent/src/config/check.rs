@@ -308,12 +308,14 @@ fn limits(draft: &LimitsDraft, origins: &Origins) -> Result<LimitsConfig, Config
     let limits = LimitsConfig {
         history: or(&draft.history, default.history),
         max_nodes: or(&draft.max_nodes, default.max_nodes),
+        cache_mib: or(&draft.cache_mib, 0),
         max_watchers: or(&draft.max_watchers, 10_000),
         max_connections: or(&draft.max_connections, 1000),
         handshake_timeout: time(&draft.handshake_timeout, 10),
         keepalive: time(&draft.keepalive, 30),
         event_buffer: or(&draft.event_buffer, 1024),
     };
+    count("limits.cache_mib", limits.cache_mib, 0, 65_536, origins)?;
     count("limits.max_watchers", limits.max_watchers, 1, 1_000_000, origins)?;
     count("limits.max_connections", limits.max_connections, 8, 100_000, origins)?;
     count("limits.event_buffer", limits.event_buffer, 16, 65_536, origins)?;

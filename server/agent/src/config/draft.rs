@@ -163,6 +163,7 @@ pub(super) struct TimingDraft {
 pub(super) struct LimitsDraft {
     pub(super) history: Slot<usize>,
     pub(super) max_nodes: Slot<usize>,
+    pub(super) cache_mib: Slot<usize>,
     pub(super) max_watchers: Slot<usize>,
     pub(super) max_connections: Slot<usize>,
     pub(super) handshake_timeout: Slot<Duration>,
@@ -328,6 +329,7 @@ impl From<&LimitsConfig> for LimitsDraft {
         Self {
             history: some(&limits.history),
             max_nodes: some(&limits.max_nodes),
+            cache_mib: some(&limits.cache_mib),
             max_watchers: some(&limits.max_watchers),
             max_connections: some(&limits.max_connections),
             handshake_timeout: some(&limits.handshake_timeout),

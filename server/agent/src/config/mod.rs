@@ -18,6 +18,7 @@ mod check;
 mod draft;
 mod hosts;
 mod log_filter;
+mod memory;
 mod model;
 mod origin;
 mod quorum;

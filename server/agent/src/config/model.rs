@@ -205,6 +205,8 @@ pub struct LimitsConfig {
     pub history: usize,
     /// How many nodes may be known at once.
     pub max_nodes: usize,
+    /// Memory for the caches of stored data, in MiB; 0 follows the memory limit.
+    pub cache_mib: usize,
     /// How many watch streams may be open at once.
     pub max_watchers: usize,
     /// How many connections the API, and each peer listener, takes at once.

@@ -395,6 +395,7 @@ busy_poll = "on"
 [limits]
 history = 22
 max_nodes = 23
+cache_mib = 5
 max_watchers = 24
 max_connections = 25
 handshake_timeout = "27s"

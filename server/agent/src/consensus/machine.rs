@@ -7,14 +7,19 @@ use quorate_consensus::Machine;
 use quorate_core::{
     database::{Applied, Database, EPOCHS_SKIPPED, RecordKind, Rules},
     types::{Epoch, Features, NodeName, WallTime},
+    values::{Command, Entry, Outcome},
 };
 use quorate_proto::store::v1::{self as pb, change::Kind};
 
 use quorate_values::{FILE, Store};
-use tokio::sync::watch;
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    sync::watch,
+    task::block_in_place,
+};
 
 use super::{backup, records};
-use crate::{access::records as access, admission::Replica, values};
+use crate::{access::records as access, admission::Replica, values, wire};
 
 /// Keeps the database.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +33,8 @@ pub struct Keeper {
     epoch: watch::Sender<Epoch>,
     /// Durable values, in a file of their own.
     values: Option<Store>,
+    /// The log index and the revision that this file must have reached.
+    values_position: (u64, u64),
     /// Node keys and invitations. Snapshots have them, backups do not.
     registry: Replica,
 }
@@ -78,7 +85,7 @@ impl Keeper {
     /// The cluster is formed anew from this copy, which may lack what others had (Q2).
     pub fn begin_anew(&mut self, by: &NodeName, wall: WallTime) {
         let known = self.database.epoch;
-        self.database.skip_epochs(known);
+        self.database.skip_epochs(known, wall);
         // Members may have newer access rules than this copy, and take only higher revisions.
         Arc::make_mut(&mut self.database.rules.access).revision += EPOCHS_SKIPPED;
         self.registry.skip_revisions();
@@ -111,9 +118,30 @@ impl Keeper {
         Applied::Done
     }
 
-    /// Keeps a piece of the values of a backup. What fits is decided here and not by the file, which may be ahead when the log is read
-    /// once more.
-    fn stage(&mut self, index: u64, values: &Store, piece: &pb::StagedValues) -> io::Result<Applied> {
+    fn has_history(&self) -> bool {
+        self.database.rules.features.contains(Features::VALUE_HISTORY)
+    }
+
+    fn apply_values(&mut self, index: u64, time: WallTime, command: Command<'_>) -> io::Result<Outcome> {
+        let Some(values) = &self.values else { return Ok(Outcome::Forgotten) };
+        let epoch = self.database.grant.as_ref().map(|grant| grant.epoch).unwrap_or_default();
+        let apply = || values.apply(Entry { index, time, epoch, has_history: self.has_history() }, command);
+        // The heartbeats of the log share this thread, and must go on during long work.
+        let is_short =
+            matches!(command, Command::Change(change) if change.delete_range.is_none() && change.revoke.is_none());
+        let has_threads =
+            || Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+        let outcome =
+            if (!is_short || values.is_compacting()) && has_threads() { block_in_place(apply) } else { apply() }?;
+        self.values_position = (index, values.usage().revision);
+        Ok(outcome)
+    }
+
+    /// Keeps a piece of the values of a backup. The order is checked here, since the file may be ahead when the log is read once more.
+    fn stage(&mut self, index: u64, wall: WallTime, piece: &pb::StagedValues) -> io::Result<Applied> {
+        if piece.number == backup::DISCARD && self.restore.values_id == piece.restore_id && self.has_history() {
+            return self.stage(index, wall, &pb::StagedValues::default());
+        }
         let known = &mut self.restore;
         if piece.number == 0 && known.values_id != piece.restore_id {
             (known.values_id, known.values_next_number) = (piece.restore_id, 0);
@@ -122,8 +150,12 @@ impl Keeper {
             return Ok(Applied::Unknown);
         }
         if known.values_next_number == piece.number {
-            values.stage(index, piece.restore_id, piece.number, &piece.bytes)?;
-            known.values_next_number += 1;
+            self.apply_values(
+                index,
+                wall,
+                Command::Stage { id: piece.restore_id, number: piece.number, piece: &piece.bytes },
+            )?;
+            self.restore.values_next_number += 1;
         }
         Ok(Applied::Done)
     }
@@ -141,7 +173,7 @@ impl Keeper {
         if gathered.next_number > piece.number {
             return Ok(Applied::Done);
         }
-        if gathered.bytes.len() + piece.bytes.len() > backup::MAX_BYTES {
+        if gathered.bytes.len() + piece.bytes.len() > quorate_backup::MAX_HEAD_BYTES {
             return Ok(Applied::Unknown);
         }
         if !piece.last {
@@ -162,11 +194,11 @@ impl Keeper {
             }
         };
         // Nothing else has changed when the disk fails here: the piece is applied once more.
-        if let Some(values) = self.values.as_ref().filter(|_| piece.values) {
-            values.activate(index, piece.restore_id)?;
+        if piece.values {
+            self.apply_values(index, wall, Command::Activate { id: piece.restore_id, own: piece.own })?;
         }
-        gathered.bytes.clear();
-        gathered.next_number += 1;
+        self.restore.bytes.clear();
+        self.restore.next_number += 1;
         self.database.restore(wall, backup.database, backup.made, piece.own);
         self.tell_rules();
         Ok(Applied::Done)
@@ -199,51 +231,53 @@ impl Machine for Keeper {
         }
         let writer = message.author.as_ref().filter(|_| rules.revision > 0);
         let writer = writer.map(|author| (author.account.as_str().into(), rules.limits(&author.account)));
-        if let Some(Kind::Audit(audit)) = message.kind {
-            return Ok(records::applied_out(self.audit(audit.notes)));
-        }
-        if let (Some(Kind::StagedValues(piece)), Some(values)) = (&message.kind, self.values.clone()) {
-            return self.stage(index, &values, piece).map(records::applied_out);
-        }
-        if let Some(Kind::Registry(change)) = message.kind {
-            let (wall, author) = (WallTime(message.unix_millis), message.author.map(access::author));
-            return Ok(self.registry.apply(change, &mut self.database, wall, author));
-        }
-        if let Some(Kind::Restore(piece)) = &message.kind {
-            return self.take_piece(index, WallTime(message.unix_millis), piece).map(records::applied_out);
-        }
-        if let (Some(Kind::Values(change)), Some(values)) = (&message.kind, &self.values) {
-            return match values::change(change.clone()) {
+        let wall = WallTime(message.unix_millis);
+        Ok(match message.kind {
+            Some(Kind::Audit(audit)) => records::applied_out(self.audit(audit.notes)),
+            Some(Kind::StagedValues(piece)) => records::applied_out(self.stage(index, wall, &piece)?),
+            Some(Kind::Restore(piece)) => records::applied_out(self.take_piece(index, wall, &piece)?),
+            Some(Kind::Registry(change)) => {
+                self.registry.apply(change, &mut self.database, wall, message.author.map(access::author))
+            }
+            Some(Kind::ValuesCleanup(cleanup)) => records::values_out(&self.apply_values(
+                index,
+                wall,
+                Command::Cleanup(&wire::values::cleanup(cleanup)),
+            )?),
+            Some(Kind::Values(change)) => match wire::values::change(change) {
                 Ok(mut change) => {
                     change.writer = writer;
-                    let epoch = self.database.grant.as_ref().map(|grant| grant.epoch).unwrap_or_default();
-                    let outcome = values.apply(index, WallTime(message.unix_millis), epoch, &change)?;
-                    Ok(records::values_out(&outcome))
+                    records::values_out(&self.apply_values(index, wall, Command::Change(&change))?)
                 }
-                Err(why) => Ok(unknown(why.into())),
-            };
-        }
-        Ok(self.take(message).map_or_else(unknown, records::applied_out))
+                Err(why) => unknown(why.into()),
+            },
+            _ => self.take(message).map_or_else(unknown, records::applied_out),
+        })
     }
 
     fn snapshot(&self) -> Vec<u8> {
         let restore = Some(self.restore.clone());
-        let values_revision = self.values.as_ref().map_or(0, |values| values.usage().revision);
+        let (values_index, values_revision) = self.values_position;
         let registry = self.registry.snapshot();
-        pb::Database { restore, registry, values_revision, ..records::database_out(&self.database) }.encode_to_vec()
+        pb::Database { restore, registry, values_index, values_revision, ..records::database_out(&self.database) }
+            .encode_to_vec()
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
         let mut message = pb::Database::decode(snapshot).map_err(|why| why.to_string())?;
         let restore = message.restore.take().unwrap_or_default();
-        let (needed, values) = (message.values_revision, self.values.take());
-        if let Some(found) = values.as_ref().map(|values| values.usage().revision).filter(|found| *found < needed) {
-            self.values = values;
-            return Err(format!("{FILE} ends at revision {found}, but revision {needed} is needed"));
+        let (index, revision) = (message.values_index, message.values_revision);
+        if let Some(found) =
+            self.values.as_ref().map(Store::usage).filter(|found| found.applied < index || found.revision < revision)
+        {
+            let (ends, at) = (found.revision, found.applied);
+            return Err(format!(
+                "{FILE} ends at revision {ends} and entry {at}, but revision {revision} and entry {index} are needed"
+            ));
         }
         let registry = message.registry.take();
         let database = records::database(message).map_err(|why| why.to_string())?;
-        (self.database, self.restore, self.values) = (database, restore, values);
+        (self.database, self.restore, self.values_position) = (database, restore, (index, revision));
         self.registry.restore(registry);
         self.tell_rules();
         Ok(())
@@ -279,7 +313,7 @@ mod tests {
             records::applied(&keeper.apply(index, &change.encode_to_vec()).unwrap())
         };
         let rules = Kind::Access(access::state_out(&AccessState { revision: 1, ..AccessState::default() }));
-        let edits = vec![pb::ValueEdit { path: "a".into(), value: Some(Vec::new()) }];
+        let edits = vec![pb::ValueEdit { path: "a".into(), value: Some(Vec::new()), lease: 0 }];
         let setting = Kind::VoterGrace(pb::VoterGrace { millis: 5000 });
         assert_eq!(apply(1, 0, rules), Ok(Applied::Done));
         assert_eq!(apply(2, 0, Kind::Values(pb::ValuesChange { edits, ..<_>::default() })), Ok(Applied::Outdated(1)));

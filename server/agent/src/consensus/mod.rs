@@ -15,20 +15,20 @@ mod request;
 
 use std::{io, sync::Arc, time::Duration};
 
-use futures_util::FutureExt;
+use futures_util::{FutureExt, future::BoxFuture};
 use quorate_consensus::{Consensus, DiskUse, Error, Event, NodeId, OpenError, Options, State, Voter as Member};
 use quorate_core::{
     database::{Database, Rules},
     quorum::consensus::{Fact, Order, State as CoreState},
     types::{Epoch, Identity, NodeName, Voter},
+    values::Usage,
 };
-use quorate_values::{Store, Usage};
+use quorate_values::Store;
 use quorate_volume::Files;
 use tokio::{
     runtime::Handle as Runtime,
     sync::{mpsc, oneshot, watch},
     task::spawn_blocking,
-    time::sleep,
 };
 use tokio_util::task::AbortOnDropHandle;
 
@@ -36,24 +36,23 @@ use self::leader::Leader;
 pub use self::{
     machine::Keeper,
     records::{RecordError, edit, edit_out},
-    request::{Answer, Reply, answer, fetch, proposal, proposal_of, revision, signed},
+    request::{Proposal, fetch},
 };
 use crate::{
     admission::Issuer,
     clock::wall,
     problems::{Problems, Subject},
+    requests::{Reply, encode_reply},
     values::Local,
 };
 
 /// Most orders that wait to be carried out. The core gives few of them, and none before the last of a kind is done.
 const ORDERS: usize = 64;
-/// How long values that were changed may be in the log alone.
-const SETTLE: Duration = Duration::from_secs(1);
 /// Most outcomes that wait for the core.
 const OUTCOMES: usize = 64;
 
 /// The durable values of this node.
-pub type Values = Local<Keeper>;
+pub type Values = Arc<Local<Keeper>>;
 
 /// What the driver has of consensus.
 #[derive(Debug)]
@@ -74,7 +73,9 @@ pub struct Council {
     held_back: Option<Fact>,
     problems: Problems,
     values: Option<Values>,
-    _settling: Option<AbortOnDropHandle<()>>,
+    /// Changes with the role of this node in the log.
+    role: watch::Sender<()>,
+    _maintenance: Option<AbortOnDropHandle<()>>,
 }
 
 /// A request of another node was served.
@@ -95,6 +96,8 @@ pub enum Happened {
     Served(Served),
     /// Something that the core is to know.
     Fact(Fact),
+    /// A file is damaged, so the node must start again and set it aside.
+    Damaged,
     /// Nothing it is to know.
     Nothing,
 }
@@ -110,24 +113,25 @@ impl Council {
         me: &Identity,
         was_part: bool,
         lease: Duration,
+        cache_bytes: usize,
         runtime: &Runtime,
         problems: Problems,
     ) -> Result<Self, OpenError> {
         let member = Member { id: me.id, name: me.name.to_string() };
         let files = files.into();
-        let options = Options { must_exist: was_part, ..options(lease) };
+        let options = Options { must_exist: was_part, cache_bytes: cache_bytes / 4, ..options(lease) };
         let opened = runtime.spawn(async move {
             let place = files.clone();
-            let opened = spawn_blocking(move || Store::open(place)).await.unwrap_or_else(|died| Err(died.into()));
+            let opened = spawn_blocking(move || Store::open(place, cache_bytes / 4 * 3))
+                .await
+                .unwrap_or_else(|died| Err(died.into()));
             let values = opened.map_err(|why| misfit(&files, why))?;
             Consensus::open(files, member, Keeper::with(values), options).await
         });
         let opened = opened.await.unwrap_or_else(|died| std::panic::resume_unwind(died.into_panic()))?;
         let council = Self::new(me, opened, runtime, problems);
-        let store = council.values.as_ref().map(|values| values.store().clone());
-        let settling = store.map(|store| settle(store, council.consensus.clone()));
-        let settling = settling.map(|settling| AbortOnDropHandle::new(runtime.spawn(settling)));
-        Ok(Self { _settling: settling, ..council })
+        let maintenance = council.values.clone().map(|values| runtime.spawn(values.maintain(council.role.subscribe())));
+        Ok(Self { _maintenance: maintenance.map(AbortOnDropHandle::new), ..council })
     }
 
     /// The same of what is open already.
@@ -145,7 +149,7 @@ impl Council {
         let (values, mut rules) = consensus.read(|keeper| (keeper.values().cloned(), keeper.watch_rules()));
         rules.mark_changed();
         let epoch = consensus.read(Keeper::watch_epoch);
-        let values = values.map(|store| Local::new(&consensus, store, rules.clone()));
+        let values = values.map(|store| Arc::new(Local::new(&consensus, store, rules.clone())));
         Self {
             consensus,
             events,
@@ -160,7 +164,8 @@ impl Council {
             held_back: None,
             problems,
             values,
-            _settling: None,
+            role: watch::Sender::default(),
+            _maintenance: None,
         }
     }
 
@@ -229,30 +234,20 @@ impl Council {
         }
     }
 
-    /// Serves a request of another node; the answer comes as [`Happened::Served`].
-    pub fn serve(&self, to: NodeName, number: u64, body: Vec<u8>) {
-        let leader = self.leader.clone();
-        self.answer(to, number, async move { leader.serve(&body).await });
+    /// Returns the handler of requests about the database.
+    pub(crate) fn leader(&self) -> Leader {
+        self.leader.clone()
     }
 
-    /// The same where the answer comes from elsewhere, in its own time.
-    pub fn answer(&self, to: NodeName, number: u64, answer: impl Future<Output = Vec<u8>> + Send + 'static) {
-        let tell = self.served.0.clone();
-        self.runtime.spawn(answer.then(move |body| async move {
-            let _ = tell.send(Served { to, number, body }).await;
-        }));
+    /// Computes the reply to another node, which comes as [`Happened::Served`].
+    pub fn answer(&self, to: NodeName, number: u64, reply: BoxFuture<'static, Reply>) {
+        let sender = self.served.0.clone();
+        self.runtime.spawn(async move { sender.send(Served { to, number, body: encode_reply(reply.await) }).await });
     }
 
-    /// Serves a request of this node's own.
-    pub fn serve_here(&self, body: Vec<u8>, reply: oneshot::Sender<Reply>) {
-        let leader = self.leader.clone();
-        self.answer_here(reply, async move { leader.serve(&body).await });
-    }
-
-    /// The same where the answer comes from elsewhere, in its own time.
-    pub fn answer_here(&self, reply: oneshot::Sender<Reply>, answer: impl Future<Output = Vec<u8>> + Send + 'static) {
-        // Who no longer waits for the answer is not missed.
-        self.runtime.spawn(answer.map(|body| reply.send(Ok(body))));
+    /// Computes the reply to this node, also if nobody waits for it any more.
+    pub fn answer_here(&self, sender: oneshot::Sender<Reply>, reply: BoxFuture<'static, Reply>) {
+        self.runtime.spawn(reply.map(|reply| drop(sender.send(reply))));
     }
 
     /// Waits for the next thing that happens.
@@ -272,6 +267,10 @@ impl Council {
                     self.is_failing = true;
                     Happened::Nothing
                 }
+                Event::Damaged { why } => {
+                    tracing::error!("{why}; the agent starts again to repair it");
+                    Happened::Damaged
+                }
                 Event::Mended => {
                     self.problems.end(Subject::Database, "");
                     self.is_failing = false;
@@ -287,6 +286,7 @@ impl Council {
 
     /// Whoever leads knows what operators decided.
     fn stands(&mut self, state: Fact) -> Happened {
+        self.role.send_replace(());
         if !self.rules.has_changed().unwrap_or(false) {
             return Happened::Fact(state);
         }
@@ -310,25 +310,10 @@ fn misfit(files: &Files, source: io::Error) -> OpenError {
     let path = files.path(quorate_values::FILE);
     match source.kind() {
         io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
-            OpenError::Damaged { path, what: source.to_string() }
+            let what = std::error::Error::source(&source).map_or_else(|| source.to_string(), ToString::to_string);
+            OpenError::Damaged { path, what }
         }
         _ => OpenError::Io { action: "open", path, source },
-    }
-}
-
-/// Has values on the disk a while after they were changed, so that a restart takes little from the log.
-async fn settle(values: Store, consensus: Consensus<Keeper>) {
-    let mut changes = values.watch();
-    while changes.changed().await.is_ok() {
-        sleep(SETTLE).await;
-        let file = values.clone();
-        // What cannot be written now stays in the log; the next change says what is wrong.
-        if let Ok(Err(why)) = spawn_blocking(move || file.settle()).await {
-            tracing::debug!("values cannot be written yet: {why}");
-            if values.is_broken() {
-                consensus.fail(&why.to_string());
-            }
-        }
     }
 }
 

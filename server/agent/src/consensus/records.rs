@@ -7,10 +7,10 @@ use quorate_core::{
     database::{
         Applied, Change, ChangeKind, Database, History, Record, RecordKind, Rules,
         catalog::{Catalog, Edit, Finished, Intent, Scope},
-        values::Outcome,
     },
     integration::Evictions,
     types::{Duration, Epoch, Features, NodeName, ServiceName, Slot, VoterPolicy, WallTime, service::Service},
+    values::Outcome,
 };
 use quorate_proto::store::v1::{
     self as pb, applied::Kind as AppliedKind, catalog_edit::Kind as Edited, change::Kind, record::Kind as Recorded,
@@ -18,8 +18,8 @@ use quorate_proto::store::v1::{
 
 use crate::{
     access::records as access,
-    definition, values,
-    wire::{WireError, parts},
+    definition,
+    wire::{WireError, parts, values},
 };
 
 /// Why a record cannot be read.
@@ -100,7 +100,12 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
             ChangeKind::LongestTtl { ttl: Duration::from_millis(from.millis), epoch: Epoch(from.epoch) }
         }
         Kind::Access(from) => ChangeKind::Access(Arc::new(access::state(from).map_err(RecordError::Access)?)),
-        Kind::Restore(_) | Kind::Audit(_) | Kind::Values(_) | Kind::StagedValues(_) | Kind::Registry(_) => {
+        Kind::Restore(_)
+        | Kind::Audit(_)
+        | Kind::Values(_)
+        | Kind::ValuesCleanup(_)
+        | Kind::StagedValues(_)
+        | Kind::Registry(_) => {
             return Err(RecordError::Kind);
         }
     };
@@ -160,6 +165,7 @@ pub fn database_out(database: &Database) -> pb::Database {
         least_epoch: least_epoch.0,
         restore: None,
         values_revision: 0,
+        values_index: 0,
         registry: None,
         features: features.0,
         longest_ttl_millis: millis(*longest_ttl),

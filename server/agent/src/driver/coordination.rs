@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_consensus::DiskUse;
+use quorate_core::values::Usage;
 use quorate_core::{
     DepartureKind, DepartureVerdict, Node,
     coordination::{News, Reply, State, Update, What},
@@ -10,7 +11,6 @@ use quorate_core::{
     settings::Limits,
     types::{Duration, Epoch, Features, NodeName, Now, Path, Revision, SessionId, service::LossTimes},
 };
-use quorate_values::Usage;
 use tokio::sync::mpsc;
 
 use crate::audience::{Audience, Interest, Item, Reader, Topic};

@@ -9,30 +9,29 @@ use std::{
     time::Duration,
 };
 
-use prost::Message;
 use quorate_core::{
     Outcome, Readiness,
     access::AccessState,
     coordination::Patience,
     database::{Database, Rules},
-    quorum::{Explanation, NotRefounded, QuorumStatus, Unanswered},
+    quorum::{Explanation, NotRefounded, QuorumStatus},
     recovery::{About, Call as RecoveryCall},
     status::{NodeStatus, ViewStatus},
     types::{ClusterUid, Epoch, NodeName, ServiceName},
     wire::Phase,
 };
 use quorate_processes::Moment;
-use quorate_proto::store::v1::{
-    LeaderAnswer, LeaderRequest, ValuesRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked,
-    recovery_answer::Kind as RecoveryAnswered, recovery_request::Kind as RecoveryAsked,
-};
+use quorate_proto::store::v1::Author;
 use quorate_values::Store;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::timeout,
 };
 
-use crate::consensus::{self, Answer, Reply, Values};
+use crate::{
+    consensus::Values,
+    requests::{self, Obstacle, Reply, RequestError, TypedRequest, ValuesRequest},
+};
 
 use super::{
     cluster_event::{Listing, QuorumNews, Subscription},
@@ -44,12 +43,6 @@ use super::{
 
 /// What a program may be told before it has taken it: a phase after another, and that it is isolated.
 const CALLS: usize = 64;
-
-/// How long whoever leads recovery may take to answer; a question how it stands waits for a second there.
-const LEADER: Duration = Duration::from_secs(3);
-
-/// How long a node may take to read what its services have printed.
-const SILENT: Duration = Duration::from_secs(2);
 
 /// Why a call to the driver has no answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -101,7 +94,7 @@ pub(super) enum Request {
     /// What would happen to quorum if these nodes failed, and those left.
     Explain { failing: BTreeSet<NodeName>, leaving: BTreeSet<NodeName>, reply: oneshot::Sender<Explanation> },
     /// A request to a node, or to the one that leads.
-    Ask { to: Option<NodeName>, body: Vec<u8>, reply: oneshot::Sender<Reply> },
+    Ask { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
     /// The database, when this node has a copy that is kept up to date.
     Database { reply: oneshot::Sender<Option<Database>> },
     /// Whether the cluster could be formed anew.
@@ -182,16 +175,56 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// Asks the node that leads about durable values, once.
+    /// Sends a request of the agent itself to a node, or to the leader, once.
     ///
     /// # Errors
-    /// [`HandleError::Stopping`].
-    pub async fn values(&self, request: ValuesRequest) -> Result<Result<Option<Answered>, Unanswered>, HandleError> {
-        if let Some(values) = self.values.as_ref().filter(|values| values.can_answer(&request)) {
-            return Ok(Ok(Some(values.answer(request).await)));
+    /// The failure of this attempt.
+    pub async fn request<R: TypedRequest>(
+        &self,
+        to: Option<NodeName>,
+        request: R,
+    ) -> Result<R::Response, RequestError> {
+        self.request_as(None, to, request).await
+    }
+
+    /// Sends a request on behalf of a caller, once.
+    ///
+    /// # Errors
+    /// The failure of this attempt.
+    pub async fn request_as<R: TypedRequest>(
+        &self,
+        author: Option<Author>,
+        to: Option<NodeName>,
+        request: R,
+    ) -> Result<R::Response, RequestError> {
+        let reply = timeout(request.time_limit(), self.send(to, request.is_change(), request.wrap(author))).await;
+        R::response(reply.unwrap_or(Err(RequestError::OutcomeUnknown))?)
+    }
+
+    async fn send(&self, to: Option<NodeName>, is_change: bool, request: requests::Request) -> Reply {
+        // Only a fenced write needs the leader's driver, which knows the holders of names.
+        let is_fenced =
+            |request: &ValuesRequest| matches!(request, ValuesRequest::Change(write) if !write.held.is_empty());
+        match (request, &self.values) {
+            (requests::Request::Values(request, author), Some(values))
+                if to.is_none() && !is_fenced(&request) && values.leads() =>
+            {
+                Box::pin(values.serve(*request, author)).await
+            }
+            (request, _) => {
+                let (reply, response) = oneshot::channel();
+                self.requests
+                    .send(Request::Ask { to, request, reply })
+                    .await
+                    .map_err(|_| RequestError::NotDone(Obstacle::Stopping))?;
+                // The driver may have passed the request on before it stopped.
+                response.await.unwrap_or(Err(if is_change {
+                    RequestError::OutcomeUnknown
+                } else {
+                    RequestError::NotDone(Obstacle::Stopping)
+                }))
+            }
         }
-        let reply = self.lead(LeaderRequest { kind: Some(Asked::Values(request)) }.encode_to_vec()).await?;
-        Ok(reply.map(|bytes| LeaderAnswer::decode(bytes.as_slice()).ok().and_then(|answer| answer.kind)))
     }
 
     /// The durable values as this node has them, when it keeps them up to date: when it votes.
@@ -237,18 +270,6 @@ impl Handle {
     #[must_use]
     pub fn watch_committed(&self) -> watch::Receiver<Committed> {
         self.committed.clone()
-    }
-
-    /// Asks whoever leads recovery for something; none when nobody is known to, or it does not answer.
-    ///
-    /// # Errors
-    /// [`HandleError::Stopping`].
-    pub async fn recovery(&self, asked: RecoveryAsked) -> Result<Option<RecoveryAnswered>, HandleError> {
-        match timeout(LEADER, self.lead(super::recovery::ask(asked))).await {
-            Ok(reply) => Ok(super::recovery::answer(reply?)),
-            // Whoever led may have gone while the question was on its way.
-            Err(_) => Ok(None),
-        }
     }
 
     /// Has a program take part in recovery, until what is returned is dropped.
@@ -331,51 +352,12 @@ impl Handle {
         self.ask(|reply| Request::Explain { failing, leaving, reply }).await
     }
 
-    /// Asks the node that leads to make a change, once: a [`consensus::proposal`], or part of a restore.
-    ///
-    /// # Errors
-    /// [`HandleError::Stopping`].
-    pub async fn propose(&self, proposal: Vec<u8>) -> Result<Answer, HandleError> {
-        self.lead(proposal).await.map(consensus::answer)
-    }
-
-    /// The cluster database: as this node has it when it votes, otherwise as the node has it that leads. None when that one
-    /// is not known or does not answer.
+    /// Returns this node's copy of the cluster database, if it keeps that up to date.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn database(&self) -> Result<Option<Database>, HandleError> {
-        match self.ask(|reply| Request::Database { reply }).await? {
-            Some(database) => Ok(Some(database)),
-            None => consensus::fetch(|body| self.lead(body)).await,
-        }
-    }
-
-    /// The same, as new as the copy of the node that leads.
-    ///
-    /// # Errors
-    /// [`HandleError::Stopping`].
-    pub async fn latest_database(&self) -> Result<Option<Database>, HandleError> {
-        if let Some(own) = self.ask(|reply| Request::Database { reply }).await? {
-            match consensus::revision(|body| self.lead(body)).await? {
-                Some(latest) if own.revision >= latest => return Ok(Some(own)),
-                Some(_) => {}
-                None => return Ok(None),
-            }
-        }
-        consensus::fetch(|body| self.lead(body)).await
-    }
-
-    async fn lead(&self, body: Vec<u8>) -> Result<Reply, HandleError> {
-        self.ask_node(None, body).await
-    }
-
-    /// Sends a request to a node, or to the leader.
-    ///
-    /// # Errors
-    /// [`HandleError::Stopping`].
-    pub async fn ask_node(&self, to: Option<NodeName>, body: Vec<u8>) -> Result<Reply, HandleError> {
-        self.ask(|reply| Request::Ask { to, body, reply }).await
+        self.ask(|reply| Request::Database { reply }).await
     }
 
     /// The rules in this node's copy of the database, as they change. Only voters keep that copy up to date.
@@ -400,21 +382,6 @@ impl Handle {
     #[must_use]
     pub fn watch_rules_revision(&self) -> watch::Receiver<u64> {
         self.rules_revision.clone()
-    }
-
-    /// Asks a node what services have printed there: a `ReadServiceOutputRequest`. None when it does not answer.
-    ///
-    /// # Errors
-    /// [`HandleError::Stopping`].
-    pub async fn output(&self, node: NodeName, request: Vec<u8>) -> Result<Option<Vec<u8>>, HandleError> {
-        let body = super::recovery::ask(RecoveryAsked::Output(request));
-        match timeout(SILENT, self.ask_node(Some(node), body)).await {
-            Ok(reply) => Ok(match super::recovery::answer(reply?) {
-                Some(RecoveryAnswered::Output(answer)) => Some(answer),
-                _ => None,
-            }),
-            Err(_) => Ok(None),
-        }
     }
 
     /// Whether the cluster could be formed anew from this node's copy of the database.

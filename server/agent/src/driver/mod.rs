@@ -21,12 +21,11 @@ mod handle;
 mod keep;
 mod notes;
 mod polling;
-mod questions;
 mod recovery;
 mod reign;
+mod requests;
 mod seen;
 mod timers;
-mod values;
 mod writer;
 
 use std::{
@@ -40,10 +39,10 @@ use quorate_core::{
     coordination::Update,
     recovery::MAX_PARTICIPANTS,
     status::{ChannelState, NodeStatus, ViewStatus},
-    types::{Address, ClusterUid, Features, Identity, Network, NodeName},
+    types::{Address, ClusterUid, Features, Identity, Network},
 };
 use quorate_processes::Moment;
-use quorate_proto::store::v1::{AccessRequest, ProgramRequest, RecoveryRequest, leader_request::Kind as Asked};
+use quorate_proto::store::v1::{AccessRequest, ProgramRequest};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
@@ -51,8 +50,8 @@ pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Su
 pub use coordination::{Access, Call, Committed};
 pub use handle::{Departure, Handle, HandleError, HeldTicket, Participation};
 pub use keep::{Keep, Site};
-pub use questions::Questions;
 pub use reign::{Leading, Reign};
+pub use requests::Questions;
 pub use seen::Seen;
 pub use writer::Writer;
 
@@ -62,16 +61,17 @@ use self::{
     handle::Request,
     keep::{Deferred, Told},
     polling::Polling,
-    questions::Answerer,
-    recovery::{Asker, Desk},
+    recovery::Desk,
+    requests::{Answerer, Asker},
     timers::Timers,
 };
 use crate::{
     audience::Audience,
     clock::{Clock, wall},
-    consensus::{Council, Happened, Reply, Served},
+    consensus::{Council, Happened, Served},
     metrics::Metrics,
     problems::Problems,
+    requests::Reply,
     services::Ways,
     transport::Connections,
 };
@@ -131,6 +131,8 @@ pub enum Ended {
     Cancelled,
     /// Nothing can be made durable any more.
     StorageFailed,
+    /// A file of the database or the values is damaged.
+    Damaged,
     /// The node was the seat of a cluster, and another agent leads that now, or none.
     Over,
 }
@@ -279,7 +281,7 @@ impl<T: Connections> Driver<T> {
             Ended::Departed { .. } | Ended::Outdated { .. } | Ended::Unsupported(_) => {
                 tokio::join!(self.transport.shutdown(), self.keep.finish(), self.council.close());
             }
-            Ended::Cancelled | Ended::StorageFailed | Ended::Over => {
+            Ended::Cancelled | Ended::StorageFailed | Ended::Damaged | Ended::Over => {
                 drop((self.transport, self.council));
                 self.keep.abandon().await;
             }
@@ -305,6 +307,7 @@ impl<T: Connections> Driver<T> {
                 Happened::Served(Served { to, number, body }) => {
                     self.handle(Event::Command(Command::Answer { to, number, body }));
                 }
+                Happened::Damaged => return Some(Ended::Damaged),
                 Happened::Nothing => {}
             },
             Some((source, addresses)) = self.discovered.recv() => {
@@ -439,14 +442,12 @@ impl<T: Connections> Driver<T> {
                 }
             }
             Effect::Consensus(order) => self.council.order(order),
-            Effect::Serve { from, number, body } => self.serve(body, Asker::Node { name: from, number }),
+            Effect::Serve { from, number, body } => self.receive_request(&body, Asker::Node { name: from, number }),
             Effect::Process(order) => self.process(order),
             Effect::Call { id, call } => self.recovery.call(id, call),
             Effect::Directed { ticket, outcome } => self.directed(ticket, outcome),
             Effect::Answered { ticket, answer } => {
-                if let Some(reply) = self.asks.remove(&ticket) {
-                    let _ = reply.send(answer);
-                }
+                self.receive_reply(ticket, answer);
             }
             Effect::Coordinated { ticket, reply, last } => {
                 // A line has room for all replies that a request can have.
@@ -490,7 +491,7 @@ impl<T: Connections> Driver<T> {
             Request::Explain { failing, leaving, reply } => {
                 let _ = reply.send(self.node.explain_quorum(self.clock.now(), &failing, &leaving));
             }
-            Request::Ask { to, body, reply } => self.ask(to, body, reply),
+            Request::Ask { to, request, reply } => self.send_request(to, request, reply),
             Request::Database { reply } if self.node.keeps_database() => self.council.copy(reply),
             Request::Database { reply } => drop(reply.send(None)),
             Request::MayRefound { reply } => drop(reply.send(self.node.may_refound(self.clock.now()))),
@@ -534,31 +535,6 @@ impl<T: Connections> Driver<T> {
             }
             Request::Readmit { name, reply } => self.command(reply, |ticket| Command::Readmit { name, ticket }),
         }
-    }
-
-    /// Serves a request that came to this node, or is its own.
-    fn serve(&mut self, body: Vec<u8>, asker: Asker) {
-        match (recovery::asked(&body), asker) {
-            (Some(Asked::Recovery(RecoveryRequest { kind: Some(request) })), asker) => {
-                self.serve_recovery(request, asker);
-            }
-            (Some(Asked::Access(request)), asker) => self.pass_on(&self.access, request, asker),
-            (Some(Asked::Program(request)), asker) => self.pass_on(&self.program, request, asker),
-            (Some(Asked::Values(request)), asker) => self.serve_values(request, asker),
-            (_, Asker::Node { name, number }) => self.council.serve(name, number, body),
-            (_, Asker::Here(reply)) => self.council.serve_here(body, reply),
-        }
-    }
-
-    /// Takes a request to a node, or to the one that leads.
-    fn ask(&mut self, to: Option<NodeName>, body: Vec<u8>, reply: oneshot::Sender<Reply>) {
-        if to.as_ref().map_or_else(|| self.node.leads(), |to| to == self.node.name()) {
-            return self.serve(body, Asker::Here(reply));
-        }
-        let ticket = self.next_ticket;
-        self.next_ticket += 1;
-        self.asks.insert(ticket, reply);
-        self.handle(Event::Command(Command::Ask { ticket, to, body }));
     }
 
     /// Adds why a channel that is down could not be trusted: only the transport knows.

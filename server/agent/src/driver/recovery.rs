@@ -10,19 +10,16 @@ use quorate_core::{
     types::{Instant, NodeName, Slot},
 };
 use quorate_processes::Moment;
-use quorate_proto::store::v1::{
-    self as pb, RecoveryAnswer, RecoveryRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked,
-    recovery_answer::Kind, recovery_request::Kind as Request,
-};
+use quorate_proto::store::v1::{self as pb, recovery_answer::Kind, recovery_request::Kind as Request};
 use tokio::{
-    sync::{Semaphore, mpsc, oneshot},
+    sync::{Semaphore, mpsc},
     task::spawn_blocking,
 };
 
-use super::{Driver, HeldTicket};
+use super::{Driver, HeldTicket, requests::Asker};
 use crate::{
-    consensus::Reply,
     recovery_status,
+    requests::{Obstacle, RequestError, Response},
     services::{Ways, Work, output, right},
     transport::Connections,
     wire::parts,
@@ -30,8 +27,6 @@ use crate::{
 
 /// How long a question how recovery stands waits for something to have changed.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Most bytes of an answer (L1): with what is added to it on the way it fits a frame.
-const MAX_ANSWER: usize = quorate_proto::codec::MAX_BYTES / 2;
 /// Pause between two answers to those who wait, for each instance beyond the first few: how all of them stand is told each time.
 const PAUSE: Duration = Duration::from_micros(250);
 /// Instances that need no pause.
@@ -41,15 +36,6 @@ const WAITING: usize = 256;
 
 /// Logs of services that are read at once (L1).
 const READING: usize = 4;
-
-/// Who asks.
-#[derive(Debug)]
-pub(super) enum Asker {
-    /// Another node.
-    Node { name: NodeName, number: u64 },
-    /// This one.
-    Here(oneshot::Sender<Reply>),
-}
 
 /// Who waits, and what is under way.
 #[derive(Debug)]
@@ -100,24 +86,6 @@ impl Desk {
         if self.programs.get(&id).is_some_and(|program| program.try_send(call).is_err()) {
             self.programs.remove(&id);
         }
-    }
-}
-
-/// What is asked.
-pub(super) fn asked(body: &[u8]) -> Option<Asked> {
-    pb::LeaderRequest::decode(body).ok()?.kind
-}
-
-/// The request by which recovery is asked.
-pub(super) fn ask(kind: Request) -> Vec<u8> {
-    pb::LeaderRequest { kind: Some(Asked::Recovery(RecoveryRequest { kind: Some(kind) })) }.encode_to_vec()
-}
-
-/// What recovery answered; none when it did not.
-pub(super) fn answer(reply: Reply) -> Option<Kind> {
-    match pb::LeaderAnswer::decode(reply.ok()?.as_slice()).ok()?.kind? {
-        Answered::Recovery(RecoveryAnswer { kind }) => kind,
-        _ => None,
     }
 }
 
@@ -263,13 +231,9 @@ impl<T: Connections> Driver<T> {
         let answer = async move {
             let _turn = reading.acquire().await;
             let read = spawn_blocking(move || output::printed(&place, &request)).await.unwrap_or_default();
-            let kind = Some(Kind::Output(read.encode_to_vec()));
-            pb::LeaderAnswer { kind: Some(Answered::Recovery(RecoveryAnswer { kind })) }.encode_to_vec()
+            Ok(Response::Recovery(Kind::Output(read.encode_to_vec())))
         };
-        match asker {
-            Asker::Here(reply) => self.council.answer_here(reply, answer),
-            Asker::Node { name, number } => self.council.answer(name, number, answer),
-        }
+        self.reply_later(asker, answer);
     }
 
     fn tell_status(&mut self, asker: Asker) {
@@ -290,16 +254,7 @@ impl<T: Connections> Driver<T> {
 
     /// Answers; without a kind this node does not lead.
     fn tell(&mut self, asker: Asker, kind: Option<Kind>) {
-        let kind = kind.map(|kind| Answered::Recovery(RecoveryAnswer { kind: Some(kind) }));
-        let mut body = pb::LeaderAnswer { kind: Some(kind.unwrap_or(Answered::NotLeader(true))) }.encode_to_vec();
-        if body.len() > MAX_ANSWER {
-            tracing::error!(bytes = body.len(), limit = MAX_ANSWER, "the recovery status is too large to be sent");
-            body = pb::LeaderAnswer { kind: Some(Answered::NotLeader(true)) }.encode_to_vec();
-        }
-        match asker {
-            Asker::Here(reply) => drop(reply.send(Ok(body))),
-            Asker::Node { name: to, number } => self.handle(Event::Command(Command::Answer { to, number, body })),
-        }
+        self.reply(asker, kind.map(Response::Recovery).ok_or(RequestError::NotDone(Obstacle::NotLeader)));
     }
 }
 

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use quorate_consensus::DiskUse;
 use quorate_core::{
-    database::values::{MAX_VALUES, MAX_VALUES_BYTES},
     quorum::QuorumStatus,
+    values::{MAX_LEASES, MAX_VALUES, MAX_VALUES_BYTES},
     wire::UnitState,
 };
 use tokio::time::{MissedTickBehavior, interval};
@@ -77,6 +77,7 @@ fn load(access: &Access<'_>) -> Load {
         ("sessions", share(sessions, allowed.sessions)),
         ("names", share(names + barriers, allowed.names)),
         ("state_bytes", share(bytes, allowed.state_bytes)),
+        ("leases", values.leases as f64 / MAX_LEASES as f64),
         ("values", values.count as f64 / MAX_VALUES as f64),
         ("values_bytes", values.bytes as f64 / MAX_VALUES_BYTES as f64),
     ]);

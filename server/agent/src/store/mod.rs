@@ -9,7 +9,6 @@
 mod body;
 mod disk;
 pub mod error;
-pub(crate) mod frame;
 mod lock;
 pub mod peers;
 
@@ -23,15 +22,11 @@ use quorate_core::{
     Durable,
     types::{Boot, Identity, NodeId, NodeName},
 };
+use quorate_files::frame::{Fault, Shell};
 use uuid::Uuid;
 
 pub(crate) use self::disk::replace;
-use self::{
-    body::Body,
-    error::StoreError,
-    frame::{Fault, Shell},
-    lock::Lock,
-};
+use self::{body::Body, error::StoreError, lock::Lock};
 use crate::clock::wall;
 
 /// The file that holds everything.
@@ -137,7 +132,9 @@ pub fn renew(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<
     let belongs = identity.or_else(|| quorate_consensus::cluster_in(dir));
     let kept = dir.join(format!("set-aside-{}", wall().0));
     disk::make_folder(&kept)?;
-    for file in [FILE, quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE] {
+    for file in
+        [FILE, quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_consensus::WATERMARK, quorate_values::FILE]
+    {
         match fs::rename(dir.join(file), kept.join(file)) {
             Err(why) if why.kind() == std::io::ErrorKind::NotFound => {}
             moved => moved.map_err(disk::failed("set aside", &dir.join(file)))?,

@@ -8,15 +8,17 @@ use std::{sync::Arc, time::Duration};
 pub use children::reap_inherited;
 use prost::Message;
 use quorate_core::types::NodeName;
-use quorate_proto::{
-    store::v1::{ProgramRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked},
-    v1::NodeProgram,
-};
+use quorate_proto::{store::v1::ProgramRequest, v1::NodeProgram};
 use tokio::{sync::Mutex, time::sleep};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::{api::Context, driver::Questions, members, problems::Subject};
+use crate::{
+    api::Context,
+    driver::Questions,
+    problems::Subject,
+    requests::{Obstacle, RequestError, Response},
+};
 
 /// How long a member may take to answer.
 pub const PATIENCE: Duration = Duration::from_secs(4);
@@ -30,21 +32,22 @@ pub async fn serve(context: Arc<Context>, mut questions: Questions<ProgramReques
         let (context, restart, turn) = (context.clone(), restart.clone(), turn.clone());
         tokio::spawn(async move {
             if let Ok(node) = NodeName::new(&for_node) {
-                let asked = Asked::Program(ProgramRequest { for_node: String::new(), restart_boot_id, only_vote });
-                let answer = members::ask(&context.handle, Some(node), asked, PATIENCE).await;
-                return drop(reply.send(answer.unwrap_or(Answered::Unknown(true))));
+                let request = ProgramRequest { for_node: String::new(), restart_boot_id, only_vote };
+                return drop(reply.send(context.handle.request(Some(node), request).await.map(Response::Program)));
             }
             if only_vote {
                 let can =
                     context.handle.readiness().stale.is_none() && context.problems.first(Subject::Database).is_none();
-                return drop(reply.send(if can { Answered::Program(Vec::new()) } else { Answered::NoQuorum(true) }));
+                return drop(reply.send(
+                    can.then(|| Response::Program(Vec::new())).ok_or(RequestError::NotDone(Obstacle::NoQuorum)),
+                ));
             }
             // One check runs at a time, however many callers ask.
             let _turn = turn.lock().await;
             let program = program(&context).await;
             let restarts = program.boot_id == restart_boot_id && program.problem.is_empty();
             // The driver may have stopped.
-            let _ = reply.send(Answered::Program(program.encode_to_vec()));
+            let _ = reply.send(Ok(Response::Program(program.encode_to_vec())));
             if restarts {
                 tracing::info!(path = program.path, version = program.installed_version, "the agent restarts");
                 sleep(ANSWER_TIME).await;

@@ -5,17 +5,27 @@ use std::io;
 use quorate_consensus::{BulkPieces, ClusterUid, IncomingBulk};
 use quorate_values::{Incoming, Store};
 
+use crate::clock::wall;
+
 /// The values, for consensus.
 #[derive(Clone, Debug)]
 pub struct Bulk(pub Store);
 
 impl quorate_consensus::Bulk for Bulk {
     fn begin(&self, cluster: ClusterUid) -> io::Result<()> {
-        self.0.begin(cluster.0)
+        self.0.begin(cluster.0, wall())
     }
 
     fn also_of(&self, cluster: ClusterUid) -> io::Result<()> {
         self.0.also_of(cluster.0)
+    }
+
+    fn applied(&self) -> u64 {
+        self.0.usage().applied
+    }
+
+    fn bytes(&self) -> u64 {
+        self.0.usage().bytes
     }
 
     fn settle(&self) -> io::Result<()> {
@@ -31,7 +41,7 @@ impl quorate_consensus::Bulk for Bulk {
     }
 
     fn pieces(&self) -> io::Result<BulkPieces> {
-        Ok(Box::new(self.0.pieces()?))
+        self.0.pieces()
     }
 
     fn receive(&self) -> io::Result<Box<dyn IncomingBulk>> {

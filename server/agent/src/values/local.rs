@@ -1,87 +1,222 @@
-//! Requests about values that this node can answer without others, when it leads.
+//! The leader's handler of requests about values.
 
-use quorate_consensus::{Consensus, Machine, WeakConsensus};
-use quorate_core::database::Rules;
-use quorate_proto::store::v1::{ValuesRequest, leader_answer::Kind as Answered, values_request::Kind as Asked};
-use quorate_values::Store;
-use tokio::sync::watch;
-
-use super::{
-    gates::{Gates, Pass, Touched},
-    serve::{Fence, serve},
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
-/// The values of this node, and the way to change them while it leads. Clones share them.
+use prost::Message;
+use quorate_consensus::{Consensus, Machine, WeakConsensus};
+use quorate_core::{
+    database::Rules,
+    types::{Features, Instant},
+    values::{self, Leadership, LeaseTimes, Limit, MAX_REQUESTS, Outcome, Scope, StorageError, Tables, ValuesChange},
+};
+use quorate_proto::store::v1::{self as pb, applied, change::Kind};
+use quorate_values::Store;
+use tokio::{sync::watch, time::sleep};
+
+use super::{
+    changes_after,
+    gates::{Gates, Pass},
+    read_blocking,
+    space::Space,
+};
+use crate::{
+    clock::wall,
+    requests::{Obstacle, Reply, RequestError, Response, ValuesRequest, ValuesResponse, log_error, unexpected},
+    wire,
+};
+
+/// Time for which a request for changes waits for one.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// Time between two attempts to learn the outcome of a fenced write.
+const PAUSE: Duration = Duration::from_millis(50);
+const NOT_LEADER: RequestError = RequestError::NotDone(Obstacle::NotLeader);
+
+/// The values of this node, and the way to change them while it leads.
 #[derive(Debug)]
 pub struct Local<M: Machine> {
-    /// Whoever has this does not keep the files of an agent open that has ended.
+    /// It does not keep the files of an agent open that has ended.
     consensus: WeakConsensus<M>,
     store: Store,
     gates: Gates,
+    space: Space,
     rules: watch::Receiver<Rules>,
-}
-
-impl<M: Machine> Clone for Local<M> {
-    fn clone(&self) -> Self {
-        let Self { consensus, store, gates, rules } = self;
-        Self { consensus: consensus.clone(), store: store.clone(), gates: gates.clone(), rules: rules.clone() }
-    }
+    /// The zero of the clock for leases.
+    pub(super) start: tokio::time::Instant,
 }
 
 impl<M: Machine> Local<M> {
-    /// The values in this store.
+    /// Serves the values in this store.
     #[must_use]
     pub fn new(consensus: &Consensus<M>, store: Store, rules: watch::Receiver<Rules>) -> Self {
-        Self { consensus: consensus.downgrade(), store, gates: Gates::default(), rules }
+        let (gates, space) = Default::default();
+        Self { consensus: consensus.downgrade(), store, gates, space, rules, start: tokio::time::Instant::now() }
     }
 
-    /// The values as this node has them.
+    /// Returns the values as this node has them.
     #[must_use]
     pub fn store(&self) -> &Store {
         &self.store
     }
 
-    /// The place of a request among those that need names to be held.
+    /// Returns whether this node leads, as far as it knows.
     #[must_use]
-    pub fn enter(&self, request: &ValuesRequest) -> Pass {
-        self.gates.enter(&touched(request), !request.held.is_empty())
+    pub fn leads(&self) -> bool {
+        self.consensus().is_ok_and(|consensus| consensus.leads())
     }
 
-    /// Whether [`Self::answer`] can answer a request: this node leads, and no name has to be held, for who holds which is known to the
-    /// driver alone.
-    #[must_use]
-    pub fn can_answer(&self, request: &ValuesRequest) -> bool {
-        request.held.is_empty() && self.consensus.upgrade().is_some_and(|consensus| consensus.leads())
+    /// Returns whether this node and a majority of the voters have disk space, and counts these bytes as used.
+    pub async fn take_space(&self, bytes: usize) -> bool {
+        self.space.take(&self.store, bytes).await
     }
 
-    /// Answers a request that needs no names to be held.
-    pub async fn answer(&self, request: ValuesRequest) -> Answered {
-        let pass = self.enter(&request);
-        self.clone().serve(request, Fence::Open, pass).await
+    /// Records whether the voters with disk space are no majority.
+    pub fn set_voters_full(&self, are_full: bool) {
+        self.space.are_voters_full.store(are_full, Ordering::Relaxed);
     }
 
-    /// Answers a request of which is known whether the names are held that it needs.
-    pub async fn serve(self, request: ValuesRequest, fence: Fence, pass: Pass) -> Answered {
-        let revision = self.rules.borrow().access.revision;
-        if request.author.as_ref().is_some_and(|author| author.rules_revision < revision) {
-            return Answered::Outdated(revision);
+    /// Serves a request whose names the caller has checked. The request takes its turn at once.
+    pub fn serve(
+        self: &Arc<Self>,
+        request: ValuesRequest,
+        author: Option<pb::Author>,
+    ) -> impl Future<Output = Reply> + Send + use<M> {
+        let pass = match &request {
+            ValuesRequest::Change(write) => {
+                self.gates.enter(Scope::of_change(&write.change), write.change.fence.is_some())
+            }
+            ValuesRequest::Read(query) => self.gates.enter(Scope::of_query(query), false),
+            _ => self.gates.enter(Scope::default(), false),
+        };
+        Arc::clone(self).respond(request, author, pass)
+    }
+
+    async fn respond(self: Arc<Self>, request: ValuesRequest, author: Option<pb::Author>, pass: Pass) -> Reply {
+        let access = self.rules.borrow().access.clone();
+        if author.as_ref().is_some_and(|author| author.rules_revision < access.revision) {
+            return Err(RequestError::Refused(access.revision));
         }
-        match self.consensus.upgrade() {
-            Some(consensus) => serve(consensus, self.store, request, fence, pass).await,
-            None => Answered::NotLeader(true),
+        let account = author.as_ref().filter(|_| access.revision > 0).map(|author| Arc::<str>::from(&*author.account));
+        pass.wait().await;
+        Ok(Response::Values(match request {
+            ValuesRequest::Change(write) => {
+                let writer = account.map(|account| (account.clone(), access.limits(&account)));
+                ValuesResponse::Change(self.change(ValuesChange { writer, ..write.change }, author, pass).await?)
+            }
+            ValuesRequest::Read(query) => {
+                self.confirm().await?;
+                ValuesResponse::Read(
+                    read_blocking(&self.store, move |store| store.view()?.page(&query)).await.map_err(unreadable)?,
+                )
+            }
+            ValuesRequest::ChangesAfter(after) => {
+                ValuesResponse::ChangesAfter(changes_after(&self.store, after.0, PATIENCE).await.map_err(unreadable)?)
+            }
+            ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
+            ValuesRequest::HasSpace(_) => {
+                ValuesResponse::HasSpace(read_blocking(&self.store, Store::spare_bytes).await > 0)
+            }
+        }))
+    }
+
+    async fn change(
+        self: Arc<Self>,
+        change: ValuesChange,
+        author: Option<pb::Author>,
+        pass: Pass,
+    ) -> Result<Outcome, RequestError> {
+        if let Some(refusal) = self.refusal(&change, author.is_some()).await? {
+            // An earlier attempt may have been made (C2).
+            self.confirm().await?;
+            return Ok(self.consult(move |machine, tables| machine.recall(tables, &change)).await?.unwrap_or(refusal));
+        }
+        let outcome = self.propose(Kind::Values(wire::values::change_out(&change)), author).await;
+        if outcome == Err(RequestError::OutcomeUnknown) && change.fence.is_some() {
+            // Later requests wait until an empty change has followed this one, or another node leads.
+            tokio::spawn(async move {
+                while let Err(RequestError::OutcomeUnknown | RequestError::NotDone(Obstacle::NoQuorum)) =
+                    self.propose(Kind::Values(pb::ValuesChange::default()), None).await
+                {
+                    sleep(PAUSE).await;
+                }
+                drop(pass);
+            });
+        }
+        outcome
+    }
+
+    /// Returns why a change must not enter the log. The margin of the disk is open to the cluster's own values.
+    async fn refusal(&self, change: &ValuesChange, is_of_caller: bool) -> Result<Option<Outcome>, RequestError> {
+        if is_of_caller && !self.take_space(change.bytes()).await {
+            if change.adds_data() {
+                return Ok(Some(Outcome::Limit(Limit::Disk)));
+            }
+            read_blocking(&self.store, Store::use_reserve).await;
+        }
+        let usage = self.store.usage();
+        if self.rules.borrow().features.contains(Features::VALUE_HISTORY) {
+            return Ok((is_of_caller && usage.requests >= MAX_REQUESTS).then_some(Outcome::Limit(Limit::Requests)));
+        }
+        // Voters of release 0.3.0 would ignore all that follows in a log entry.
+        if change.needs_history() {
+            return Err(RequestError::NotDone(Obstacle::Busy));
+        }
+        if change.is_late || change.not_held {
+            return Ok(Some(if change.is_late { Outcome::Forgotten } else { Outcome::NotHeld }));
+        }
+        if usage.count < values::MAX_VALUES / 2 && usage.bytes < values::MAX_VALUES_BYTES / 2 {
+            return Ok(None);
+        }
+        let change = change.clone();
+        Ok(self.consult(move |machine, tables| machine.limit(tables, &change)).await?.map(Outcome::Limit))
+    }
+
+    async fn lease(&self, query: pb::LeaseQuery, account: Arc<str>) -> Result<(u64, Option<LeaseTimes>), RequestError> {
+        self.confirm().await?;
+        let leadership = self.leadership()?;
+        self.consult(move |machine, tables| {
+            Ok((machine.usage().revision, machine.lease(tables, leadership(), &account, query.id, query.renew)?))
+        })
+        .await
+    }
+
+    /// Returns a clock for this term. It must be read under the lock of the store, so that its times are in order.
+    pub(super) fn leadership(&self) -> Result<impl FnOnce() -> Leadership + Send + use<M>, RequestError> {
+        let (term, start) = (self.consensus()?.leader_term().ok_or(NOT_LEADER)?, self.start);
+        Ok(move || Leadership { term, now: Instant::ZERO + start.elapsed() })
+    }
+
+    pub(super) fn consensus(&self) -> Result<Consensus<M>, RequestError> {
+        self.consensus.upgrade().ok_or(NOT_LEADER)
+    }
+
+    pub(super) async fn confirm(&self) -> Result<(), RequestError> {
+        self.consensus()?.confirm().await.map_err(log_error)
+    }
+
+    pub(super) async fn consult<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut values::Machine, &dyn Tables) -> Result<T, StorageError> + Send + 'static,
+    ) -> Result<T, RequestError> {
+        read_blocking(&self.store, |store| store.consult(call)).await.map_err(unreadable)
+    }
+
+    pub(super) async fn propose(&self, kind: Kind, author: Option<pb::Author>) -> Result<Outcome, RequestError> {
+        let entry = pb::Change { unix_millis: wall().0, author, kind: Some(kind) }.encode_to_vec();
+        let result = self.consensus()?.propose(entry).await.map_err(log_error)?;
+        match pb::Applied::decode(result.as_slice()).ok().and_then(|applied| applied.kind) {
+            Some(applied::Kind::Values(outcome)) => wire::values::outcome(outcome).map_err(|_| unexpected()),
+            Some(applied::Kind::Outdated(revision)) => Err(RequestError::Refused(revision)),
+            _ => Err(unexpected()),
         }
     }
 }
 
-/// Which values a request is about; none when nobody has to wait for it.
-fn touched(request: &ValuesRequest) -> Touched {
-    match &request.kind {
-        Some(Asked::Change(change)) => {
-            let conditions = change.conditions.iter().map(|condition| condition.path.clone());
-            Touched::Paths(change.edits.iter().map(|edit| edit.path.clone()).chain(conditions).collect())
-        }
-        Some(Asked::Read(read)) if read.path.is_empty() => Touched::Prefix(read.prefix.clone()),
-        Some(Asked::Read(read)) => Touched::Paths(vec![read.path.clone()]),
-        Some(Asked::AfterRevision(_)) | None => Touched::Paths(Vec::new()),
-    }
+/// A node whose store fails reports that and stops leading, so a retry reaches another one.
+fn unreadable(why: io::Error) -> RequestError {
+    tracing::debug!("the values cannot be read: {why}");
+    RequestError::NotDone(Obstacle::Busy)
 }

@@ -1,22 +1,18 @@
-//! Durable values: the way between their store, the log and those who ask.
+//! Durable values: between their store, the log and requests.
 //!
 //! ```text
-//!   the agent that leads --ValuesRequest without names--> serve
-//!   any agent --ValuesRequest--> driver of the node that leads --checks who holds which names--> serve --> the log
-//!                                                                                                 |
-//!   any voter <-- reads and watches what its own store has <-- Keeper applies the log <----------+
+//!   any agent --> the leader's driver, for fenced writes --> Local::serve --> the log
+//!                                                                               |
+//!   any voter <-- reads and watches its own store <-- Keeper applies the log <--+
 //! ```
 
 mod bulk;
 mod gates;
 mod local;
+mod maintenance;
 mod reader;
-mod serve;
-mod words;
+mod space;
 
 pub use bulk::Bulk;
-pub use gates::Pass;
 pub use local::Local;
-pub use reader::read_blocking;
-pub use serve::{Fence, changes_after, find};
-pub use words::{change, change_out, news, outcome, outcome_out, page, path_of};
+pub use reader::{changes_after, read_blocking};

@@ -1,10 +1,13 @@
 //! Reads of the values on threads of their own, so that a disk that hangs stops no other call and no health check.
 
-use std::panic::resume_unwind;
+use std::{io, panic::resume_unwind, time::Duration};
 
+use quorate_core::values::Since;
 use quorate_values::Store;
-use tokio::{sync::Semaphore, task::spawn_blocking};
+use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
 
+/// Bytes of changes after which no further revision is read.
+const CHANGE_BYTES: usize = 1024 * 1024;
 /// Most reads at once. Others wait without a thread.
 static THREADS: Semaphore = Semaphore::const_new(16);
 
@@ -21,6 +24,24 @@ pub async fn read_blocking<T: Send + 'static>(store: &Store, read: impl FnOnce(&
         // The runtime is shutting down, and drops the caller.
         Err(_) => std::future::pending().await,
     }
+}
+
+/// Returns the changes after a revision, and waits up to `patience` if there are none.
+///
+/// # Errors
+/// Those of the store.
+pub async fn changes_after(store: &Store, revision: u64, patience: Duration) -> io::Result<Since> {
+    let since = async || match store.try_since(revision, CHANGE_BYTES) {
+        Some(since) => Ok(since),
+        None => read_blocking(store, move |store| store.since(revision, CHANGE_BYTES)).await,
+    };
+    // Changes of the cluster's own values take revisions, but no watch gets them.
+    let (seen, known) = (revision.max(store.usage().revision), since().await?);
+    if known != Since::Changes(Vec::new()) {
+        return Ok(known);
+    }
+    let _ = timeout(patience, store.watch().wait_for(|usage| usage.revision > seen)).await;
+    since().await
 }
 
 #[cfg(test)]

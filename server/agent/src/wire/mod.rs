@@ -17,6 +17,7 @@ mod quorum;
 mod recovery;
 #[cfg(test)]
 mod tests;
+pub mod values;
 mod words;
 
 pub use bounds::WireError;

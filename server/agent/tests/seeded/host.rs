@@ -15,7 +15,7 @@ use std::{
 
 use quorate_agent::{
     clock::Clock,
-    consensus::{self, Answer, Council, Keeper},
+    consensus::{self, Council, Keeper, Proposal},
     driver::{Driver, Ended, Handle, Keep, Parts, Writer},
     metrics::Metrics,
     problems::Problems,
@@ -303,7 +303,7 @@ impl Agent {
     pub fn propose(&self, change: Change, done: impl FnOnce() + Send + 'static) {
         let handle = self.handle.clone();
         self.runtime.spawn(async move {
-            if handle.propose(consensus::proposal(&change)).await == Ok(Answer::Applied(Applied::Done)) {
+            if handle.request(None, Proposal::from(&change)).await == Ok(Applied::Done) {
                 done();
             }
         });

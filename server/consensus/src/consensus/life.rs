@@ -188,7 +188,8 @@ impl<M: Machine> Inner<M> {
         let leader = LastSign::new(inbox.signs(), self.options.lease * SILENCE);
         let observer = Observer { cluster, me: self.me.id, raft: raft.clone(), disk, herald, leader };
         let observer = self.runtime.spawn(observer.run());
-        let tidy = tidy::run(raft.clone(), self.replica.clone(), self.disk.clone(), self.options.log_bytes);
+        let tidy =
+            tidy::run(raft.clone(), self.replica.clone(), self.disk.clone(), self.bulk.clone(), self.options.log_bytes);
         let beat = beat::run(raft.clone(), self.options.heartbeat);
         let _chores = [self.runtime.spawn(tidy), self.runtime.spawn(beat)].map(AbortOnDropHandle::new);
         let (observer, batches) = (AbortOnDropHandle::new(observer), Batches::start(raft.clone(), &self.runtime));
@@ -250,7 +251,9 @@ impl<M: Machine> Inner<M> {
         let last = self.disk.last()?;
         let voted = self.disk.vote()?.map_or(0, |vote| vote.leader_id.term);
         let term = last.as_ref().map_or(0, term).max(voted) + 1;
-        let id = LogId::new(CommittedLeaderIdOf::<Types>::new(term), last.map_or(0, |id| id.index + 1));
+        // The bulk ignores entries up to its own index, and may be ahead of the log.
+        let applied = self.bulk.as_ref().map_or(0, |bulk| bulk.applied());
+        let id = LogId::new(CommittedLeaderIdOf::<Types>::new(term), last.map_or(0, |id| id.index + 1).max(applied));
         let me = Peer::from(self.me.id);
         let nodes = BTreeMap::from([(me, Label { name: self.me.name.clone() })]);
         let members = Membership::new(vec![[me].into()], nodes).map_err(std::io::Error::other)?;

@@ -1,6 +1,6 @@
 //! After a failure: what runs is stopped, the file is opened anew, and it goes on, as soon as the disk allows it.
 
-use std::{sync::Weak, time::Duration};
+use std::{io, sync::Weak, time::Duration};
 
 use tokio::{
     sync::watch,
@@ -8,7 +8,15 @@ use tokio::{
 };
 
 use super::{Consensus, Inner};
-use crate::{bulk, error::Error, event::State, machine::Machine, opaque::Opaque, raft::SnapshotMeta, store::Disk};
+use crate::{
+    bulk,
+    error::{Error, OpenError},
+    event::State,
+    machine::Machine,
+    opaque::Opaque,
+    raft::SnapshotMeta,
+    store::Disk,
+};
 
 /// First pause before it is tried; it doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
@@ -55,10 +63,18 @@ impl<M: Machine> Inner<M> {
         }
         self.stop().await;
         self.news.silence();
-        let mend = |disk: &Disk| disk.mend().map_err(std::io::Error::other);
-        self.disk.run(mend).await.map_err(|why| Error::Failed(why.to_string()))?;
-        let mended = bulk::with(&self.bulk, self.options.blocking, |bulk| bulk.mend()).await;
-        mended.map_err(|why| Error::Failed(why.to_string()))?;
+        let failed = |why: io::Error| {
+            if why.kind() == io::ErrorKind::InvalidData {
+                self.news.damaged(why.to_string());
+            }
+            Error::Failed(why.to_string())
+        };
+        let mend = |disk: &Disk| match disk.mend() {
+            Err(why @ OpenError::Damaged { .. }) => Err(io::Error::new(io::ErrorKind::InvalidData, why)),
+            mended => mended.map_err(io::Error::other),
+        };
+        self.disk.run(mend).await.map_err(failed)?;
+        bulk::with(&self.bulk, self.options.blocking, |bulk| bulk.mend()).await.map_err(failed)?;
         // What fails from here on is a new failure.
         self.news.mended();
         let gone_on = match self.disk.cluster().map_err(|why| self.failed(why))? {

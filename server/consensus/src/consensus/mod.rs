@@ -193,6 +193,13 @@ impl<M: Machine> Consensus<M> {
         if let Some(cluster) = cluster {
             inner.start(cluster).await.map_err(|what| OpenError::Damaged { path: inner.disk.path().into(), what })?;
         }
+        // Only other voters can commit an entry that this log lacks.
+        let is_alone = |running: &Arc<Running<M>>| matches!(&running.state(inner.me.id).voters[..], [set] if set.keys().eq([&inner.me.id]));
+        if let Some(index) = inner.running().filter(is_alone).and_then(|running| running.inbox.missing_index()) {
+            inner.stop().await;
+            let what = format!("its log ends before entry {index}, which this node has applied");
+            return Err(OpenError::Damaged { path: inner.disk.path().into(), what });
+        }
         let inner = Arc::new(Opaque::new(inner));
         tokio::spawn(Inner::mend_failures(Arc::downgrade(&inner), inner.news.failures()));
         Ok((Self(inner), receiver))
@@ -242,7 +249,7 @@ impl<M: Machine> Consensus<M> {
     /// Stands for leadership, after asking the others whether they would agree. Harmless when this node leads, or
     /// another one does whose lease has not ended: nothing happens then. May be called again and again.
     pub fn campaign(&self) {
-        if let Some(running) = self.0.running() {
+        if let Some(running) = self.0.running().filter(|running| running.inbox.missing_index().is_none()) {
             self.0.runtime.spawn(async move { running.raft.trigger().elect(true).await });
         }
     }

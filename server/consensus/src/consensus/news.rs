@@ -9,6 +9,7 @@ use crate::event::{Event, State};
 pub(super) struct News {
     state: watch::Sender<State>,
     failed: watch::Sender<Option<String>>,
+    events: mpsc::Sender<Event>,
     _teller: AbortOnDropHandle<()>,
 }
 
@@ -23,8 +24,8 @@ impl News {
     pub(super) fn new(events: mpsc::Sender<Event>) -> Self {
         let (state, states) = watch::channel(State::default());
         let (failed, failures) = watch::channel(None);
-        let teller = tokio::spawn(tell(events, states, failures));
-        Self { state, failed, _teller: AbortOnDropHandle::new(teller) }
+        let teller = tokio::spawn(tell(events.clone(), states, failures));
+        Self { state, failed, events, _teller: AbortOnDropHandle::new(teller) }
     }
 
     pub(super) fn herald(&self) -> Herald {
@@ -52,6 +53,11 @@ impl News {
     pub(super) fn silence(&self) {
         let state = self.state.borrow().clone();
         self.state(State { leader: None, leading: false, ..state });
+    }
+
+    /// Reports damage. If the caller is busy, the next attempt to mend reports it again.
+    pub(super) fn damaged(&self, why: String) {
+        let _ = self.events.try_send(Event::Damaged { why });
     }
 
     pub(super) fn mended(&self) {

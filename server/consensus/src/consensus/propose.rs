@@ -39,9 +39,13 @@ impl<M: Machine> Consensus<M> {
             return Err(ProposeError::TooLarge { size: change.len(), limit: MAX_CHANGE });
         }
         let running = self.running_or_else()?;
+        if self.0.news.has_failed() {
+            return Err(ProposeError::Stopped);
+        }
         let change = Change(change);
         let attempt = || async {
-            let written = running.batches.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Stopped))?;
+            // The library may have sent the entry to other voters before it stopped (C1).
+            let written = running.batches.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Unknown))?;
             written.map_err(|why| Refusal::from(RaftError::APIError(why)))
         };
         let written = self.insist(&running, ProposeError::Unknown, attempt).await?;
@@ -63,6 +67,12 @@ impl<M: Machine> Consensus<M> {
     #[must_use]
     pub fn leads(&self) -> bool {
         self.0.running().is_some_and(|running| running.leads())
+    }
+
+    /// Returns the term in which this node leads, as far as it knows.
+    #[must_use]
+    pub fn leader_term(&self) -> Option<u64> {
+        self.0.running()?.leader_term()
     }
 
     pub(super) fn running_or_else(&self) -> Result<std::sync::Arc<Running<M>>, ProposeError> {

@@ -32,6 +32,12 @@ impl<M: Machine> Running<M> {
         self.raft.metrics().borrow_watched().state == ServerState::Leader
     }
 
+    pub(super) fn leader_term(&self) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        (metrics.state == ServerState::Leader).then_some(metrics.current_term)
+    }
+
     pub(crate) fn applied_index(&self) -> u64 {
         self.raft.metrics().borrow_watched().last_applied.as_ref().map_or(0, |applied| applied.index)
     }

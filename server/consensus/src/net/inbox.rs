@@ -93,6 +93,11 @@ impl<M: Machine> Inbox<M> {
         self.signs.clone()
     }
 
+    /// Returns the last applied index, if the log ends before it.
+    pub(crate) fn missing_index(&self) -> Option<u64> {
+        self.desk.missing_index()
+    }
+
     /// A request came in. When too many wait already it is dropped: whoever asked asks again.
     pub(crate) fn put(&self, from: NodeId, number: u64, body: Vec<u8>) {
         let mut queues = lock(&self.queues);
@@ -162,9 +167,18 @@ async fn work<M: Machine>(desk: Arc<Desk<M>>, signs: Signs, from: NodeId, mut qu
 }
 
 impl<M: Machine> Desk<M> {
+    fn missing_index(&self) -> Option<u64> {
+        let applied = self.bulk.as_ref()?.applied();
+        (self.raft.metrics().borrow_watched().last_log_index.unwrap_or(0) < applied).then_some(applied)
+    }
+
     /// Works on a request and answers it. When the library has stopped there is no answer.
     async fn handle(&self, from: NodeId, number: u64, request: Request) {
-        if matches!(request, Request::Vote(_) | Request::PreVote(_)) {
+        if let Request::Vote(candidate) | Request::PreVote(candidate) = &request {
+            // An applied entry is committed, so no leader may lack it (D2).
+            if candidate.last_log_id.map(|id| id.index) < self.missing_index() {
+                return self.asker.decline(self.cluster, from, number);
+            }
             self.end_lease_of(from).await;
         }
         let reply = match request {

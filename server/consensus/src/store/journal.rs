@@ -16,7 +16,7 @@ use std::{io, ops::Range, sync::Arc};
 use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 
-use super::fault::Fault;
+use super::{fault::Fault, format::JOURNAL, watermark::Watermark};
 
 /// Where frames begin: at a multiple of this.
 const BLOCK: u64 = 4096;
@@ -50,6 +50,7 @@ pub(super) struct Journal {
     /// Where the next frame begins, and its number.
     at: u64,
     number: u32,
+    pub watermark: Option<Watermark>,
 }
 
 impl Journal {
@@ -71,7 +72,7 @@ impl Journal {
     /// What the database has to say from its next sync on, if it does not yet.
     pub(super) fn next(&self) -> Option<Mark> {
         let in_use = self.file.is_some();
-        let is_due = self.at > 0 || in_use != self.mark.in_use;
+        let is_due = self.watermark.is_some() || self.at > 0 || in_use != self.mark.in_use;
         is_due.then(|| Mark { generation: self.mark.generation + 1, in_use })
     }
 
@@ -79,7 +80,12 @@ impl Journal {
     pub(super) fn synced(&mut self, next: Option<Mark>) {
         if let Some(next) = next {
             (self.mark, self.at, self.number) = (next, 0, 0);
+            self.advance_watermark();
         }
+    }
+
+    fn advance_watermark(&self) {
+        self.watermark.iter().for_each(|watermark| watermark.advance((self.mark.generation, self.number)));
     }
 
     /// Writes entries, when there is room. They are on the disk on return.
@@ -109,6 +115,7 @@ impl Journal {
         file.write(self.at, &frame)?;
         file.sync_data()?;
         (self.at, self.number) = (self.at + size as u64, self.number + 1);
+        self.advance_watermark();
         Ok(true)
     }
 }
@@ -129,11 +136,11 @@ pub(super) fn make(file: &dyn StorageBackend, capacity: u64) -> io::Result<()> {
     file.sync_data()
 }
 
-/// The entries of a generation, in the order in which they were written.
+/// The entries of a generation, in the order in which they were written, and the number of their frames.
 ///
 /// The last frame may be incomplete after a power cut: nobody was told of it. A later frame was written only after the ones before it
 /// were on the disk, so a gap is damage.
-pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<Vec<Entry>, Fault> {
+pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<(Vec<Entry>, u32), Fault> {
     let capacity = file.len()?;
     let (mut entries, mut at, mut number) = (Vec::new(), 0, 0);
     let mut is_whole = true;
@@ -145,7 +152,7 @@ pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<Vec<Ent
                 take(&body, &mut entries)?;
             }
             Some((found, _)) if found >= number => {
-                return Err(Fault::Damaged(format!("frame {number} of its journal is damaged")));
+                return Err(Fault::Damaged(format!("frame {number} of its journal {JOURNAL} is damaged")));
             }
             _ => {
                 is_whole = false;
@@ -153,7 +160,7 @@ pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<Vec<Ent
             }
         }
     }
-    Ok(entries)
+    Ok((entries, number))
 }
 
 /// The frame that begins here, if there is a whole one of this generation: its number and its entries.
@@ -203,7 +210,7 @@ mod tests {
     }
 
     fn indices(file: &InMemoryBackend, generation: u64) -> Vec<u64> {
-        read(file, generation).unwrap().into_iter().map(|(index, _)| index).collect()
+        read(file, generation).unwrap().0.into_iter().map(|(index, _)| index).collect()
     }
 
     #[test]
@@ -211,7 +218,7 @@ mod tests {
         let (mut journal, file) = journal(7);
         assert!(journal.write(&[entry(1, 10), entry(2, 5000)]).unwrap());
         assert!(journal.write(&[entry(3, 0)]).unwrap());
-        let found = read(&*file, 7).unwrap();
+        let found = read(&*file, 7).unwrap().0;
         assert_eq!(found, [entry(1, 10), entry(2, 5000), entry(3, 0)]);
         let next = journal.next();
         assert_eq!(next, Some(Mark { generation: 8, in_use: true }));

@@ -22,6 +22,7 @@ mod table;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod watermark;
 
 use std::{
     io,
@@ -34,7 +35,7 @@ use std::{
 };
 
 use quorate_core::types::NodeId;
-use quorate_volume::Files;
+use quorate_volume::{Compaction, Files};
 use redb::{Database, Durability, ReadTransaction, ReadableDatabase, WriteTransaction};
 
 use self::{
@@ -45,7 +46,7 @@ use self::{
 };
 pub(crate) use self::{fault::Fault, log::Log, open::Opened, tail::Pass};
 pub use self::{
-    format::{FILE, JOURNAL},
+    format::{FILE, JOURNAL, WATERMARK},
     open::cluster_in,
     source::Backends,
 };
@@ -70,6 +71,7 @@ pub(crate) struct Disk {
     /// What failed first. After that the database refuses everything until it is opened anew.
     failed: Mutex<Option<Failure>>,
     usage: Mutex<DiskUse>,
+    compaction: Mutex<Compaction>,
 }
 
 /// How writes are carried out; see [`Options`].
@@ -79,6 +81,8 @@ pub(crate) struct Pace {
     delay: Duration,
     /// Bytes of a new journal.
     journal: u64,
+    /// Bytes of memory for pages.
+    cache: usize,
     /// Whether a commit takes two syncs, the second for the place where the database says which pages count.
     in_two_phases: bool,
 }
@@ -88,8 +92,8 @@ const VOLUME_JOURNAL: u64 = 1024 * 1024;
 
 impl From<&Options> for Pace {
     fn from(options: &Options) -> Self {
-        let Options { blocking, write_delay: delay, journal_bytes: journal, .. } = *options;
-        Self { blocking, delay, journal, in_two_phases: true }
+        let Options { blocking, write_delay: delay, journal_bytes: journal, cache_bytes: cache, .. } = *options;
+        Self { blocking, delay, journal, cache, in_two_phases: true }
     }
 }
 
@@ -129,7 +133,20 @@ impl Disk {
         let (committed, era) = (Mutex::new(None), AtomicU64::new(0));
         let (failed, usage) = (Mutex::new(None), Mutex::default());
         let ahead = Ahead::default();
-        Self { path, me, source, pace, database, journal, ahead, committed, era, failed, usage }
+        Self {
+            path,
+            me,
+            source,
+            pace,
+            database,
+            journal,
+            ahead,
+            committed,
+            era,
+            failed,
+            usage,
+            compaction: Mutex::default(),
+        }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -177,6 +194,19 @@ impl Disk {
             }
         }
         self.write(|_| Ok(()))
+    }
+
+    /// Returns unused space to the file system, if the file is much larger than `needed` bytes. Returns false if that must wait.
+    pub(crate) fn reclaim_space(&self, needed: u64) -> io::Result<bool> {
+        let Some(files) = self.source.folder() else { return Ok(true) };
+        let (mut rule, begun) = (lock(&self.compaction), Instant::now());
+        let is_needed = rule.is_needed(files.disk_bytes(FILE), needed, false);
+        if !is_needed || !rule.is_allowed() {
+            return Ok(!is_needed);
+        }
+        let compacted = self.database.write().unwrap_or_else(PoisonError::into_inner).as_mut().map(Database::compact);
+        rule.record(begun, Some((files.disk_bytes(FILE), needed)));
+        compacted.transpose().map(|_| true).map_err(|why| self.failing("compact", why.into()))
     }
 
     /// Closes the file, after what is being written now.

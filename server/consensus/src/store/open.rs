@@ -12,19 +12,20 @@ use std::{
 };
 
 use quorate_core::types::NodeId;
-use quorate_volume::{Files, Shared, spare};
-use redb::{Database, Durability, ReadableDatabase};
+use quorate_volume::{Checked, Files, spare};
+use redb::{Database, Durability, ReadableDatabase, StorageBackend};
 
 use super::{
     Disk, Pace,
     check::{self, Contents},
     fault::Fault,
-    format::{COMPLETE, FILE},
+    format::{self, COMPLETE, FILE, WATERMARK},
     insert,
     journal::{self, Journal, Mark},
     overlay::Overlay,
     source::{Backends, Source},
     table::{self, CLUSTER, FORMAT, JOURNAL, LOG, META, NODE, OPENED, SNAPSHOT},
+    watermark::Watermark,
 };
 use crate::{error::OpenError, ids::ClusterUid, lock::lock, options::Options, raft::Peer};
 
@@ -81,6 +82,7 @@ impl Door<'_> {
     fn open(mut self, source: Arc<dyn Source>) -> Result<Opened, OpenError> {
         let (contents, database, mark) = self.enter(&*source)?;
         let disk = Disk::new(self.path, self.me, source, self.pace, database, mark);
+        disk.use_watermark();
         let times = disk.begin(self.me).and_then(|times| disk.use_journal(false).map(|()| times));
         let times = times.map_err(|source| OpenError::Io { action: "write", path: disk.path.clone(), source })?;
         Ok(Opened { disk, times, contents })
@@ -89,30 +91,36 @@ impl Door<'_> {
     fn enter(&mut self, source: &dyn Source) -> Result<(Contents, Database, Mark), OpenError> {
         let (path, me) = (self.path.clone(), self.me);
         let mut open = || -> Result<_, Fault> {
-            let contents = self.look(source)?;
-            let database = Database::builder().create_with_backend(Shared(source.storage()?))?;
-            let mark = replay(&database, source)?;
+            let storage = Checked::new(source.storage()?);
+            let contents = self.look(source, storage.clone())?;
+            let database = self.builder().create_with_backend(storage.reopened(source.storage()?))?;
+            let mark = replay(&database, source, me)?;
             Ok((contents, database, mark))
         };
         open().map_err(|fault| fault.at(&path, me))
     }
 
+    fn builder(&self) -> redb::Builder {
+        let mut builder = Database::builder();
+        builder.set_cache_size(self.pace.cache);
+        builder
+    }
+
     /// Reads all of it without changing it.
-    fn look(&mut self, source: &dyn Source) -> Result<Contents, Fault> {
-        let storage = source.storage()?;
+    fn look(&mut self, source: &dyn Source, storage: Checked) -> Result<Contents, Fault> {
         if storage.len()? == 0 {
             return Ok(Contents::default());
         }
-        let over = Overlay::over(storage)?;
+        let over = Overlay::over(Arc::new(storage))?;
         // The database says that it reports what is damaged; it has checks that panic all the same.
         let look = AssertUnwindSafe(|| {
-            let database = Database::builder().set_check_integrity_on_open(true).create_with_backend(over)?;
+            let database = self.builder().set_check_integrity_on_open(true).create_with_backend(over)?;
             let read = database.begin_read()?;
             if check::is_blank(&read)? {
                 return Ok(Contents::default());
             }
             let cluster = check::owner(&read, self.me)?;
-            replay(&database, source)?;
+            replay(&database, source, self.me)?;
             check::contents(&database, self.restore)?;
             Ok(Contents { cluster })
         });
@@ -121,18 +129,25 @@ impl Door<'_> {
 }
 
 /// Adds what only the journal has, unsynced; what the database says about the journal.
-fn replay(database: &Database, source: &dyn Source) -> Result<Mark, Fault> {
+fn replay(database: &Database, source: &dyn Source, node: NodeId) -> Result<Mark, Fault> {
     let read = database.begin_read()?;
     if check::is_blank(&read)? {
         return Ok(Mark::default());
     }
     let mark = table::get_meta::<Mark>(&read.open_table(META)?, JOURNAL)?.unwrap_or_default();
+    let mut frames = 0;
     if mark.in_use {
-        let file = source.journal()?.ok_or_else(|| Fault::Damaged("its journal is missing".into()))?;
+        let file =
+            source.journal()?.ok_or_else(|| Fault::Damaged(format!("its journal is missing: {}", format::JOURNAL)))?;
         let mut write = database.begin_write()?;
         write.set_durability(Durability::None)?;
-        insert(&write, &journal::read(&*file, mark.generation)?)?;
+        let entries;
+        (entries, frames) = journal::read(&*file, mark.generation)?;
+        insert(&write, &entries)?;
         write.commit()?;
+    }
+    if let Some(file) = source.folder().map_or(Ok(None), |files| files.open(WATERMARK))? {
+        Watermark { file, node }.check((mark.generation, frames))?;
     }
     Ok(mark)
 }
@@ -153,6 +168,7 @@ impl Disk {
     /// Opens the file anew after a failure. Blocks.
     pub(crate) fn mend(&self) -> Result<(), OpenError> {
         self.close();
+        self.source.folder().into_iter().for_each(Files::use_reserve);
         let unsure = lock(&self.failed).as_ref().is_some_and(|failure| failure.unsure);
         if unsure {
             let failed = |source| OpenError::Io { action: "rewrite", path: self.path.clone(), source };
@@ -164,11 +180,19 @@ impl Disk {
         let (_, database, mark) = door.enter(&*self.source)?;
         *self.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
         *lock(&self.journal) = Journal::after(mark);
+        self.use_watermark();
         self.ahead.clear();
         *lock(&self.failed) = None;
         // It is not only read: what was broken may still be so.
         let written = self.write(|_| Ok(())).and_then(|()| self.use_journal(unsure));
         written.map_err(|source| OpenError::Io { action: "write", path: self.path.clone(), source })
+    }
+
+    /// Opens the watermark, or makes it. On a full disk the node works without one.
+    fn use_watermark(&self) {
+        let open = |files: &Files| files.open(WATERMARK).ok()?.or_else(|| files.make(WATERMARK).ok());
+        lock(&self.journal).watermark =
+            self.source.folder().and_then(open).map(|file| Watermark { file, node: self.me });
     }
 
     /// Notes that it was opened once more; makes the tables in a new file.
@@ -190,9 +214,10 @@ impl Disk {
 
 /// Makes a new file, complete or not at all.
 fn make(files: &Files, me: NodeId, pace: Pace) -> io::Result<()> {
+    files.remove(WATERMARK)?;
     let new = spare(FILE);
     let path = files.path(&new);
-    let storage = Shared(files.make(&new)?);
+    let storage = Checked::new(files.make(&new)?);
     let database = Database::builder().create_with_backend(storage);
     let database = database.map_err(|why| Fault::from(why).during("make", &path))?;
     let disk = Disk::new(path, me, Arc::new(files.clone()), pace, database, Mark::default());

@@ -25,6 +25,11 @@ pub(super) trait Source: Send + Sync {
 
     /// Writes all of it once more, while nobody has it open.
     fn rewrite(&self) -> io::Result<()>;
+
+    /// Returns the files, if they are in a folder.
+    fn folder(&self) -> Option<&Files> {
+        None
+    }
 }
 
 impl Source for Files {
@@ -50,6 +55,10 @@ impl Source for Files {
 
     fn rewrite(&self) -> io::Result<()> {
         Self::rewrite(self, FILE)
+    }
+
+    fn folder(&self) -> Option<&Files> {
+        matches!(self, Self::Folder(_)).then_some(self)
     }
 }
 

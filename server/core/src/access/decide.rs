@@ -139,6 +139,11 @@ impl AccessState {
                 let (path, _) = self.rules.space_of(parent(prefix)?)?;
                 return self.sight(subject).hides_all(prefix).then(|| Need::Path(path.clone(), Reach::See));
             }
+            Need::UseAll(prefix) => {
+                let around = parent(prefix).and_then(|parent| self.rules.space_of(parent));
+                let inside = self.rules.spaces.iter().filter(|(path, _)| path.as_str().starts_with(prefix));
+                around.into_iter().chain(inside).all(|(_, space)| self.reach(subject, space) >= Reach::Use)
+            }
             Need::Enclosing(path) => {
                 let around = parent(path.as_str()).and_then(|parent| self.rules.space_of(parent));
                 around.is_some_and(|(_, space)| *space.owner == *subject.account)

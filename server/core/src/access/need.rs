@@ -91,6 +91,8 @@ pub enum Need {
     Path(Path, Reach),
     /// Read access to at least some of the paths that begin with this text.
     Prefix(String),
+    /// To change every path with this prefix.
+    UseAll(String),
     /// To own the space that encloses this path.
     Enclosing(Path),
     /// Everything that the account of this service has. The author of a service can act as that service (A13).
@@ -145,6 +147,7 @@ impl fmt::Display for Need {
             Self::Path(path, Reach::Use) => write!(f, "write access to {path}"),
             Self::Path(path, _) => write!(f, "read access to {path}"),
             Self::Prefix(prefix) => write!(f, "read access to {prefix}"),
+            Self::UseAll(prefix) => write!(f, "write access to all of {prefix}"),
             Self::Enclosing(path) => write!(f, "ownership of a space around {path}"),
             Self::Service(name) => write!(f, "rights or spaces that service:{name} has"),
             Self::Session(_) => f.write_str("ownership of the session"),

@@ -4,7 +4,6 @@
 pub mod catalog;
 mod change;
 mod record;
-pub mod values;
 
 use alloc::{format, sync::Arc, vec::Vec};
 
@@ -22,6 +21,17 @@ use crate::{
 
 /// How far the epochs of a restored database are above those of its backup. No cluster grants so many in between.
 pub const EPOCHS_SKIPPED: u64 = 1_000_000_000;
+/// A clock that shows less than this, the year 2001, is not set.
+const PLAUSIBLE_MILLIS: u64 = 1_000_000_000_000;
+
+/// Returns a number above all that another copy of a counter may have reached from `known`, at less than `per_second` (D4).
+///
+/// A fixed step would give the same numbers twice when one backup is restored twice. So the number comes from the clock, if it can.
+#[must_use]
+pub fn skip_numbers(known: u64, now: WallTime, per_second: u64) -> u64 {
+    let is_usable = now.0 >= PLAUSIBLE_MILLIS && now.0 / 1000 > (known / per_second).saturating_add(60);
+    if is_usable { now.0.saturating_mul(per_second) / 1000 } else { known.saturating_add(EPOCHS_SKIPPED) }
+}
 
 /// All that the cluster remembers.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -166,7 +176,8 @@ impl Database {
             let since = core::mem::replace(&mut self.history, history);
             self.history.append(since);
         }
-        self.skip_epochs(epoch);
+        // Earlier releases ignore the clock, and all voters must reach the same epoch.
+        self.skip_epochs(epoch, if self.rules.features.contains(Features::VALUE_HISTORY) { wall } else { WallTime(0) });
         self.rules.policy = policy;
         self.rules.voter_grace = voter_grace;
         self.rules.longest_ttl = self.rules.longest_ttl.max(longest_ttl);
@@ -180,8 +191,8 @@ impl Database {
 
     /// Skips all epochs that may have been granted without this copy knowing (Q2): after a restore, and when an
     /// operator creates a new cluster from this copy.
-    pub fn skip_epochs(&mut self, above: Epoch) {
-        self.epoch = Epoch(self.epoch.max(above).0.saturating_add(EPOCHS_SKIPPED));
+    pub fn skip_epochs(&mut self, above: Epoch, now: WallTime) {
+        self.epoch = Epoch(skip_numbers(self.epoch.max(above).0, now, 1));
         self.rules.least_epoch = self.epoch;
     }
 }

@@ -8,13 +8,19 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never used again.
-const NAMED: [(Features, &str); 2] = [(Features::ACCESS_RULES, "access-rules"), (Features::TICKETS, "tickets")];
+const NAMED: [(Features, &str); 3] = [
+    (Features::ACCESS_RULES, "access-rules"),
+    (Features::TICKETS, "tickets"),
+    (Features::VALUE_HISTORY, "value-history"),
+];
 
 impl Features {
     /// Access rules, modes and keys in the cluster database. An agent without it would let everybody in.
     pub const ACCESS_RULES: Self = Self(1);
     /// Services that need a ticket. An agent without it would run them in every site.
     pub const TICKETS: Self = Self(1 << 1);
+    /// History, leases, ranges and stored failures of durable values. An agent without it would apply changes differently.
+    pub const VALUE_HISTORY: Self = Self(1 << 2);
 
     /// All features of this release.
     #[must_use]
@@ -85,7 +91,7 @@ mod tests {
 
     #[test]
     fn released_bits_keep_their_names_and_later_ones_have_numbers() {
-        assert_eq!(Features(0b11 | 1 << 63).to_string(), "access-rules, tickets, feature-63");
+        assert_eq!(Features(0b111 | 1 << 63).to_string(), "access-rules, tickets, value-history, feature-63");
         assert_eq!((Features::named("tickets"), Features::named("later")), (Some(Features(2)), None));
     }
 }

@@ -213,7 +213,7 @@ impl World {
         let voters = vec![BTreeMap::from([(identity.id, identity.name)])];
         let mut database = old.database;
         let epoch = database.epoch;
-        database.skip_epochs(epoch);
+        database.skip_epochs(epoch, quorate_core::types::WallTime(0));
         let log = Log { database, voters: voters.clone(), index: 1, voters_index: 1, ..Log::default() };
         self.consensus.logs.insert(cluster, log);
         self.consensus.seats[host].cluster = Some(cluster);

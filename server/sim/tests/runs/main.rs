@@ -10,3 +10,4 @@ mod scenarios;
 mod seeds;
 mod sites;
 mod stability;
+mod values;

@@ -8,23 +8,23 @@ use std::{
     },
 };
 
+use quorate_core::types::WallTime;
 use quorate_volume::{Edit, Memory, Shelf, Volume};
 
 use super::{
     Store,
-    tests::{CLUSTER, all, apply, path, set},
+    tests::{CACHE, CLUSTER, all, apply, list, path, set},
 };
-use crate::view::Span;
 
 fn open(shelf: &Memory) -> Store {
-    Store::open(Volume::new(Arc::new(shelf.clone()), "seat")).unwrap()
+    Store::open(Volume::new(Arc::new(shelf.clone()), "seat"), CACHE).unwrap()
 }
 
 #[test]
 fn what_was_settled_is_found_by_the_next_one() {
     let shelf = Memory::default();
     let store = open(&shelf);
-    store.begin(CLUSTER).unwrap();
+    store.begin(CLUSTER, WallTime(0)).unwrap();
     for index in 1..=50 {
         apply(&store, index, &set(&format!("v/{index}"), Some(&vec![index as u8; 20_000])));
     }
@@ -34,7 +34,7 @@ fn what_was_settled_is_found_by_the_next_one() {
     drop(store);
     let store = open(&shelf);
     assert_eq!((all(&store), store.usage()), known);
-    store.begin(CLUSTER).unwrap();
+    store.begin(CLUSTER, WallTime(0)).unwrap();
     assert_eq!(store.usage(), known.1);
     store.close();
 }
@@ -79,7 +79,7 @@ fn after_a_failure_of_the_shelf_it_goes_on_and_after_a_change_of_hands_it_does_n
     apply(&store, 2, &set("a", Some(b"2")));
     shelf.break_after(1, false);
     store.settle().unwrap_err();
-    store.mend().unwrap_err();
+    store.mend().and_then(|()| store.also_of(CLUSTER)).unwrap_err();
     shelf.repair();
     store.mend().unwrap();
     apply(&store, 2, &set("a", Some(b"2")));
@@ -108,14 +108,13 @@ impl Shelf for Below {
     }
 
     fn paths(&self, prefix: &str) -> io::Result<Vec<String>> {
-        let all = Span { prefix, after: "", count: usize::MAX, bytes: usize::MAX, paths_only: true };
-        Ok(self.0.view()?.page(all)?.values.into_iter().map(|(path, _)| path.to_string()).collect())
+        Ok(list(&self.0, prefix).into_keys().collect())
     }
 
     fn put(&self, edits: Vec<Edit>) -> io::Result<()> {
         let edits =
-            edits.into_iter().map(|(at, value)| quorate_core::database::values::Edit { path: path(&at), value });
-        let change = quorate_core::database::values::ValuesChange { edits: edits.collect(), ..Default::default() };
+            edits.into_iter().map(|(at, value)| quorate_core::values::Edit { path: path(&at), value, lease: 0 });
+        let change = quorate_core::values::ValuesChange { edits: edits.collect(), ..Default::default() };
         apply(&self.0, self.1.fetch_add(1, Ordering::SeqCst) + 1, &change);
         self.0.settle()
     }
@@ -124,8 +123,8 @@ impl Shelf for Below {
 #[test]
 fn values_can_lie_among_other_values() {
     let folder = tempfile::tempdir().unwrap();
-    let below = Arc::new(Below(Store::open(folder.path()).unwrap(), AtomicU64::new(0)));
-    let open = || Store::open(Volume::new(below.clone(), "above")).unwrap();
+    let below = Arc::new(Below(Store::open(folder.path(), CACHE).unwrap(), AtomicU64::new(0)));
+    let open = || Store::open(Volume::new(below.clone(), "above"), CACHE).unwrap();
     let store = open();
     for index in 1..=20 {
         apply(&store, index, &set(&format!("v/{index}"), Some(&vec![index as u8; 100_000])));

@@ -1,6 +1,7 @@
 //! `AdminService`: the answering agent itself, upgrades, settings, backup and restore.
 
 mod backup;
+mod restore;
 mod upgrade;
 
 use std::{pin::Pin, sync::Arc, time::Duration};
@@ -14,7 +15,7 @@ use quorate_proto::v1::{
 };
 use tonic::{Request, Response, Status, Streaming};
 
-use self::backup::Restore;
+use self::restore::Restore;
 use super::shared::{context::Context, departure::accepts_end, map, settings};
 use crate::problems::Problem;
 
@@ -52,9 +53,10 @@ impl AdminService for Admin {
         Ok(Response::new(SetSettingResponse { header: self.0.header() }))
     }
 
-    async fn backup(&self, _: Request<BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
+    async fn backup(&self, request: Request<BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
         // In a box, since the compiler does not lay out futures that nest more deeply.
-        let backup = Box::pin(backup::backup(&self.0));
+        let backup =
+            Box::pin(backup::backup(&self.0, request.extensions().get::<super::staleness::RequiresQuorum>().is_some()));
         let backup = backup.await?;
         self.0.audit("backup requested");
         Ok(Response::new(Box::pin(backup)))

@@ -8,7 +8,7 @@ use quorate_core::{
     types::{Features, NodeName},
 };
 use quorate_proto::{
-    store::v1::{ProgramRequest, leader_answer::Kind as Answered, leader_request::Kind as Asked},
+    store::v1::ProgramRequest,
     v1::{ClusterFeature, GetUpgradeResponse, NodeProgram, RestartAgentRequest},
 };
 use uuid::Uuid;
@@ -19,12 +19,12 @@ use crate::{
     upgrade::PATIENCE,
 };
 
-fn request(for_node: String, restart_boot_id: &str) -> Asked {
-    Asked::Program(ProgramRequest { for_node, restart_boot_id: restart_boot_id.to_owned(), only_vote: false })
+fn request(for_node: String, restart_boot_id: &str) -> ProgramRequest {
+    ProgramRequest { for_node, restart_boot_id: restart_boot_id.to_owned(), only_vote: false }
 }
 
-fn read(answer: Option<Answered>) -> Option<NodeProgram> {
-    if let Answered::Program(bytes) = answer? { NodeProgram::decode(&*bytes).ok() } else { None }
+fn read(answer: Option<Vec<u8>>) -> Option<NodeProgram> {
+    NodeProgram::decode(answer?.as_slice()).ok()
 }
 
 fn member(context: &Context, text: &str) -> Result<NodeName, ApiError> {

@@ -58,12 +58,12 @@ impl NameWatch {
 
     fn snapshot(&mut self, at: Point, reason: SnapshotReason, all: &[Binding]) {
         let mut parts = pack(all.iter().map(|one| binding(one, self.feed.sight())), weight);
-        let last = parts.pop().unwrap_or_default();
-        let reason = reason.into();
-        for bindings in parts {
-            self.say(at, false, Message::Snapshot(NameSnapshot { reason, bindings, more: true }));
+        let count = parts.len().max(1);
+        parts.resize_with(count, Vec::new);
+        for (number, bindings) in parts.into_iter().enumerate() {
+            let (first, more) = (number == 0, number + 1 < count);
+            self.say(at, !more, Message::Snapshot(NameSnapshot { reason: reason.into(), bindings, more, first }));
         }
-        self.say(at, true, Message::Snapshot(NameSnapshot { reason, bindings: last, more: false }));
     }
 
     fn news(&mut self, at: Point, news: &News) {

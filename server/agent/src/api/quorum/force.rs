@@ -82,7 +82,7 @@ fn consequences(lost: &BTreeSet<String>) -> Vec<String> {
         "if most of these voters still run and are only unreachable, there will be two clusters with quorum".into(),
         "changes to the cluster database that only these voters had are lost".into(),
         "nodes outside the current view can join only after their data folder is removed".into(),
-        "event streams start over, and epochs increase by 1,000,000,000".into(),
+        "event streams start over, and epochs and revisions skip far ahead".into(),
     ]
 }
 

@@ -110,7 +110,7 @@ impl Recoveries {
 
     /// Has the primary do something at once.
     async fn direct(&self, asked: Asked, service: &str, node: &str) -> Result<u64, ApiError> {
-        match self.ask(asked).await? {
+        match self.0.ask_leader(asked).await? {
             Answered::Done(_) => {
                 self.0.audit(if node.is_empty() {
                     format!("restart of {service} requested")

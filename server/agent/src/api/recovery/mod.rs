@@ -7,7 +7,7 @@ mod participate;
 mod rights;
 mod watch;
 
-use std::{collections::BTreeSet, pin::Pin, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, pin::Pin, sync::Arc};
 
 use futures_util::Stream;
 use prost::Message as _;
@@ -34,7 +34,6 @@ use tonic::{Request, Response, Status, Streaming};
 use self::watch::RecoveryWatch;
 use super::shared::{
     context::Context,
-    deadline::in_time,
     error::ApiError,
     follower,
     page::{self, Listing},
@@ -42,8 +41,6 @@ use super::shared::{
 };
 use crate::{definition, services::metadata};
 
-/// How long the agent tries to reach the primary.
-const PATIENCE: Duration = Duration::from_secs(3);
 /// How often a change is tried when other clients make changes at the same time.
 const TRIES: usize = 5;
 /// Most names in a question.
@@ -54,19 +51,6 @@ const MAX_NAMED: usize = 100;
 pub struct Recoveries(pub Arc<Context>);
 
 impl Recoveries {
-    /// Asks the primary.
-    async fn ask(&self, asked: Asked) -> Result<Answered, ApiError> {
-        let answered = in_time(PATIENCE, async {
-            loop {
-                if let Some(answered) = self.0.handle.recovery(asked.clone()).await? {
-                    return Ok(answered);
-                }
-                self.0.pause().await?;
-            }
-        });
-        answered.await.unwrap_or(Err(ApiError::QuorumLost))
-    }
-
     /// The catalog from which a change is derived.
     async fn catalog(&self) -> Result<Arc<Catalog>, ApiError> {
         Ok(self.0.latest_database().await?.rules.catalog)
@@ -134,7 +118,7 @@ impl Recoveries {
 
     /// The state of recovery.
     async fn status(&self) -> Result<v1::Recovery, ApiError> {
-        match self.ask(Asked::StatusAfter(0)).await? {
+        match self.0.ask_leader(Asked::StatusAfter(0)).await? {
             Answered::Status(status) => follower::read(&status.recovery)
                 .map_err(|_| ApiError::Internal("unreadable recovery status from the leader")),
             _ => Err(ApiError::Internal("unexpected response from the recovery leader")),
@@ -176,7 +160,7 @@ impl Recoveries {
     }
 
     async fn shifts(&self, asked: Asked) -> Result<Vec<v1::Shift>, ApiError> {
-        match self.ask(asked).await? {
+        match self.0.ask_leader(asked).await? {
             Answered::Shifts(bytes) => {
                 let read = ExplainRecoveryResponse::decode(bytes.as_slice());
                 Ok(read.map_err(|_| ApiError::Internal("unreadable recovery plan from the leader"))?.shifts)

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use prost::Message as _;
+use quorate_core::request::{Obstacle, RequestError};
 use quorate_core::types::{NodeName, ServiceName};
+use quorate_proto::store::v1::{recovery_answer, recovery_request};
 use quorate_proto::{
     store::v1::{OutputPlace, OutputPlaces},
     v1::{OutputLine, ReadServiceOutputRequest, ReadServiceOutputResponse},
@@ -68,8 +70,14 @@ impl Recoveries {
         let asked = members.filter(|name| request.node_name.is_empty() || request.node_name == name.as_str());
         let body = request.encode_to_vec();
         let read = async |node: NodeName| {
-            let answer = self.0.handle.output(node.clone(), body.clone()).await?;
-            let answer = answer.and_then(|answer| ReadServiceOutputResponse::decode(answer.as_slice()).ok());
+            let answer =
+                match self.0.handle.request(Some(node.clone()), recovery_request::Kind::Output(body.clone())).await {
+                    Ok(recovery_answer::Kind::Output(bytes)) => {
+                        ReadServiceOutputResponse::decode(bytes.as_slice()).ok()
+                    }
+                    Err(RequestError::NotDone(Obstacle::Stopping)) => return Err(ApiError::Stopping),
+                    _ => None,
+                };
             Ok::<_, ApiError>((node, answer))
         };
         let answers = try_join_all(asked.cloned().map(read)).await?;

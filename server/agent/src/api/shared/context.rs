@@ -1,13 +1,16 @@
 //! What all services share: the way to the driver, who answers, and the limits.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, atomic::AtomicU64},
+};
 
+use quorate_core::values::Since;
 use quorate_core::{
     access::Sight,
     types::{Address, Identity, Network, ViewId, WallTime},
 };
 use quorate_proto::v1::ResponseHeader;
-use quorate_values::Since;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::Instant,
@@ -81,6 +84,8 @@ pub struct Context {
     /// Anybody may watch quorum, so these streams must not take the places of others.
     quorum_watchers: Arc<Semaphore>,
     max_watchers: usize,
+    /// The bits of features that the cluster is known to use.
+    pub(super) features: AtomicU64,
 }
 
 /// One open watch stream; its place is free again when this is dropped.
@@ -121,6 +126,7 @@ impl Context {
             watchers,
             quorum_watchers,
             max_watchers,
+            features: AtomicU64::default(),
         }
     }
 

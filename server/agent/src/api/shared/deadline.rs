@@ -13,6 +13,8 @@ use tokio::{
 use tonic::Status;
 use tower::{Layer, Service};
 
+use super::certainty;
+
 /// How a gRPC client says how long it waits.
 const TIMEOUT: &str = "grpc-timeout";
 /// Time that an answer may need to reach the client; half of the client's time when that is less.
@@ -42,14 +44,14 @@ impl<S> Layer<S> for DeadlineLayer {
 impl<S: Service<Request<B>>, B> Service<Request<B>> for Deadline<S> {
     type Response = S::Response;
     type Error = S::Error;
-    type Future = TaskLocalFuture<Option<Instant>, S::Future>;
+    type Future = TaskLocalFuture<Option<Instant>, certainty::Scope<S::Future>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         self.0.poll_ready(cx)
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        UNTIL.scope(limit(request.headers()).and_then(until), self.0.call(request))
+        UNTIL.scope(limit(request.headers()).and_then(until), certainty::scope(self.0.call(request)))
     }
 }
 
@@ -58,6 +60,7 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for Deadline<S> {
 /// # Errors
 /// Those of the call, and `DEADLINE_EXCEEDED`.
 pub async fn within<T>(limit: Option<Duration>, call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+    let call = certainty::scope(call);
     let Some(limit) = limit else { return call.await };
     let late = |_| Err(Status::deadline_exceeded("the timeout of the call has passed"));
     timeout(limit, UNTIL.scope(until(limit), call)).await.unwrap_or_else(late)

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use quorate_core::{
     StaleReason,
     coordination::AbortReason,
+    request::{Certainty, Obstacle, RequestError},
     types::Features,
     wire::{Denial, Mode, NameKind},
 };
@@ -12,7 +13,10 @@ use quorate_proto::{ERROR_DOMAIN, v1::ErrorReason};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt};
 
-use super::reasons::{limit_of, range_of, why_broken};
+use super::{
+    certainty,
+    reasons::{limit_of, range_of, why_broken},
+};
 use crate::{access::AccessError, driver::HandleError};
 
 /// How an operator allows a host name.
@@ -105,6 +109,23 @@ pub enum ApiError {
         /// When it was last changed; 0 when there is none.
         modified: u64,
     },
+    /// The history of values no longer has a revision.
+    #[error("revision {revision} is compacted: the oldest revision that can be read is {oldest}")]
+    Compacted {
+        /// The requested revision.
+        revision: u64,
+        /// The oldest revision that can be read.
+        oldest: u64,
+    },
+    /// The caller has no such lease. Nothing was changed.
+    #[error("lease {0} has expired, was revoked, never existed, or belongs to another account")]
+    LeaseNotFound(u64),
+    /// A retry came too late to learn the outcome of the first attempt.
+    #[error("the retry came after more than a minute: the change may have been made; read the values to find out")]
+    RequestForgotten,
+    /// A request between agents met a fault.
+    #[error("{0}")]
+    Peer(String),
     /// Services cannot be defined so. Nothing was changed.
     #[error("{0}")]
     ServiceInvalid(String),
@@ -284,6 +305,27 @@ fn metadata_of(denial: &Denial) -> Vec<(&'static str, String)> {
 }
 
 impl ApiError {
+    /// The disks have no space for more values.
+    pub const DISK_FULL: Self = Self::LimitReached { what: "free disk space", limit: None };
+
+    /// Returns the error of a call whose earlier steps had this effect (C1).
+    #[must_use]
+    pub fn after(self, effect: Certainty) -> Self {
+        let code = self.kind().0;
+        // The cluster gives these refusals only after it has looked for an earlier attempt.
+        let is_verdict = matches!(
+            self,
+            Self::ValueChanged { .. } | Self::LeaseNotFound(_) | Self::RequestForgotten | Self::Denied(_)
+        );
+        match effect {
+            Certainty::Effect | Certainty::Unknown if code == Code::Unavailable => Self::OutcomeUnknown,
+            Certainty::Unknown if !is_verdict && !matches!(code, Code::InvalidArgument | Code::Internal) => {
+                Self::OutcomeUnknown
+            }
+            _ => self,
+        }
+    }
+
     /// A field of the request is wrong.
     pub fn bad_request(field: &'static str, problem: impl Into<String>) -> Self {
         Self::BadRequest { field, problem: problem.into() }
@@ -328,7 +370,10 @@ impl ApiError {
             Self::HostNotAllowed { .. } | Self::OriginNotAllowed { .. } => {
                 (Code::PermissionDenied, ErrorReason::HostNotAllowed)
             }
-            Self::Internal(_) => (Code::Internal, ErrorReason::Internal),
+            Self::Compacted { .. } => (Code::OutOfRange, ErrorReason::RevisionCompacted),
+            Self::LeaseNotFound(_) => (Code::NotFound, ErrorReason::LeaseNotFound),
+            Self::RequestForgotten => (Code::FailedPrecondition, ErrorReason::RequestForgotten),
+            Self::Internal(_) | Self::Peer(_) => (Code::Internal, ErrorReason::Internal),
         }
     }
 
@@ -340,6 +385,8 @@ impl ApiError {
             Self::ValueChanged { path, modified } => {
                 vec![("path", path.clone()), ("modified_revision", modified.to_string())]
             }
+            Self::Compacted { oldest, .. } => vec![("oldest_revision", oldest.to_string())],
+            Self::LeaseNotFound(id) => vec![("lease_id", id.to_string())],
             Self::ClusterState { state, .. } => vec![("state", (*state).to_owned())],
             Self::LimitReached { what, limit } => {
                 let limit = limit.map(|limit| ("limit", limit.to_string()));
@@ -369,11 +416,24 @@ impl ApiError {
 
 impl From<ApiError> for Status {
     fn from(error: ApiError) -> Self {
+        let error = error.after(certainty::current());
         let (code, reason) = error.kind();
         let name = reason.as_str_name();
         let name = name.strip_prefix("ERROR_REASON_").unwrap_or(name);
         let details = ErrorDetails::with_error_info(name, ERROR_DOMAIN, error.metadata());
         Self::with_error_details(code, error.to_string(), details)
+    }
+}
+
+impl From<RequestError> for ApiError {
+    fn from(error: RequestError) -> Self {
+        match error {
+            RequestError::NotDone(Obstacle::Stopping) => Self::Stopping,
+            RequestError::NotDone(_) => Self::QuorumLost,
+            RequestError::OutcomeUnknown => Self::OutcomeUnknown,
+            RequestError::Refused(_) => AccessError::NoRules.into(),
+            RequestError::Internal(why) => Self::Peer(why),
+        }
     }
 }
 
@@ -393,7 +453,25 @@ mod tests {
     use tonic::{Code, Status};
     use tonic_types::StatusExt;
 
-    use super::ApiError;
+    use super::{ApiError, Certainty, certainty};
+
+    #[tokio::test]
+    async fn c1_error_of_a_later_step_does_not_deny_an_earlier_one() {
+        let unmet = ApiError::ValueChanged { path: "a".into(), modified: 1 };
+        for (effect, error, reason) in [
+            (Certainty::NoEffect, ApiError::QuorumLost, "QUORUM_LOST"),
+            (Certainty::Effect, ApiError::QuorumLost, "OUTCOME_UNKNOWN"),
+            (Certainty::Unknown, ApiError::Stopping, "OUTCOME_UNKNOWN"),
+            (Certainty::Unknown, ApiError::Conflict("another change"), "OUTCOME_UNKNOWN"),
+            (Certainty::Unknown, unmet, "VALUE_CHANGED"),
+        ] {
+            let call = certainty::scope(async {
+                [effect, Certainty::NoEffect].into_iter().for_each(certainty::record);
+                Status::from(error)
+            });
+            assert_eq!(call.await.get_details_error_info().unwrap().reason, reason);
+        }
+    }
 
     #[test]
     fn an_error_is_a_code_and_one_reason() {

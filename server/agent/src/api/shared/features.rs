@@ -1,10 +1,43 @@
 //! Starts a feature when the first request needs it.
 
-use quorate_core::{database::ChangeKind, types::Features};
+use std::sync::atomic::Ordering;
+
+use quorate_core::{
+    database::ChangeKind,
+    status::{NodeStatus, Standing},
+    types::Features,
+};
 
 use super::{context::Context, error::ApiError};
 
 impl Context {
+    /// Returns whether an earlier check found these features in use.
+    #[must_use]
+    pub fn uses(&self, features: Features) -> bool {
+        Features(self.features.load(Ordering::Relaxed)).contains(features)
+    }
+
+    /// Starts the history of values. Unless it is required, that waits until all voters are members, and no known node lacks it:
+    /// a node that is away with an earlier release could not return.
+    ///
+    /// # Errors
+    /// Those of [`Self::use_features`].
+    pub async fn start_value_history(&self, is_required: bool) -> Result<(), ApiError> {
+        let is_possible = self.check_features(Features::VALUE_HISTORY).await.is_ok_and(|new| !new.is_empty());
+        if is_required || is_possible && !self.may_exclude_a_node(Features::VALUE_HISTORY).await? {
+            self.use_features(Features::VALUE_HISTORY).await?;
+        }
+        Ok(())
+    }
+
+    async fn may_exclude_a_node(&self, features: Features) -> Result<bool, ApiError> {
+        let (voters, view) = (self.handle.quorum().await?.voters, self.handle.view().view);
+        let lacks = |node: &NodeStatus| !node.profile.features.is_empty() && !node.profile.features.contains(features);
+        let is_voter_away = view.is_none_or(|view| voters.iter().any(|voter| view.member(&voter.name).is_none()));
+        Ok(is_voter_away
+            || self.handle.nodes().await?.iter().filter(|node| node.standing != Standing::Evicted).any(lacks))
+    }
+
     /// Checks that all members support these features. Returns those that the cluster does not use yet.
     ///
     /// # Errors
@@ -14,6 +47,7 @@ impl Context {
             return Ok(features);
         }
         let (used, members) = self.handle.look(|access| (access.features_used(), access.member_features())).await?;
+        self.features.store(used.0, Ordering::Relaxed);
         let new = features.without(used);
         match members.into_iter().find(|(_, supported)| !supported.contains(new)) {
             Some((name, supported)) => {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use prost::{DecodeError, Message as _};
+use quorate_core::request::{Obstacle, RequestError};
 use quorate_proto::{
     store::v1::{recovery_answer::Kind as Answered, recovery_request::Kind as Asked},
     v1::Recovery,
@@ -122,19 +123,19 @@ impl Follower {
     async fn follow(self, sender: watch::Sender<Heard>) {
         while !self.is_over(&sender) {
             let asked = Instant::now();
-            let question = self.handle.recovery(Asked::StatusAfter(sender.borrow().revision()));
+            let question = self.handle.request(None, Asked::StatusAfter(sender.borrow().revision()));
             let heard = tokio::select! {
                 () = self.stopping.cancelled() => return,
                 answer = question => match answer {
-                    Ok(Some(Answered::Status(status))) => match read(&status.recovery) {
+                    Ok(Answered::Status(status)) => match read(&status.recovery) {
                         Ok(recovery) => Heard::Standing(Arc::new(Standing::new(status.revision, recovery))),
                         Err(error) => {
                             tracing::error!(%error, "unreadable recovery status from the leader");
                             Heard::Nobody
                         }
                     },
-                    Ok(_) => Heard::Nobody,
-                    Err(_) => return,
+                    Err(RequestError::NotDone(Obstacle::Stopping)) => return,
+                    _ => Heard::Nobody,
                 },
             };
             let is_news = heard.revision() != sender.borrow().revision() || matches!(*sender.borrow(), Heard::Nothing);

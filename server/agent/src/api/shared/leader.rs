@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use quorate_core::{
     access::{Need, Reach},
     coordination::{Patience, Reply},
+    request::Certainty,
     types::{Epoch, Path, Revision, Secret, Token},
     wire::{Act, Denial, Done, Opening, Request},
 };
@@ -12,7 +13,7 @@ use quorate_proto::v1::ResponseHeader;
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
-use super::{context::Context, deadline::in_time, error::ApiError, request::Proof};
+use super::{certainty, context::Context, deadline::in_time, error::ApiError, request::Proof};
 use crate::{
     access::{AccessError, Permit},
     driver::{Access, Call, Committed},
@@ -73,11 +74,14 @@ impl Context {
     async fn await_answer(&self, mut request: Request, patience: Patience) -> Result<Answered, ApiError> {
         let permit = Permit::current();
         self.authorize(&permit, &request).await?;
+        let doubt =
+            if matches!(request.act, Act::Renew | Act::Sync) { Certainty::NoEffect } else { Certainty::Unknown };
         loop {
             request.permission = if request.act.only_keeps_or_releases() { None } else { permit.permission() };
             let mut call = self.handle.coordinate(request.clone(), patience).await?;
-            match answer(&mut call).await? {
-                (Err(Denial::Uncertain), _) => {}
+            // The driver may have sent the request before it stopped.
+            match answer(&mut call).await.inspect_err(|_| certainty::record(doubt))? {
+                (Err(Denial::Uncertain), _) => certainty::record(doubt),
                 (Err(Denial::Outdated(revision)), _) => permit.review(revision).await?,
                 (Ok(Done::Released), at) if matches!(request.act, Act::Acquire(_)) => {
                     self.review_lost_place().await?;

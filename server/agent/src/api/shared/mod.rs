@@ -1,5 +1,6 @@
 //! What the services share.
 
+pub mod certainty;
 pub mod coalesced;
 pub mod context;
 pub mod coordination;
@@ -21,6 +22,7 @@ pub mod quorum;
 pub mod reasons;
 pub mod relay;
 pub mod request;
+pub mod retry;
 pub mod settings;
 mod values;
 pub mod watch;

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_values::{Changed, Since};
+use quorate_core::values::{Changed, Since};
 use tokio::time::timeout;
 
 use super::{context::Context, error::ApiError, watch::QUIET};
@@ -107,7 +107,7 @@ async fn follow(context: Arc<Context>, audience: Arc<Audience<Batch>>, mut at: u
                 at = last.revision;
                 audience.publish(&Batch(at, Ok(changes)));
             }
-            Ok(Since::Forgotten) => return,
+            Ok(Since::Forgotten | Since::BulkDeletion(_)) => return,
             Err(why) => return audience.publish(&Batch(at, Err(why))),
         }
     }

@@ -1,18 +1,26 @@
-//! A value as a message of the API.
+//! Values and leases as messages of the API.
 
+use quorate_core::{
+    types::Path,
+    values::{LeaseTimes, Value},
+};
 use quorate_proto::v1;
-use quorate_values::Value;
 
 use crate::api::shared::map;
 
 /// The message for a value.
 #[must_use]
-pub fn value(path: &str, value: &Value) -> v1::Value {
+pub fn value(path: &Path, value: &Value) -> v1::Value {
     v1::Value {
-        path: path.to_owned(),
+        path: path.to_string(),
         value: value.value.to_vec(),
         created_revision: value.mark.created,
         modified_revision: value.mark.modified,
         modified_time: Some(map::timestamp(value.mark.time)),
+        lease_id: value.mark.lease,
     }
+}
+
+pub fn lease(id: u64, times: LeaseTimes) -> v1::ValueLease {
+    v1::ValueLease { id, ttl: times.ttl.try_into().ok(), remaining: times.remaining.try_into().ok() }
 }

@@ -1,224 +1,197 @@
 //! `ValueService`: durable values.
 
+mod change;
 mod message;
+mod request;
 mod visible;
 mod watch;
 
-use std::{collections::BTreeSet, pin::Pin, sync::Arc};
+use std::{pin::Pin, sync::Arc};
 
 use futures_util::Stream;
 use quorate_core::{
-    access::{Need, Reach},
-    database::values::{Condition, Edit, MAX_CHANGE_BYTES, MAX_EDITS, MAX_VALUE_BYTES, Outcome, ValuesChange},
-    wire::Denial,
+    access::Need,
+    types::Features,
+    values::{Edit, LeaseTimes, OWN, PathRange, Query, ValuesChange},
 };
 use quorate_proto::{
-    peer::v1::Token,
-    store::v1::{HeldName, ReadValues, ValuesRequest, values_answer::Kind as Told, values_request::Kind as Asked},
-    v1::{
-        self, ChangeValuesRequest, ChangeValuesResponse, DeleteValueRequest, DeleteValueResponse, GetValueRequest,
-        GetValueResponse, ListValuesRequest, ListValuesResponse, PutValueRequest, PutValueResponse, ResponseHeader,
-        WatchValuesRequest, WatchValuesResponse, value_condition, value_edit, value_service_server::ValueService,
-    },
+    store::v1::LeaseQuery,
+    v1::{self, ResponseHeader, value_service_server::ValueService},
 };
-use quorate_values::Page;
 use tonic::{Request, Response, Status};
 
-use self::watch::ValueWatch;
-use self::{message::value, visible::check_own};
+use self::{change::Receipt, message::value, request::check_own, visible::at_revision, watch::ValueWatch};
 use super::shared::{
     context::{Context, filtered},
     error::ApiError,
     page::{self, Listing},
-    request::{claimable, is_latest, prefix, readable, request_id, require, span},
+    request::{claimable, is_latest, readable, require},
     watch::stream,
 };
-use crate::{
-    access::Permit,
-    values::{self, change_out},
-};
+use crate::access::Permit;
 
 /// How many values a page has when the client says nothing.
 const PAGE: usize = 100;
 
+type Reply<T> = Result<Response<T>, Status>;
+
 /// The service.
 #[derive(Clone, Debug)]
 pub struct Values(pub Arc<Context>);
-
-/// Reads conditions: those on values, and the names that must be held.
-fn conditions(all: Vec<v1::ValueCondition>) -> Result<(Vec<Condition>, Vec<HeldName>), ApiError> {
-    use value_condition::Condition as Kind;
-    if all.len() > MAX_EDITS {
-        return Err(ApiError::bad_request(
-            "conditions",
-            format!("has {} entries; at most {MAX_EDITS} are allowed", all.len()),
-        ));
-    }
-    let (mut on_values, mut held) = (Vec::new(), Vec::new());
-    for v1::ValueCondition { path: text, condition } in all {
-        let path = readable("conditions.path", &text)?;
-        if !matches!(condition, Some(Kind::HeldUnder(_))) {
-            check_own(&text)?;
-        }
-        match condition.ok_or_else(|| ApiError::bad_request("conditions.condition", "is missing"))? {
-            Kind::ModifiedRevision(revision) => on_values.push(Condition::Modified { path, revision }),
-            Kind::OlderThan(age) => {
-                on_values.push(Condition::OlderThan { path, age: span("conditions.older_than", age)? });
-            }
-            Kind::HeldUnder(token) => {
-                let token = Some(Token { epoch: token.epoch, counter: token.counter });
-                held.push(HeldName { path: text, token });
-            }
-        }
-    }
-    Ok((on_values, held))
-}
-
-fn edits(all: Vec<v1::ValueEdit>) -> Result<Vec<Edit>, ApiError> {
-    if all.is_empty() || all.len() > MAX_EDITS {
-        return Err(ApiError::bad_request("edits", format!("has {} entries; 1 to {MAX_EDITS} are allowed", all.len())));
-    }
-    let mut seen = BTreeSet::new();
-    let edit = |v1::ValueEdit { path: text, edit }| {
-        let path = claimable("edits.path", &text)?;
-        if !seen.insert(text) {
-            return Err(ApiError::bad_request("edits.path", format!("{:?} appears twice", path.as_str())));
-        }
-        let value = match edit {
-            Some(value_edit::Edit::Put(value)) => Some(sized("edits.put", value)?),
-            Some(value_edit::Edit::Delete(true)) => None,
-            Some(value_edit::Edit::Delete(false)) | None => {
-                return Err(ApiError::bad_request("edits.edit", "must be put, or delete with true"));
-            }
-        };
-        Ok(Edit { path, value })
-    };
-    all.into_iter().map(edit).collect()
-}
-
-fn sized(field: &'static str, value: Vec<u8>) -> Result<Arc<[u8]>, ApiError> {
-    if value.len() > MAX_VALUE_BYTES {
-        let problem = format!("has {} bytes; at most {MAX_VALUE_BYTES} are allowed", value.len());
-        return Err(ApiError::bad_request(field, problem));
-    }
-    Ok(value.into())
-}
 
 impl Values {
     fn header(&self, revision: u64) -> Option<ResponseHeader> {
         self.0.header().map(|header| ResponseHeader { revision, ..header })
     }
 
-    /// Makes a change; its revision, and how many values it set or deleted.
-    async fn change(&self, edits: Vec<Edit>, asked: Vec<v1::ValueCondition>, id: &str) -> Result<(u64, u32), ApiError> {
-        edits.iter().try_for_each(|edit| require(Need::Path(edit.path.clone(), Reach::Use)))?;
-        let (conditions, held) = conditions(asked)?;
-        let change = ValuesChange { id: request_id(id)?, fence: None, conditions, edits, writer: None };
-        if change.bytes() > MAX_CHANGE_BYTES {
-            let problem = format!("has {} bytes in all; at most {MAX_CHANGE_BYTES} are allowed", change.bytes());
-            return Err(ApiError::bad_request("edits", problem));
+    /// Checks a range for a read. A leader of an earlier release would ignore its bounds.
+    async fn range(&self, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
+        let range = request::range(prefix, start, end)?;
+        if !range.start.is_empty() || !range.end.is_empty() {
+            self.0.check_features(Features::VALUE_HISTORY).await?;
         }
-        // A change without an id is made once as well, however often this agent asks.
-        let change = ValuesChange {
-            id: change.id.clone().or_else(|| Some(uuid::Uuid::new_v4().simple().to_string().into())),
-            ..change
-        };
-        let request = ValuesRequest { held, author: None, kind: Some(Asked::Change(change_out(&change))) };
-        match self.0.ask_values(request, true).await?.1 {
-            Told::Outcome(outcome) => {
-                match values::outcome(outcome)
-                    .map_err(|_| ApiError::Internal("unexpected response to a change of values"))?
-                {
-                    Outcome::Done { revision, changed } => Ok((revision, changed)),
-                    Outcome::Unmet { path, modified } => {
-                        Err(ApiError::ValueChanged { path: path.to_string(), modified })
-                    }
-                    Outcome::OtherRequest => Err(ApiError::Denied(Denial::OtherRequest)),
-                    Outcome::AccountValues(most) => Err(full("values of one account", most)),
-                    Outcome::AccountBytes(most) => Err(full("bytes of the values of one account", most)),
-                    Outcome::Fenced => Err(ApiError::QuorumLost),
-                }
-            }
-            Told::NotHeld(_) => Err(ApiError::Denied(Denial::NotHeld)),
-            Told::FullCount(most) => Err(full("values", most)),
-            Told::FullBytes(most) => Err(full("bytes of all values", most)),
-            Told::Page(_) | Told::News(_) => Err(ApiError::Internal("unexpected response to a change of values")),
-        }
+        Ok(range)
     }
-}
 
-fn full(what: &'static str, most: u64) -> ApiError {
-    ApiError::LimitReached { what, limit: usize::try_from(most).ok() }
+    async fn lease(&self, id: u64, renew: bool) -> Result<(Option<ResponseHeader>, Option<v1::ValueLease>), ApiError> {
+        let query = LeaseQuery { id: request::lease_id(id)?, renew };
+        self.0.check_cluster()?;
+        self.0.check_features(Features::VALUE_HISTORY).await?;
+        let (revision, times) = self.0.ask_leader(query).await?;
+        Ok((self.header(revision), Some(message::lease(id, times.ok_or(ApiError::LeaseNotFound(id))?))))
+    }
 }
 
 #[tonic::async_trait]
 impl ValueService for Values {
-    type WatchValuesStream = Pin<Box<dyn Stream<Item = Result<WatchValuesResponse, Status>> + Send>>;
+    type WatchValuesStream = Pin<Box<dyn Stream<Item = Result<v1::WatchValuesResponse, Status>> + Send>>;
 
-    async fn get_value(&self, request: Request<GetValueRequest>) -> Result<Response<GetValueResponse>, Status> {
-        let GetValueRequest { path: text, consistency, .. } = request.into_inner();
-        readable("path", &text)?;
-        check_own(&text)?;
-        let read = ReadValues { path: text, ..ReadValues::default() };
-        let (revision, Page { values, .. }) = self.0.read_values(read, is_latest(consistency)).await?;
-        let value = values.first().map(|(path, found)| value(path.as_str(), found));
-        Ok(Response::new(GetValueResponse { header: self.header(revision), value }))
+    async fn get_value(&self, request: Request<v1::GetValueRequest>) -> Reply<v1::GetValueResponse> {
+        let v1::GetValueRequest { path, consistency, revision, .. } = request.into_inner();
+        let query = Query { path: Some(readable("path", &path)?), revision, ..Query::default() };
+        check_own(&path)?;
+        let page = at_revision(revision, self.0.read_values(query, is_latest(consistency)).await?)?;
+        let value = page.values.first().map(|(path, found)| value(path, found));
+        Ok(Response::new(v1::GetValueResponse { header: self.header(page.revision), value }))
     }
 
-    async fn put_value(&self, request: Request<PutValueRequest>) -> Result<Response<PutValueResponse>, Status> {
-        let PutValueRequest { path: text, value, conditions, request_id } = request.into_inner();
-        let edits = vec![Edit { path: claimable("path", &text)?, value: Some(sized("value", value)?) }];
-        let (revision, _) = self.change(edits, conditions, &request_id).await?;
-        Ok(Response::new(PutValueResponse { header: self.header(revision), modified_revision: revision }))
+    async fn put_value(&self, request: Request<v1::PutValueRequest>) -> Reply<v1::PutValueResponse> {
+        let v1::PutValueRequest { path, value, conditions, request_id, lease_id, ttl, request_age } =
+            request.into_inner();
+        if ttl.is_some() && lease_id != 0 {
+            return Err(ApiError::bad_request("ttl", "must not be set together with lease_id").into());
+        }
+        let edit =
+            Edit { path: claimable("path", &path)?, value: Some(request::content("value", value)?), lease: lease_id };
+        let change = ValuesChange { edits: vec![edit], grant: ttl.map(request::grant).transpose()?, ..<_>::default() };
+        let Receipt { revision, lease, .. } =
+            self.0.change_values(change, conditions, &request_id, request_age).await?;
+        let header = self.header(revision);
+        Ok(Response::new(v1::PutValueResponse { header, modified_revision: revision, lease_id: lease.max(lease_id) }))
     }
 
-    async fn delete_value(
-        &self,
-        request: Request<DeleteValueRequest>,
-    ) -> Result<Response<DeleteValueResponse>, Status> {
-        let DeleteValueRequest { path: text, conditions, request_id } = request.into_inner();
-        let edits = vec![Edit { path: claimable("path", &text)?, value: None }];
-        let (revision, changed) = self.change(edits, conditions, &request_id).await?;
-        Ok(Response::new(DeleteValueResponse { header: self.header(revision), deleted: changed > 0 }))
-    }
-
-    async fn change_values(
-        &self,
-        request: Request<ChangeValuesRequest>,
-    ) -> Result<Response<ChangeValuesResponse>, Status> {
-        let ChangeValuesRequest { conditions, edits: asked, request_id } = request.into_inner();
-        let (revision, changed) = self.change(edits(asked)?, conditions, &request_id).await?;
-        Ok(Response::new(ChangeValuesResponse { header: self.header(revision), revision, changed }))
-    }
-
-    async fn list_values(&self, request: Request<ListValuesRequest>) -> Result<Response<ListValuesResponse>, Status> {
-        let request = request.into_inner();
-        let prefix = prefix("prefix", request.prefix)?;
-        check_own(&prefix)?;
-        let (size, listing) = (page::size(request.page_size, PAGE)?, Listing::of("values", &prefix));
-        let after = listing.text(&request.page_token)?.unwrap_or_default();
-        let count = u32::try_from(size).unwrap_or(u32::MAX);
-        let read =
-            ReadValues { path: String::new(), prefix: prefix.clone(), after, count, paths_only: request.paths_only };
-        let sight = Permit::current().sight();
-        let (revision, page) = self.0.visible_values(read, is_latest(request.consistency), &sight).await?;
-        let last = page.values.last().filter(|_| page.more);
-        let next_page_token = last.map(|(path, _)| listing.after_text(path.as_str())).unwrap_or_default();
-        let values = page.values.iter().map(|(path, found)| value(path.as_str(), found)).collect();
-        Ok(Response::new(ListValuesResponse {
-            header: filtered(self.header(revision), &sight, &prefix),
-            values,
-            next_page_token,
+    async fn delete_value(&self, request: Request<v1::DeleteValueRequest>) -> Reply<v1::DeleteValueResponse> {
+        let v1::DeleteValueRequest { path, conditions, request_id, request_age } = request.into_inner();
+        let edits = vec![Edit { path: claimable("path", &path)?, value: None, lease: 0 }];
+        let change = ValuesChange { edits, ..<_>::default() };
+        let receipt = self.0.change_values(change, conditions, &request_id, request_age).await?;
+        Ok(Response::new(v1::DeleteValueResponse {
+            header: self.header(receipt.revision),
+            deleted: receipt.changed > 0,
         }))
     }
 
-    async fn watch_values(
-        &self,
-        request: Request<WatchValuesRequest>,
-    ) -> Result<Response<Self::WatchValuesStream>, Status> {
-        let WatchValuesRequest { prefix: text, cursor, .. } = request.into_inner();
-        check_own(&text)?;
-        let watch = ValueWatch::open(&self.0, prefix("prefix", text)?, &cursor)?;
-        Ok(Response::new(Box::pin(stream(watch))))
+    async fn change_values(&self, request: Request<v1::ChangeValuesRequest>) -> Reply<v1::ChangeValuesResponse> {
+        let v1::ChangeValuesRequest { conditions, edits, request_id, request_age } = request.into_inner();
+        let change = ValuesChange { edits: request::edits(edits)?, ..<_>::default() };
+        let Receipt { revision, changed, .. } =
+            self.0.change_values(change, conditions, &request_id, request_age).await?;
+        Ok(Response::new(v1::ChangeValuesResponse { header: self.header(revision), revision, changed }))
+    }
+
+    async fn delete_values(&self, request: Request<v1::DeleteValuesRequest>) -> Reply<v1::DeleteValuesResponse> {
+        let v1::DeleteValuesRequest { prefix, start_path, end_path, all, conditions, request_id, request_age } =
+            request.into_inner();
+        let range = request::range(prefix, start_path, end_path)?;
+        if range == PathRange::default() && !all {
+            return Err(ApiError::bad_request("prefix", "is empty: set `all` to delete all values").into());
+        }
+        if range.prefix.starts_with(OWN) {
+            return Err(ApiError::bad_request("prefix", format!("paths under {OWN} belong to the cluster")).into());
+        }
+        require(Need::UseAll(range.prefix.clone()))?;
+        let change = ValuesChange { delete_range: Some(range), ..<_>::default() };
+        let Receipt { revision, changed, .. } =
+            self.0.change_values(change, conditions, &request_id, request_age).await?;
+        Ok(Response::new(v1::DeleteValuesResponse { header: self.header(revision), revision, deleted: changed }))
+    }
+
+    async fn count_values(&self, request: Request<v1::CountValuesRequest>) -> Reply<v1::CountValuesResponse> {
+        let v1::CountValuesRequest { prefix, start_path, end_path, consistency, revision, .. } = request.into_inner();
+        let query =
+            Query { range: self.range(prefix.clone(), start_path, end_path).await?, revision, ..Query::default() };
+        let sight = Permit::current().sight();
+        let (revision, count) = self.0.count_values(query, is_latest(consistency), &sight).await?;
+        Ok(Response::new(v1::CountValuesResponse { header: filtered(self.header(revision), &sight, &prefix), count }))
+    }
+
+    async fn grant_lease(&self, request: Request<v1::GrantLeaseRequest>) -> Reply<v1::GrantLeaseResponse> {
+        let v1::GrantLeaseRequest { ttl, request_id, request_age } = request.into_inner();
+        let grant = request::grant(ttl.unwrap_or_default())?;
+        let change = ValuesChange { grant: Some(grant), ..<_>::default() };
+        let receipt = self.0.change_values(change, Vec::new(), &request_id, request_age).await?;
+        let age = request_age.and_then(|age| age.try_into().ok()).unwrap_or_default();
+        let lease =
+            message::lease(receipt.lease, LeaseTimes { ttl: grant.ttl, remaining: grant.ttl.saturating_sub(age) });
+        Ok(Response::new(v1::GrantLeaseResponse { header: self.header(receipt.revision), lease: Some(lease) }))
+    }
+
+    async fn renew_lease(&self, request: Request<v1::RenewLeaseRequest>) -> Reply<v1::RenewLeaseResponse> {
+        let (header, lease) = self.lease(request.into_inner().lease_id, true).await?;
+        Ok(Response::new(v1::RenewLeaseResponse { header, lease }))
+    }
+
+    async fn get_lease(&self, request: Request<v1::GetLeaseRequest>) -> Reply<v1::GetLeaseResponse> {
+        let (header, lease) = self.lease(request.into_inner().lease_id, false).await?;
+        Ok(Response::new(v1::GetLeaseResponse { header, lease }))
+    }
+
+    async fn revoke_lease(&self, request: Request<v1::RevokeLeaseRequest>) -> Reply<v1::RevokeLeaseResponse> {
+        let v1::RevokeLeaseRequest { lease_id, request_id, request_age } = request.into_inner();
+        let change = ValuesChange { revoke: Some(request::lease_id(lease_id)?), ..<_>::default() };
+        let Receipt { revision, changed, .. } =
+            self.0.change_values(change, Vec::new(), &request_id, request_age).await?;
+        Ok(Response::new(v1::RevokeLeaseResponse { header: self.header(revision), revision, deleted: changed }))
+    }
+
+    async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> Reply<v1::ListValuesResponse> {
+        let request = request.into_inner();
+        let range = self.range(request.prefix.clone(), request.start_path, request.end_path).await?;
+        let (count, listing) = (page::size(request.page_size, PAGE)? as u32, Listing::of("values", &request.prefix));
+        // A token has the path, a zero byte and the revision. An agent of 0.3.0 takes all of it for a path, with the same result.
+        let token = listing.text(&request.page_token)?.unwrap_or_default();
+        let (after, revision) = match token.split_once('\0') {
+            Some((after, revision)) => (after.to_owned(), revision.parse().map_err(|_| ApiError::BadPageToken)?),
+            None => (token, request.revision),
+        };
+        if ![0, revision].contains(&request.revision) {
+            return Err(ApiError::BadPageToken.into());
+        }
+        let query = Query { range, after, count, paths_only: request.paths_only, revision, ..Query::default() };
+        let sight = Permit::current().sight();
+        let page =
+            at_revision(request.revision, self.0.visible_values(query, is_latest(request.consistency), &sight).await?)?;
+        let last = page.values.last().filter(|_| page.more);
+        Ok(Response::new(v1::ListValuesResponse {
+            header: filtered(self.header(page.revision), &sight, &request.prefix),
+            values: page.values.iter().map(|(path, found)| value(path, found)).collect(),
+            next_page_token: last
+                .map(|(path, _)| listing.after_text(&format!("{path}\0{}", page.revision)))
+                .unwrap_or_default(),
+        }))
+    }
+
+    async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> Reply<Self::WatchValuesStream> {
+        Ok(Response::new(Box::pin(stream(ValueWatch::open(&self.0, request.into_inner()).await?))))
     }
 }

@@ -1,69 +1,68 @@
 //! Reads the values that a caller may see. Not even the place where a page ends names a hidden path (A2).
 
-use quorate_core::access::{Need, Right, Sight};
-use quorate_proto::store::v1::ReadValues;
-use quorate_values::{OWN, Page};
+use quorate_core::{
+    access::Sight,
+    values::{Page, Query},
+};
 
 use crate::{
     access::{AccessError, Permit},
-    api::shared::{context::Context, error::ApiError, request::require},
+    api::shared::{context::Context, error::ApiError},
 };
 
-/// How many paths are read at once to get past hidden values.
-const STRIDE: u32 = 1000;
-
-/// The cluster's own values hold the whole state of the cluster above, including its secrets.
-pub(super) fn check_own(path: &str) -> Result<(), ApiError> {
-    if path.starts_with(OWN) { require(Need::Right(Right::Root)) } else { Ok(()) }
-}
+/// How many paths are read at once to get past hidden values, or to count.
+const STRIDE: u32 = 10_000;
 
 impl Context {
-    /// A page of visible values. It has at least one value if more follow.
-    pub(super) async fn visible_values(
-        &self,
-        mut read: ReadValues,
-        latest: bool,
-        sight: &Sight,
-    ) -> Result<(u64, Page), ApiError> {
+    /// Reads a page of visible values. It has at least one value if more follow.
+    pub(super) async fn visible_values(&self, mut query: Query, latest: bool, sight: &Sight) -> Result<Page, ApiError> {
         let mut first = None;
         loop {
-            let (revision, mut page) = self.read_values(read.clone(), latest).await?;
+            let mut page = self.read_values(query.clone(), latest).await?;
             if Permit::current().sight() != *sight {
                 return Err(AccessError::NoRules.into());
             }
-            // A watch continues from the earliest read, so it misses no value that appears among the skipped ones.
-            let revision = *first.get_or_insert(revision);
+            // Without history, later reads are newer. A watch continues from the earliest, so it misses no value.
+            query.revision = *first.get_or_insert(page.revision);
             let last = page.values.last().filter(|_| page.more).map(|(path, _)| path.to_string());
             page.values.retain(|(path, _)| sight.shows(path.as_str()));
             match last.filter(|_| page.values.is_empty()) {
-                Some(last) => read.after = self.skip_hidden(&read.prefix, last, latest, sight).await?,
-                None => return Ok((revision, page)),
+                Some(after) => query.after = self.skip_hidden(Query { after, ..query.clone() }, latest, sight).await?,
+                None => return Ok(Page { revision: query.revision, ..page }),
             }
         }
     }
 
-    /// The last of the hidden paths that follow this one.
-    async fn skip_hidden(
-        &self,
-        prefix: &str,
-        mut after: String,
-        latest: bool,
-        sight: &Sight,
-    ) -> Result<String, ApiError> {
+    /// Returns the last of the hidden paths at the start of a query.
+    async fn skip_hidden(&self, query: Query, latest: bool, sight: &Sight) -> Result<String, ApiError> {
+        let mut query = Query { count: STRIDE, paths_only: true, ..query };
         loop {
-            let read = ReadValues {
-                prefix: prefix.into(),
-                after: after.clone(),
-                count: STRIDE,
-                paths_only: true,
-                ..<_>::default()
-            };
-            let Page { values, more } = self.read_values(read, latest).await?.1;
+            let Page { values, more, .. } = self.read_values(query.clone(), latest).await?;
             let hidden = values.iter().take_while(|(path, _)| !sight.shows(path.as_str())).count();
-            after = values[..hidden].last().map_or(after, |(path, _)| path.to_string());
+            query.after = values[..hidden].last().map_or(query.after, |(path, _)| path.to_string());
             if hidden < values.len() || !more {
-                return Ok(after);
+                return Ok(query.after);
             }
         }
+    }
+
+    /// Counts the visible values. Returns the revision and the count.
+    pub(super) async fn count_values(&self, query: Query, latest: bool, sight: &Sight) -> Result<(u64, u64), ApiError> {
+        let (mut query, mut count) = (Query { count: STRIDE, paths_only: true, ..query }, 0);
+        loop {
+            let page = at_revision(query.revision, self.visible_values(query.clone(), latest, sight).await?)?;
+            count += page.values.len() as u64;
+            let Some((last, _)) = page.values.last().filter(|_| page.more) else { return Ok((page.revision, count)) };
+            (query.after, query.revision) = (last.to_string(), page.revision);
+        }
+    }
+}
+
+/// Checks that a page has the requested revision, if any. A cluster without history returns its current one.
+pub(super) fn at_revision(revision: u64, page: Page) -> Result<Page, ApiError> {
+    if [0, page.revision].contains(&revision) {
+        Ok(page)
+    } else {
+        Err(ApiError::Compacted { revision, oldest: page.revision })
     }
 }

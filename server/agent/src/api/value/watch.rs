@@ -1,25 +1,19 @@
-//! One stream of `WatchValues`: all values first, then each change in order.
-//!
-//! The values come page by page, each as it is then. A change that a page has already is left out afterwards; when all of these have
-//! passed, the reader is at one moment, and messages have cursors from there on.
+//! One stream of `WatchValues`. [`Feed`] decides what the reader gets, and this module reads it.
 
 use std::sync::Arc;
 
 use quorate_core::{
     access::Sight,
-    types::{Epoch, Revision},
+    types::{Epoch, Features, Revision},
+    values::{Feed, FeedMessage, Page, Query, Since},
 };
-use quorate_proto::{
-    store::v1::ReadValues,
-    v1::{
-        Bookmark, ResponseHeader, SnapshotReason, ValueDeleted, ValueSnapshot, WatchValuesResponse,
-        watch_values_response::Message,
-    },
+use quorate_proto::v1::{
+    Bookmark, ResponseHeader, SnapshotReason, ValueDeleted, ValueSnapshot, WatchValuesRequest, WatchValuesResponse,
+    watch_values_response::Message,
 };
-use quorate_values::{Changed, Since};
 use tokio::time::Instant;
 
-use super::message::value;
+use super::{message::value, request::check_own, visible::at_revision};
 use crate::{
     access::Permit,
     api::shared::{
@@ -27,29 +21,24 @@ use crate::{
         cursor::{Point, WHOLE},
         error::ApiError,
         relay::Changes,
+        request::{self, readable},
         watch::{QUIET, Watch},
     },
 };
-
-/// Most values of one message.
-const PAGE: u32 = 1000;
 
 /// One stream of `WatchValues`.
 #[derive(Debug)]
 pub struct ValueWatch {
     context: Arc<Context>,
     prefix: String,
+    with_previous: bool,
     /// The paths that the reader may see.
     sight: Sight,
-    /// All changes up to this revision were told.
-    at: u64,
-    /// The last path of each page of the snapshot, with the revision of the page.
-    pages: Vec<(String, u64)>,
-    /// While all values are told: why, and up to which path.
-    snapshot: Option<(SnapshotReason, String)>,
+    feed: Feed,
+    /// The reason for the next snapshot.
+    reason: SnapshotReason,
     changes: Changes,
     quiet_at: Instant,
-    ready: Vec<WatchValuesResponse>,
     _watcher: Watcher,
 }
 
@@ -59,95 +48,105 @@ fn mark(sight: &Sight) -> u32 {
 }
 
 impl ValueWatch {
-    /// A stream of what begins with `prefix`, after `cursor` or from now on.
-    ///
-    /// # Errors
-    /// [`ApiError::BadCursor`], [`ApiError::LimitReached`].
-    pub fn open(context: &Arc<Context>, prefix: String, cursor: &str) -> Result<Self, ApiError> {
-        let point = context.cursors.read_point(cursor)?;
-        let sight = Permit::current().sight();
-        let (at, snapshot) = match point {
-            None => (0, Some((SnapshotReason::Start, String::new()))),
-            Some(Point { origin: Epoch(0), revision, told }) if told == mark(&sight) => (revision.0, None),
-            Some(Point { origin: Epoch(0), .. }) => (0, Some((SnapshotReason::AccessChanged, String::new()))),
+    pub async fn open(context: &Arc<Context>, request: WatchValuesRequest) -> Result<Self, ApiError> {
+        let WatchValuesRequest { prefix, cursor, exact, with_previous, after_revision: revision, .. } = request;
+        check_own(&prefix)?;
+        let path = exact.then(|| readable("prefix", &prefix)).transpose()?;
+        let (prefix, sight) = (request::prefix("prefix", prefix)?, Permit::current().sight());
+        let (at, reason) = match context.cursors.read_point(&cursor)? {
+            None if revision == 0 => (None, SnapshotReason::Start),
+            None => {
+                let probe = Query { revision, count: 1, paths_only: true, ..Query::default() };
+                at_revision(revision, context.read_values(probe, false).await?)?;
+                (Some(revision), SnapshotReason::Lagged)
+            }
+            Some(Point { origin: Epoch(0), revision, told }) if told == mark(&sight) => {
+                (Some(revision.0), SnapshotReason::HistoryDropped)
+            }
+            Some(Point { origin: Epoch(0), .. }) => (None, SnapshotReason::AccessChanged),
             // The cluster was formed anew since.
-            Some(Point { origin: Epoch(u64::MAX), .. }) => (0, Some((SnapshotReason::HistoryDropped, String::new()))),
+            Some(Point { origin: Epoch(u64::MAX), .. }) => (None, SnapshotReason::HistoryDropped),
             Some(_) => return Err(ApiError::BadCursor("is not a cursor of durable values")),
         };
-        let (watcher, quiet_at) = (context.watcher()?, Instant::now() + QUIET);
-        let (context, pages, ready) = (Arc::clone(context), Vec::new(), Vec::new());
-        let changes = Changes::under(&prefix);
-        Ok(Self { context, prefix, sight, at, pages, snapshot, changes, quiet_at, ready, _watcher: watcher })
-    }
-
-    fn say(&mut self, revision: u64, resumable: bool, message: Message) {
-        let point = Point { origin: Epoch(0), revision: Revision(self.at), told: mark(&self.sight) };
-        // Until all pages are of one moment, there is no moment to go on from.
-        let is_whole = self.pages.iter().all(|(_, page)| *page <= self.at);
-        let cursor = if resumable && is_whole { self.context.cursors.write_point(point) } else { String::new() };
-        let header = self.context.header().map(|header| ResponseHeader { revision, ..header });
-        self.ready.push(WatchValuesResponse {
-            header: filtered(header, &self.sight, &self.prefix),
-            cursor,
-            message: Some(message),
-        });
-    }
-
-    /// Starts over if the access rules have changed what the reader may see. Returns whether they have.
-    fn follow_sight(&mut self) -> bool {
-        let sight = Permit::current().sight();
-        let has_changed = sight != self.sight;
-        if has_changed {
-            (self.sight, self.snapshot) = (sight, Some((SnapshotReason::AccessChanged, String::new())));
+        if with_previous {
+            context.use_features(Features::VALUE_HISTORY).await?;
         }
-        has_changed
+        let (feed, changes) = (Feed::new(prefix.clone(), path, at), Changes::under(&prefix));
+        let (_watcher, context, quiet_at) = (context.watcher()?, Arc::clone(context), Instant::now() + QUIET);
+        Ok(Self { context, prefix, with_previous, sight, feed, reason, changes, quiet_at, _watcher })
     }
 
-    /// The next page of all values.
-    async fn page(&mut self, reason: SnapshotReason, after: String) -> Result<(), ApiError> {
-        let is_first = after.is_empty();
-        let read = ReadValues { prefix: self.prefix.clone(), after, count: PAGE, ..ReadValues::default() };
-        let (revision, page) = self.context.visible_values(read, false, &self.sight).await?;
-        if is_first {
-            (self.at, self.pages) = (revision, Vec::new());
+    /// Reads a page; none if its revision is compacted.
+    async fn read(&mut self, query: Query) -> Result<Option<Page>, ApiError> {
+        match Box::pin(self.context.visible_values(query, false, &self.sight)).await {
+            Err(ApiError::Compacted { .. }) => Ok(None),
+            page => page.map(Some),
+        }
+    }
+
+    /// Gives the feed its next input.
+    async fn advance(&mut self) -> Result<(), ApiError> {
+        if let Some(query) = self.feed.query() {
+            let page = self.read(query).await?;
+            self.feed.on_page(page);
+            self.changes.reset();
+            return Ok(());
+        }
+        if self.feed.is_open() {
             self.changes.reset();
         }
-        let last = page.values.last().map(|(path, _)| path.to_string()).filter(|_| page.more);
-        self.pages.push((last.clone().unwrap_or_else(|| char::MAX.to_string()), revision));
-        self.snapshot = last.map(|last| (reason, last));
-        let values = page.values.iter().map(|(path, found)| value(path.as_str(), found)).collect();
-        let snapshot = ValueSnapshot { reason: reason.into(), values, more: page.more };
-        self.say(revision, !page.more, Message::Snapshot(snapshot));
+        let (mut at, quiet) = (self.feed.revision(), self.quiet_at - Instant::now());
+        let since = self.changes.after(&self.context, &mut at, quiet).await?;
+        Permit::current().review(0).await?;
+        let sight = Permit::current().sight();
+        if sight != self.sight {
+            (self.sight, self.reason) = (sight, SnapshotReason::AccessChanged);
+            self.feed.restart();
+            return Ok(());
+        }
+        if since != Since::Forgotten {
+            self.reason = SnapshotReason::Lagged;
+        }
+        self.feed.on_changes(at, since, |path| sight.shows(path.as_str()), Instant::now() >= self.quiet_at);
         Ok(())
     }
 
-    /// Whether the snapshot has a change already.
-    fn is_told(&self, changed: &Changed) -> bool {
-        let page = self.pages.iter().find(|(last, _)| changed.path.as_str() <= last.as_str());
-        page.is_some_and(|(_, revision)| changed.revision <= *revision)
-    }
-
-    fn news(&mut self, changes: &[Arc<Changed>]) {
-        for (number, changed) in changes.iter().enumerate() {
-            let is_last = changes.get(number + 1).is_none_or(|next| next.revision != changed.revision);
-            if is_last {
-                self.at = changed.revision;
+    /// Converts a message of the feed; none if its previous value is compacted.
+    async fn response(
+        &mut self,
+        message: FeedMessage,
+        cursor: Option<u64>,
+    ) -> Result<Option<WatchValuesResponse>, ApiError> {
+        let mut previous = None;
+        let (revision, message) = match message {
+            FeedMessage::Snapshot { page, first } => {
+                let values = page.values.iter().map(|(path, found)| value(path, found)).collect();
+                let snapshot = ValueSnapshot { reason: self.reason.into(), values, more: page.more, first };
+                self.reason = if page.more { self.reason } else { SnapshotReason::Lagged };
+                (page.revision, Message::Snapshot(snapshot))
             }
-            if !changed.path.as_str().starts_with(&self.prefix)
-                || !self.sight.shows(changed.path.as_str())
-                || self.is_told(changed)
-            {
-                continue;
+            FeedMessage::Change(changed) => {
+                let (revision, path) = (changed.revision, &changed.path);
+                if self.with_previous && changed.value.as_ref().is_none_or(|new| new.mark.created != revision) {
+                    let query = Query { path: Some(path.clone()), revision: revision - 1, ..Query::default() };
+                    let Some(page) = self.read(query).await?.filter(|page| page.revision < revision) else {
+                        return Ok(None);
+                    };
+                    previous = page.values.first().map(|(path, found)| value(path, found));
+                }
+                let deleted = || Message::Deleted(ValueDeleted { path: path.to_string(), revision });
+                (revision, changed.value.as_ref().map_or_else(deleted, |new| Message::Put(value(path, new))))
             }
-            let message = match &changed.value {
-                Some(found) => Message::Put(value(changed.path.as_str(), found)),
-                None => Message::Deleted(ValueDeleted { path: changed.path.to_string(), revision: changed.revision }),
-            };
-            self.say(changed.revision, is_last, message);
-        }
-        if self.pages.iter().all(|(_, page)| *page <= self.at) {
-            self.pages.clear();
-        }
+            FeedMessage::Bookmark => (self.feed.revision(), Message::Bookmark(Bookmark {})),
+        };
+        let point = cursor.map(|at| Point { origin: Epoch(0), revision: Revision(at), told: mark(&self.sight) });
+        let header = self.context.header().map(|header| ResponseHeader { revision, ..header });
+        Ok(Some(WatchValuesResponse {
+            header: filtered(header, &self.sight, &self.prefix),
+            cursor: point.map(|point| self.context.cursors.write_point(point)).unwrap_or_default(),
+            message: Some(message),
+            previous,
+        }))
     }
 }
 
@@ -155,32 +154,19 @@ impl Watch for ValueWatch {
     type Message = WatchValuesResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchValuesResponse>, ApiError> {
-        while self.ready.is_empty() {
-            if let Some((reason, after)) = self.snapshot.clone() {
-                Box::pin(self.page(reason, after)).await?;
-                continue;
-            }
-            let quiet = self.quiet_at.saturating_duration_since(Instant::now());
-            let since = self.changes.after(&self.context, &mut self.at, quiet).await?;
-            Permit::current().review(0).await?;
-            if self.follow_sight() {
-                continue;
-            }
-            match since {
-                Since::Changes(changes) => self.news(&changes),
-                Since::Forgotten => {
-                    let reason = match self.pages.is_empty() && self.at == 0 {
-                        true => SnapshotReason::HistoryDropped,
-                        false => SnapshotReason::Lagged,
-                    };
-                    self.snapshot = Some((reason, String::new()));
-                }
-            }
-            if self.ready.is_empty() && self.snapshot.is_none() && Instant::now() >= self.quiet_at {
-                self.say(self.at, true, Message::Bookmark(Bookmark {}));
+        let mut ready = Vec::new();
+        // Each previous value may be large, so only one is in memory.
+        while ready.is_empty() || !self.with_previous {
+            match self.feed.pop() {
+                Some((message, cursor)) => match self.response(message, cursor).await? {
+                    Some(response) => ready.push(response),
+                    None => self.feed.restart(),
+                },
+                None if ready.is_empty() => self.advance().await?,
+                None => break,
             }
         }
         self.quiet_at = Instant::now() + QUIET;
-        Ok(std::mem::take(&mut self.ready))
+        Ok(ready)
     }
 }

@@ -162,6 +162,7 @@ impl Network {
                 seen.state = state;
             }
             Event::Failed { why } => seen.failed = Some(why),
+            Event::Damaged { .. } => {}
             Event::Mended => seen.mended += 1,
             Event::Send { to, message } => {
                 self.largest.fetch_max(message.len() as u64, Ordering::Relaxed);

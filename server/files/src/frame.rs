@@ -7,11 +7,12 @@
 //!
 //! Numbers are little-endian; the checksum covers version, length and body.
 
-pub(crate) const HEADER: usize = 20;
+/// Bytes before the body.
+pub const HEADER: usize = 20;
 
 /// A kind of file, in the format that this version writes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shell {
+pub struct Shell {
     /// How its files begin.
     pub magic: &'static [u8; 8],
     /// Version of the format, from 1.
@@ -20,7 +21,7 @@ pub(crate) struct Shell {
 
 /// What does not fit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Fault {
+pub enum Fault {
     /// Another magic.
     #[error("it is of another kind")]
     Foreign,
@@ -39,7 +40,11 @@ pub(crate) enum Fault {
 
 impl Shell {
     /// Puts the shell around a body.
-    pub(crate) fn pack(self, body: &[u8]) -> Vec<u8> {
+    ///
+    /// # Panics
+    /// If the body has 4 GiB or more.
+    #[must_use]
+    pub fn pack(self, body: &[u8]) -> Vec<u8> {
         let length = u32::try_from(body.len()).expect("what is kept is bounded");
         let mut bytes = Vec::with_capacity(HEADER + body.len());
         bytes.extend_from_slice(self.magic);
@@ -51,14 +56,18 @@ impl Shell {
     }
 
     /// How many bytes a file has that begins so, with its shell; none when it is of another kind.
-    pub(crate) fn length(self, begin: &[u8]) -> Option<usize> {
+    #[must_use]
+    pub fn length(self, begin: &[u8]) -> Option<usize> {
         let length = begin.get(12..16).filter(|_| begin.starts_with(self.magic))?;
         Some(HEADER + u32::from_le_bytes(length.try_into().ok()?) as usize)
     }
 
     /// Takes the shell off, when all of it fits. A version that is newer is only believed when its checksum fits too, so
     /// that a flipped bit is not mistaken for one.
-    pub(crate) fn unpack(self, bytes: &[u8]) -> Result<&[u8], Fault> {
+    ///
+    /// # Errors
+    /// The first [`Fault`] of the bytes.
+    pub fn unpack(self, bytes: &[u8]) -> Result<&[u8], Fault> {
         let shared = bytes.len().min(self.magic.len());
         if bytes[..shared] != self.magic[..shared] {
             return Err(Fault::Foreign);

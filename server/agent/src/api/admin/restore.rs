@@ -1,0 +1,173 @@
+//! Restores. The values are staged as they arrive, and nothing takes effect before the whole file is checked (D3).
+
+use std::time::Duration;
+
+use quorate_backup::{Decoder, Part};
+use quorate_core::{
+    database::Applied,
+    types::{ClusterUid, Features},
+    values::check_piece,
+};
+use quorate_proto::{
+    store::v1::{StagedValues, change::Kind},
+    v1::{RestoreRequest, RestoreResponse},
+};
+use tokio::time::timeout;
+use tonic::{Status, Streaming};
+use uuid::Uuid;
+
+use crate::{
+    api::shared::{context::Context, error::ApiError, map},
+    consensus::{
+        Proposal,
+        backup::{self, Backup, DISCARD},
+    },
+};
+
+/// How long the next message of a restore may take.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A restore that comes in.
+#[derive(Debug)]
+pub struct Restore {
+    messages: Streaming<RestoreRequest>,
+    decoder: Decoder,
+    from: String,
+    dry_run: bool,
+}
+
+impl Restore {
+    /// Reads the first message.
+    ///
+    /// # Errors
+    /// Those of the stream.
+    pub async fn begin(messages: Streaming<RestoreRequest>) -> Result<Self, Status> {
+        let mut restore = Self { messages, decoder: Decoder::default(), from: String::new(), dry_run: false };
+        let first = restore.receive().await?.unwrap_or_default();
+        Ok(Self { from: first.from_cluster_uid, dry_run: first.dry_run, ..restore })
+    }
+
+    async fn receive(&mut self) -> Result<Option<RestoreRequest>, Status> {
+        let late = |_| ApiError::bad_request("chunk", "the next chunk did not arrive within 1 min");
+        Ok(timeout(PATIENCE, self.messages.message())
+            .await
+            .map_err(late)??
+            .inspect(|message| self.decoder.push(&message.chunk)))
+    }
+
+    async fn next_part(&mut self) -> Result<Option<Part>, Status> {
+        loop {
+            let part = self.decoder.next_part().map_err(bad_backup)?;
+            if part.is_some() || self.receive().await?.is_none() {
+                return Ok(part);
+            }
+        }
+    }
+
+    /// Checks the backup, and restores it.
+    ///
+    /// # Errors
+    /// [`ApiError::BadBackup`], [`ApiError::Conflict`], [`ApiError::LimitReached`], and those of [`Context::ask_leader`].
+    pub async fn carry_out(mut self, context: &Context) -> Result<RestoreResponse, Status> {
+        let here = context.handle.cluster().ok_or_else(ApiError::unformed)?;
+        let Some(Part::Head(head)) = self.next_part().await? else {
+            return Err(bad_backup(self.decoder.finish().err().unwrap_or(quorate_backup::Error::Foreign)).into());
+        };
+        let backup = self.check(&head, &context.about.cluster, here)?;
+        let rules = &backup.database.rules;
+        context.check_features(rules.features).await?;
+        if !self.dry_run {
+            context.start_value_history(rules.features.contains(Features::VALUE_HISTORY)).await?;
+        }
+        let mut staging = Staging { context, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0 };
+        while let Some(Part::Piece(piece)) = self.next_part().await? {
+            check_piece(&piece).map_err(|why| bad_backup(format!("it is damaged: {why}")))?;
+            if !self.dry_run {
+                staging.add(piece).await?;
+            }
+        }
+        let values = self.decoder.finish().map_err(bad_backup)?.value_count;
+        if !self.dry_run {
+            context.use_features(rules.features).await?;
+            for piece in backup::restoring(&head, staging.restore_id, (backup.uid == here, values.is_some())) {
+                propose(context, piece).await?;
+            }
+            staging.pieces = 0;
+            context.audit("restore requested");
+            // The backup may have brought spaces back.
+            if rules.access.revision > 0 {
+                context.gate.rules.refresh().await;
+                context.await_rules(context.gate.rules.get().revision).await?;
+            }
+        }
+        Ok(RestoreResponse {
+            header: context.header(),
+            made_time: Some(map::timestamp(backup.made)),
+            cluster_uid: backup.uid.to_string(),
+            epoch: backup.database.epoch.0,
+            record_count: u32::try_from(backup.database.history.iter().count()).unwrap_or(u32::MAX),
+            program_version: backup.program,
+            value_count: values.unwrap_or_default(),
+            values_kept: values.is_none(),
+        })
+    }
+
+    fn check(&self, head: &[u8], cluster: &str, here: ClusterUid) -> Result<Backup, ApiError> {
+        let backup = backup::read(head).map_err(bad_backup)?;
+        if backup.cluster != cluster {
+            return Err(bad_backup(format!("it belongs to cluster '{}', not to '{cluster}'", backup.cluster)));
+        }
+        let theirs = backup.uid;
+        if theirs != here && self.from != theirs.to_string() {
+            return Err(bad_backup(format!(
+                "it belongs to another cluster of the same name, with uid {theirs} instead of {here}: to restore it anyway, \
+                 confirm the uid of the backup (--from-cluster, in the API from_cluster_uid)"
+            )));
+        }
+        Ok(backup)
+    }
+}
+
+/// The staged values of a restore. They are discarded if it fails or is cancelled, so that their space returns.
+struct Staging<'a> {
+    context: &'a Context,
+    restore_id: u64,
+    pieces: u64,
+}
+
+impl Staging<'_> {
+    fn entry(&self, number: u64, bytes: Vec<u8>) -> Proposal {
+        Kind::StagedValues(StagedValues { restore_id: self.restore_id, number, bytes }).into()
+    }
+
+    async fn add(&mut self, piece: Vec<u8>) -> Result<(), ApiError> {
+        if let Some(values) = self.context.handle.own_values()
+            && self.pieces > 0
+            && !values.take_space(piece.len()).await
+        {
+            return Err(ApiError::DISK_FULL);
+        }
+        self.pieces += 1;
+        propose(self.context, self.entry(self.pieces - 1, piece)).await
+    }
+}
+
+impl Drop for Staging<'_> {
+    fn drop(&mut self) {
+        if self.pieces > 0 {
+            let (handle, discard) = (self.context.handle.clone(), self.entry(DISCARD, Vec::new()));
+            tokio::spawn(async move { handle.request(None, discard).await });
+        }
+    }
+}
+
+async fn propose(context: &Context, piece: Proposal) -> Result<(), ApiError> {
+    match context.ask_leader(piece).await? {
+        Applied::Unknown => Err(ApiError::Conflict("another restore started at the same time")),
+        _ => Ok(()),
+    }
+}
+
+fn bad_backup(why: impl std::fmt::Display) -> ApiError {
+    ApiError::BadBackup(why.to_string())
+}

@@ -1,0 +1,76 @@
+//! The retry loop for all requests to the leader.
+
+use std::time::Duration;
+
+use quorate_core::request::Certainty;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{certainty, context::Context, deadline::patience, error::ApiError};
+use crate::{
+    access::Permit,
+    requests::{Obstacle, RequestError, TypedRequest},
+};
+
+/// Time for which a request is repeated. It covers a change of the leader.
+pub const PATIENCE: Duration = Duration::from_secs(3);
+/// Time between two attempts.
+const PAUSE: Duration = Duration::from_millis(50);
+
+impl Context {
+    /// Asks the leader on behalf of the caller, until it responds or the time is up.
+    ///
+    /// # Errors
+    /// [`ApiError::OutcomeUnknown`] if any attempt may have made a change (C1). Otherwise [`ApiError::QuorumLost`],
+    /// [`ApiError::Access`], [`ApiError::Stopping`] or [`ApiError::Peer`].
+    pub async fn ask_leader<R: TypedRequest>(&self, request: R) -> Result<R::Response, ApiError> {
+        self.ask_leader_until(request, |_| true).await
+    }
+
+    /// Asks like [`Self::ask_leader`], and also again after a response that is not final.
+    ///
+    /// # Errors
+    /// Those of [`Self::ask_leader`].
+    pub async fn ask_leader_until<R: TypedRequest>(
+        &self,
+        request: R,
+        is_final: fn(&R::Response) -> bool,
+    ) -> Result<R::Response, ApiError> {
+        let (end, permit, mut effect) = (Instant::now() + patience(PATIENCE), Permit::current(), Certainty::NoEffect);
+        let result = loop {
+            let author = permit.signature();
+            let known_rules = author.as_ref().map_or(0, |author| author.rules_revision);
+            // Giving up early would not tell the caller of a change more than its own deadline does.
+            let limit = if request.is_change() { Duration::MAX } else { patience(Duration::MAX) };
+            let reply = timeout(limit, self.handle.request_as(author, None, request.clone())).await;
+            let last = match reply.unwrap_or(Err(RequestError::OutcomeUnknown)) {
+                Ok(response) if is_final(&response) => break Ok(response),
+                Ok(response) => Ok(response),
+                Err(failure) => {
+                    effect = if request.is_change() { effect.after(&failure) } else { effect };
+                    if let Err(error) = prepare_retry(failure, &permit, known_rules).await {
+                        break Err(error);
+                    }
+                    Err(ApiError::QuorumLost)
+                }
+            };
+            if self.stopping.run_until_cancelled(sleep(PAUSE.min(end - Instant::now()))).await.is_none() {
+                break Err(ApiError::Stopping);
+            }
+            if Instant::now() >= end {
+                break last;
+            }
+        };
+        let was_made = request.is_change() && result.as_ref().is_ok_and(R::was_made);
+        certainty::record(if was_made { effect.max(Certainty::Effect) } else { effect });
+        result.map_err(|error| error.after(effect))
+    }
+}
+
+/// Fails if a retry cannot cure a failure.
+async fn prepare_retry(failure: RequestError, permit: &Permit, known_rules: u64) -> Result<(), ApiError> {
+    match failure {
+        RequestError::Refused(revision) => Ok(permit.review(revision.max(known_rules + 1)).await?),
+        RequestError::NotDone(Obstacle::Stopping) | RequestError::Internal(_) => Err(failure.into()),
+        RequestError::NotDone(_) | RequestError::OutcomeUnknown => Ok(()),
+    }
+}

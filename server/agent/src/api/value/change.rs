@@ -1,0 +1,77 @@
+//! The way of every change of values to the leader, and its outcome for the caller.
+
+use quorate_core::{
+    access::{Need, Reach},
+    types::Features,
+    values::{
+        Limit, MAX_CHANGE_BYTES, MAX_LEASES, MAX_REQUESTS, MAX_VALUES, MAX_VALUES_BYTES, Outcome, RETRY_WINDOW,
+        ValuesChange,
+    },
+    wire::Denial,
+};
+use quorate_proto::v1::ValueCondition;
+use tokio::time::Instant;
+
+use super::request::add_conditions;
+use crate::{
+    api::shared::{
+        context::Context,
+        error::ApiError,
+        request::{request_id, require, span},
+    },
+    requests::Change,
+};
+
+/// The result of a change that was made.
+pub struct Receipt {
+    pub revision: u64,
+    pub changed: u32,
+    pub lease: u64,
+}
+
+impl Context {
+    pub(super) async fn change_values(
+        &self,
+        change: ValuesChange,
+        conditions: Vec<ValueCondition>,
+        id: &str,
+        age: Option<prost_types::Duration>,
+    ) -> Result<Receipt, ApiError> {
+        let (begun, age) = (Instant::now(), span("request_age", age.unwrap_or_default())?);
+        change.edits.iter().try_for_each(|edit| require(Need::Path(edit.path.clone(), Reach::Use)))?;
+        let mut write = Change { change, held: Vec::new() };
+        add_conditions(&mut write, conditions)?;
+        // A change without an id is made once as well, however often this agent asks.
+        write.change.id = request_id(id)?.or_else(|| Some(uuid::Uuid::new_v4().simple().to_string().into()));
+        if write.change.bytes() > MAX_CHANGE_BYTES {
+            let problem = format!("has {} bytes in all; at most {MAX_CHANGE_BYTES} are allowed", write.change.bytes());
+            return Err(ApiError::bad_request("edits", problem));
+        }
+        self.check_cluster()?;
+        if write.change.needs_history() || !self.uses(Features::VALUE_HISTORY) {
+            Box::pin(self.start_value_history(write.change.needs_history())).await?;
+        }
+        write.change.is_late = age.saturating_add(begun.elapsed()) >= RETRY_WINDOW;
+        receipt(self.ask_leader(write).await?)
+    }
+}
+
+fn receipt(outcome: Outcome) -> Result<Receipt, ApiError> {
+    let full = |what, most: u64| ApiError::LimitReached { what, limit: usize::try_from(most).ok() };
+    Err(match outcome {
+        Outcome::Done { revision, changed, lease } => return Ok(Receipt { revision, changed, lease }),
+        Outcome::Unmet { path, modified } => ApiError::ValueChanged { path: path.to_string(), modified },
+        Outcome::NotHeld => ApiError::Denied(Denial::NotHeld),
+        Outcome::NoLease(id) => ApiError::LeaseNotFound(id),
+        Outcome::OtherRequest => ApiError::Denied(Denial::OtherRequest),
+        Outcome::Forgotten => ApiError::RequestForgotten,
+        Outcome::Fenced => ApiError::QuorumLost,
+        Outcome::AccountValues(most) => full("values of one account", most),
+        Outcome::AccountBytes(most) => full("bytes of the values of one account", most),
+        Outcome::Limit(Limit::Values) => full("values", MAX_VALUES),
+        Outcome::Limit(Limit::Bytes) => full("bytes of all values", MAX_VALUES_BYTES),
+        Outcome::Limit(Limit::Leases) => full("leases", MAX_LEASES),
+        Outcome::Limit(Limit::Requests) => full("recent changes of values", MAX_REQUESTS),
+        Outcome::Limit(Limit::Disk) => ApiError::DISK_FULL,
+    })
+}

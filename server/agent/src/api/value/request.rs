@@ -1,0 +1,117 @@
+//! Checks of the fields of requests about values.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use quorate_core::{
+    access::{Need, Right},
+    types::{Epoch, MAX_PATH, Token},
+    values::{Condition, Edit, LeaseGrant, MAX_EDITS, MAX_VALUE_BYTES, OWN, PathRange},
+};
+use quorate_proto::v1::{self, value_condition, value_edit};
+
+use crate::{
+    api::shared::{
+        error::ApiError,
+        request::{self, claimable, readable, require, span},
+    },
+    requests::Change,
+};
+
+const LONGEST_TTL: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// The cluster's own values hold the whole state of the cluster above, including its secrets.
+pub fn check_own(path: &str) -> Result<(), ApiError> {
+    if path.starts_with(OWN) { require(Need::Right(Right::Root)) } else { Ok(()) }
+}
+
+/// Adds conditions on values, and the names that must be held.
+pub fn add_conditions(write: &mut Change, all: Vec<v1::ValueCondition>) -> Result<(), ApiError> {
+    use value_condition::Condition as Kind;
+    if all.len() > MAX_EDITS {
+        return Err(ApiError::bad_request(
+            "conditions",
+            format!("has {} entries; at most {MAX_EDITS} are allowed", all.len()),
+        ));
+    }
+    for v1::ValueCondition { path: text, condition, period } in all {
+        let path = readable("conditions.path", &text)?;
+        if !matches!(condition, Some(Kind::HeldUnder(_))) {
+            check_own(&text)?;
+        }
+        let period = period.map(|period| span("conditions.period", period)).transpose()?;
+        match condition.ok_or_else(|| ApiError::bad_request("conditions.condition", "is missing"))? {
+            Kind::OlderThan(age) => {
+                write.change.conditions.push(Condition::OlderThan {
+                    path,
+                    age: span("conditions.older_than", age)?,
+                    period,
+                });
+            }
+            _ if period.is_some() => return Err(ApiError::bad_request("conditions.period", "needs older_than")),
+            Kind::ModifiedRevision(revision) => write.change.conditions.push(Condition::Modified { path, revision }),
+            Kind::HeldUnder(token) => {
+                write.held.push((path, Token { epoch: Epoch(token.epoch), counter: token.counter }))
+            }
+        }
+    }
+    Ok(())
+}
+
+pub fn edits(all: Vec<v1::ValueEdit>) -> Result<Vec<Edit>, ApiError> {
+    if all.is_empty() || all.len() > MAX_EDITS {
+        return Err(ApiError::bad_request("edits", format!("has {} entries; 1 to {MAX_EDITS} are allowed", all.len())));
+    }
+    let mut seen = BTreeSet::new();
+    let edit = |v1::ValueEdit { path: text, edit, lease_id: lease }| {
+        let path = claimable("edits.path", &text)?;
+        if !seen.insert(text) {
+            return Err(ApiError::bad_request("edits.path", format!("{:?} appears twice", path.as_str())));
+        }
+        match edit {
+            Some(value_edit::Edit::Put(value)) => Ok(Edit { path, value: Some(content("edits.put", value)?), lease }),
+            Some(value_edit::Edit::Delete(true)) if lease == 0 => Ok(Edit { path, value: None, lease }),
+            Some(value_edit::Edit::Delete(true)) => Err(ApiError::bad_request("edits.lease_id", "needs put")),
+            _ => Err(ApiError::bad_request("edits.edit", "must be put, or delete with true")),
+        }
+    };
+    all.into_iter().map(edit).collect()
+}
+
+pub fn content(field: &'static str, value: Vec<u8>) -> Result<Arc<[u8]>, ApiError> {
+    if value.len() > MAX_VALUE_BYTES {
+        return Err(ApiError::bad_request(
+            field,
+            format!("has {} bytes; at most {MAX_VALUE_BYTES} are allowed", value.len()),
+        ));
+    }
+    Ok(value.into())
+}
+
+pub fn range(prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
+    let prefix = request::prefix("prefix", prefix)?;
+    check_own(&prefix)?;
+    for (field, bound) in [("start_path", &start), ("end_path", &end)] {
+        if bound.len() > MAX_PATH || bound.chars().any(char::is_control) {
+            return Err(ApiError::bad_request(
+                field,
+                format!("must have at most {MAX_PATH} bytes and no control characters"),
+            ));
+        }
+    }
+    if !end.is_empty() && end < start {
+        return Err(ApiError::bad_request("end_path", "comes before start_path"));
+    }
+    Ok(PathRange { prefix, start, end })
+}
+
+pub fn grant(ttl: prost_types::Duration) -> Result<LeaseGrant, ApiError> {
+    let ttl = span("ttl", ttl)?;
+    if !(Duration::from_secs(1)..=LONGEST_TTL).contains(&ttl) {
+        return Err(ApiError::bad_request("ttl", format!("is {ttl:?}; allowed is 1 s to 365 days")));
+    }
+    Ok(LeaseGrant { seed: uuid::Uuid::new_v4().as_u64_pair().1, ttl })
+}
+
+pub fn lease_id(id: u64) -> Result<u64, ApiError> {
+    if id == 0 { Err(ApiError::bad_request("lease_id", "is missing")) } else { Ok(id) }
+}

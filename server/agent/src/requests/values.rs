@@ -1,0 +1,106 @@
+//! Requests about durable values.
+
+use std::time::Duration;
+
+use quorate_core::{
+    types::{Path, Token},
+    values::{LeaseTimes, Outcome, Page, Query, RevisionUnavailable, Since, ValuesChange},
+};
+use quorate_proto::store::v1::{Author, LeaseQuery};
+
+use super::{Obstacle, Request, RequestError, Response, TypedRequest, unexpected};
+
+/// A request about values.
+#[derive(Clone, PartialEq, Debug)]
+pub enum ValuesRequest {
+    /// Makes a change.
+    Change(Change),
+    /// Reads a page with every change that was confirmed before.
+    Read(Query),
+    /// Reads changes.
+    ChangesAfter(ChangesAfter),
+    /// Reads or renews a lease.
+    Lease(LeaseQuery),
+    /// Asks about the disk.
+    HasSpace(HasSpace),
+}
+
+/// The response to the request of the same name.
+#[derive(Clone, PartialEq, Debug)]
+pub enum ValuesResponse {
+    /// The outcome.
+    Change(Outcome),
+    /// The page.
+    Read(Result<Page, RevisionUnavailable>),
+    /// The changes.
+    ChangesAfter(Since),
+    /// The current revision, and the times of the lease if it exists.
+    Lease((u64, Option<LeaseTimes>)),
+    /// Whether there is space.
+    HasSpace(bool),
+}
+
+/// A change, and the names that must be held for it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Change {
+    /// The change.
+    pub change: ValuesChange,
+    /// Each name with its fencing token.
+    pub held: Vec<(Path, Token)>,
+}
+
+/// Reads the changes after this revision, and waits a second if there are none.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct ChangesAfter(pub u64);
+
+/// Asks any voter whether its disk has space for more values.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct HasSpace;
+
+impl TypedRequest for Change {
+    type Response = Outcome;
+
+    fn wrap(self, author: Option<Author>) -> Request {
+        Request::Values(Box::new(ValuesRequest::Change(self)), author)
+    }
+
+    fn response(response: Response) -> Result<Outcome, RequestError> {
+        match response {
+            // The grant changed on the way, so the next attempt checks the names again.
+            Response::Values(ValuesResponse::Change(Outcome::Fenced)) => Err(RequestError::NotDone(Obstacle::Busy)),
+            Response::Values(ValuesResponse::Change(outcome)) => Ok(outcome),
+            _ => Err(unexpected()),
+        }
+    }
+
+    fn is_change(&self) -> bool {
+        true
+    }
+}
+
+macro_rules! query {
+    ($($variant:ident($request:ty) -> $response:ty, $millis:literal;)*) => { $(
+        impl TypedRequest for $request {
+            type Response = $response;
+
+            fn wrap(self, author: Option<Author>) -> Request {
+                Request::Values(Box::new(ValuesRequest::$variant(self)), author)
+            }
+
+            fn response(response: Response) -> Result<$response, RequestError> {
+                if let Response::Values(ValuesResponse::$variant(found)) = response { Ok(found) } else { Err(unexpected()) }
+            }
+
+            fn time_limit(&self) -> Duration {
+                Duration::from_millis($millis)
+            }
+        }
+    )* };
+}
+
+query! {
+    Read(Query) -> Result<Page, RevisionUnavailable>, 3000;
+    ChangesAfter(ChangesAfter) -> Since, 3000;
+    Lease(LeaseQuery) -> (u64, Option<LeaseTimes>), 3000;
+    HasSpace(HasSpace) -> bool, 500;
+}

@@ -1,0 +1,41 @@
+//! The leader's knowledge of free disk space. It refuses new data before a disk is full, so that reads and deletions go on (D5).
+
+use std::{
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use quorate_values::Store;
+use tokio::time::Instant;
+
+use super::read_blocking;
+use crate::lock;
+
+/// Time for which a measurement is used.
+const VALIDITY: Duration = Duration::from_millis(200);
+/// Disk space that one byte of a change may take, in the log and in the values.
+const FACTOR: u64 = 3;
+
+#[derive(Debug, Default)]
+pub struct Space {
+    /// The time of the last measurement, and the bytes that remain of it.
+    budget: Mutex<Option<(Instant, u64)>>,
+    /// Whether the voters with space are no majority.
+    pub are_voters_full: AtomicBool,
+}
+
+impl Space {
+    /// Returns whether there is space, and counts these bytes as used.
+    pub async fn take(&self, store: &Store, bytes: usize) -> bool {
+        if lock(&self.budget).is_none_or(|(time, left)| left == 0 || time.elapsed() > VALIDITY) {
+            let spare = read_blocking(store, Store::spare_bytes).await;
+            *lock(&self.budget) = Some((Instant::now(), spare));
+        }
+        let charge =
+            |(_, left): &mut (Instant, u64)| std::mem::replace(left, left.saturating_sub(bytes as u64 * FACTOR)) > 0;
+        lock(&self.budget).as_mut().is_some_and(charge) && !self.are_voters_full.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,236 @@
+//! Changes of values as the log has them, and answers as they go from node to node; both ways.
+
+use std::sync::Arc;
+
+use quorate_core::{
+    types::{Duration, Epoch, Path, WallTime},
+    values::{
+        Changed, Cleanup, Condition, Edit, LeaseGrant, Limit, Mark, Outcome, Page, PathRange, Query, Since, Value,
+        ValuesChange,
+    },
+};
+use quorate_proto::store::v1::{
+    self as pb, StoredValue, value_condition::Kind as Condit, values_outcome::Kind as OutcomeKind,
+};
+
+use super::WireError;
+
+/// Reads a path.
+///
+/// # Errors
+/// [`WireError`].
+pub fn path_of(text: &str) -> Result<Path, WireError> {
+    Path::new(text).map_err(|why| WireError::Service(why.to_string()))
+}
+
+/// A change, for the log.
+#[must_use]
+pub fn change_out(change: &ValuesChange) -> pb::ValuesChange {
+    let condition = |condition: &Condition| match condition {
+        Condition::Modified { path, revision } => pb::ValueCondition {
+            path: path.to_string(),
+            kind: Some(Condit::ModifiedRevision(*revision)),
+            period_millis: 0,
+        },
+        Condition::OlderThan { path, age, period } => pb::ValueCondition {
+            path: path.to_string(),
+            kind: Some(Condit::OlderThanMillis(millis(*age))),
+            period_millis: period.map_or(0, millis),
+        },
+    };
+    let edit = |edit: &Edit| pb::ValueEdit {
+        path: edit.path.to_string(),
+        value: edit.value.as_deref().map(Into::into),
+        lease: edit.lease,
+    };
+    pb::ValuesChange {
+        id: change.id.as_deref().unwrap_or_default().to_owned(),
+        fence_epoch: change.fence.unwrap_or_default().0,
+        conditions: change.conditions.iter().map(condition).collect(),
+        edits: change.edits.iter().map(edit).collect(),
+        delete_range: change.delete_range.clone().map(|PathRange { prefix, start, end }| pb::PathRange {
+            prefix,
+            start,
+            end,
+        }),
+        grant: change.grant.map(|grant| pb::LeaseGrant { seed: grant.seed, ttl_millis: millis(grant.ttl) }),
+        revoke: change.revoke.unwrap_or(0),
+        not_held: change.not_held,
+        late: change.is_late,
+    }
+}
+
+/// Reads a change.
+///
+/// # Errors
+/// [`WireError`].
+pub fn change(from: pb::ValuesChange) -> Result<ValuesChange, WireError> {
+    let condition = |from: pb::ValueCondition| {
+        let path = path_of(&from.path)?;
+        let period = (from.period_millis > 0).then(|| Duration::from_millis(from.period_millis));
+        Ok::<_, WireError>(match from.kind.ok_or(WireError::Missing("condition.kind"))? {
+            Condit::ModifiedRevision(revision) => Condition::Modified { path, revision },
+            Condit::OlderThanMillis(millis) => {
+                Condition::OlderThan { path, age: Duration::from_millis(millis), period }
+            }
+        })
+    };
+    let edit = |from: pb::ValueEdit| {
+        Ok::<_, WireError>(Edit { path: path_of(&from.path)?, value: from.value.map(Arc::from), lease: from.lease })
+    };
+    Ok(ValuesChange {
+        writer: None,
+        delete_range: from.delete_range.map(|pb::PathRange { prefix, start, end }| PathRange { prefix, start, end }),
+        grant: from.grant.map(|grant| LeaseGrant { seed: grant.seed, ttl: Duration::from_millis(grant.ttl_millis) }),
+        revoke: (from.revoke > 0).then_some(from.revoke),
+        not_held: from.not_held,
+        is_late: from.late,
+        id: (!from.id.is_empty()).then(|| Arc::from(from.id)),
+        fence: (from.fence_epoch > 0).then_some(Epoch(from.fence_epoch)),
+        conditions: from.conditions.into_iter().map(condition).collect::<Result<_, _>>()?,
+        edits: from.edits.into_iter().map(edit).collect::<Result<_, _>>()?,
+    })
+}
+
+/// Encodes an outcome.
+#[must_use]
+pub fn outcome_out(outcome: &Outcome) -> pb::ValuesOutcome {
+    let kind = match outcome {
+        Outcome::Done { revision, changed, lease } => {
+            OutcomeKind::Done(pb::MadeChange { revision: *revision, changed: *changed, lease: *lease })
+        }
+        Outcome::Unmet { path, modified } => {
+            OutcomeKind::Unmet(pb::UnmetCondition { path: path.to_string(), modified_revision: *modified })
+        }
+        Outcome::AccountValues(limit) => OutcomeKind::AccountValues(*limit),
+        Outcome::AccountBytes(limit) => OutcomeKind::AccountBytes(*limit),
+        Outcome::Limit(limit) => OutcomeKind::Limit(*limit as u32),
+        Outcome::NoLease(id) => OutcomeKind::NoLease(*id),
+        Outcome::NotHeld => OutcomeKind::NotHeld(true),
+        Outcome::Forgotten => OutcomeKind::Forgotten(true),
+        Outcome::Fenced => OutcomeKind::Fenced(true),
+        Outcome::OtherRequest => OutcomeKind::OtherRequest(true),
+    };
+    pb::ValuesOutcome { kind: Some(kind) }
+}
+
+/// Reads an outcome.
+///
+/// # Errors
+/// [`WireError`].
+pub fn outcome(from: pb::ValuesOutcome) -> Result<Outcome, WireError> {
+    Ok(match from.kind.ok_or(WireError::Missing("outcome.kind"))? {
+        OutcomeKind::Done(pb::MadeChange { revision, changed, lease }) => Outcome::Done { revision, changed, lease },
+        OutcomeKind::Unmet(from) => Outcome::Unmet { path: path_of(&from.path)?, modified: from.modified_revision },
+        OutcomeKind::AccountValues(limit) => Outcome::AccountValues(limit),
+        OutcomeKind::AccountBytes(limit) => Outcome::AccountBytes(limit),
+        OutcomeKind::Limit(number) => {
+            Outcome::Limit(Limit::from_number(number).ok_or(WireError::Missing("outcome.limit"))?)
+        }
+        OutcomeKind::NoLease(id) => Outcome::NoLease(id),
+        OutcomeKind::NotHeld(_) => Outcome::NotHeld,
+        OutcomeKind::Forgotten(_) => Outcome::Forgotten,
+        OutcomeKind::Fenced(_) => Outcome::Fenced,
+        OutcomeKind::OtherRequest(_) => Outcome::OtherRequest,
+    })
+}
+
+fn value_out(path: &Path, value: &Value) -> StoredValue {
+    StoredValue {
+        path: path.to_string(),
+        value: value.value.to_vec(),
+        created_revision: value.mark.created,
+        modified_revision: value.mark.modified,
+        unix_millis: value.mark.time.0,
+        lease: value.mark.lease,
+    }
+}
+
+fn value(from: StoredValue) -> Result<(Path, Value), WireError> {
+    let StoredValue { path, value, created_revision: created, modified_revision: modified, unix_millis, lease } = from;
+    Ok((
+        path_of(&path)?,
+        Value { mark: Mark { created, modified, time: WallTime(unix_millis), lease }, value: value.into() },
+    ))
+}
+
+/// Encodes a page.
+#[must_use]
+pub fn page_out(page: &Page) -> pb::ValuesPage {
+    pb::ValuesPage { values: page.values.iter().map(|(path, value)| value_out(path, value)).collect(), more: page.more }
+}
+
+/// Reads a page of values.
+///
+/// # Errors
+/// [`WireError`].
+pub fn page(revision: u64, from: pb::ValuesPage) -> Result<Page, WireError> {
+    Ok(Page { revision, values: from.values.into_iter().map(value).collect::<Result<_, _>>()?, more: from.more })
+}
+
+/// Encodes changes.
+#[must_use]
+pub fn news_out(since: Since) -> pb::ValuesNews {
+    let change = |changed: &Arc<Changed>| pb::ValueNews {
+        revision: changed.revision,
+        path: changed.path.to_string(),
+        value: changed.value.as_ref().map(|value| value_out(&changed.path, value)),
+    };
+    match since {
+        Since::Forgotten => pb::ValuesNews { forgotten: true, ..<_>::default() },
+        Since::BulkDeletion(bulk_deletion) => pb::ValuesNews { bulk_deletion, ..<_>::default() },
+        Since::Changes(changes) => pb::ValuesNews { changes: changes.iter().map(change).collect(), ..<_>::default() },
+    }
+}
+
+/// Reads what changed.
+///
+/// # Errors
+/// [`WireError`].
+pub fn news(from: pb::ValuesNews) -> Result<Since, WireError> {
+    let change = |from: pb::ValueNews| {
+        let value = from.value.map(value).transpose()?.map(|(_, value)| value);
+        Ok::<_, WireError>(Arc::new(Changed { revision: from.revision, path: path_of(&from.path)?, value }))
+    };
+    match from.forgotten {
+        true => Ok(Since::Forgotten),
+        false if from.bulk_deletion > 0 => Ok(Since::BulkDeletion(from.bulk_deletion)),
+        false => Ok(Since::Changes(from.changes.into_iter().map(change).collect::<Result<_, _>>()?)),
+    }
+}
+
+/// Returns whole milliseconds.
+#[must_use]
+pub fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Encodes a query.
+#[must_use]
+pub fn query_out(query: Query) -> pb::ReadValues {
+    let Query { path, range: PathRange { prefix, start, end }, after, count, paths_only, revision, replaced } = query;
+    let path = path.map(|path| path.to_string()).unwrap_or_default();
+    pb::ReadValues { path, prefix, after, count, paths_only, revision, start, end, replaced }
+}
+
+/// Reads a query.
+///
+/// # Errors
+/// [`WireError`].
+pub fn query(from: pb::ReadValues) -> Result<Query, WireError> {
+    let pb::ReadValues { path, prefix, after, count, paths_only, revision, start, end, replaced } = from;
+    let path = (!path.is_empty()).then(|| path_of(&path)).transpose()?;
+    Ok(Query { path, range: PathRange { prefix, start, end }, after, count, paths_only, revision, replaced })
+}
+
+/// Encodes a cleanup.
+#[must_use]
+pub fn cleanup_out(Cleanup { revision, history_bytes, request, leases }: Cleanup) -> pb::ValuesCleanup {
+    pb::ValuesCleanup { revision, history_bytes, request, leases }
+}
+
+/// Reads a cleanup.
+#[must_use]
+pub fn cleanup(pb::ValuesCleanup { revision, history_bytes, request, leases }: pb::ValuesCleanup) -> Cleanup {
+    Cleanup { revision, history_bytes, request, leases }
+}

@@ -1,0 +1,64 @@
+//! The number and the bytes of the values that each account wrote last. A lease that was granted alone counts as an empty value.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use super::{
+    codec::{encode, field, numbers, put_field},
+    leases,
+    record::Record,
+    tables::{Cursor, Result, Table, Tables, TablesMut},
+};
+
+const KEY: &[u8] = b"writers";
+
+#[derive(Clone, Debug, Default)]
+pub struct Accounts(BTreeMap<Vec<u8>, [u64; 2]>);
+
+impl Accounts {
+    /// Reads the counts. A file of release 0.3.0 may have none.
+    pub fn load(tables: &dyn Tables) -> Result<Self> {
+        let Some(row) = tables.get(Table::Meta, KEY)? else { return Self::count(tables) };
+        let (mut accounts, mut rest) = (Self::default(), row.as_slice());
+        while !rest.is_empty() {
+            let counts = numbers(&mut rest)?;
+            accounts.0.insert(field(&mut rest)?.to_vec(), counts);
+        }
+        Ok(accounts)
+    }
+
+    pub fn count(tables: &dyn Tables) -> Result<Self> {
+        let (mut accounts, mut cursor) = (Self::default(), Cursor::new(Table::Values, &[]));
+        while let Some((path, row)) = cursor.next(tables)? {
+            let record = Record::decode(&path, &row)?;
+            accounts.add(&record.writer, record.size(&path));
+        }
+        leases::each(tables, |_, lease| accounts.add(lease.charged_account(), 0))?;
+        Ok(accounts)
+    }
+
+    pub fn store(&self, tables: &mut dyn TablesMut) -> Result<()> {
+        let mut row = Vec::new();
+        for (name, counts) in &self.0 {
+            row.extend(encode(*counts));
+            put_field(&mut row, name);
+        }
+        tables.insert(Table::Meta, KEY, &row)
+    }
+
+    pub fn get(&self, account: &[u8]) -> [u64; 2] {
+        self.0.get(account).copied().unwrap_or_default()
+    }
+
+    pub fn add(&mut self, account: &[u8], size: u64) {
+        if !account.is_empty() {
+            let [count, bytes] = self.get(account);
+            self.0.insert(account.to_vec(), [count + 1, bytes + size]);
+        }
+    }
+
+    pub fn remove(&mut self, account: &[u8], size: u64) {
+        if let Some((name, [count @ (2..), bytes])) = self.0.remove_entry(account) {
+            self.0.insert(name, [count - 1, bytes.saturating_sub(size)]);
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! Changes of values, their conditions and their outcomes.
+
+use alloc::{string::String, sync::Arc, vec::Vec};
+
+use crate::{
+    access::AccountLimits,
+    types::{Duration, Epoch, Path, WallTime},
+};
+
+/// Most bytes of a value.
+pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
+/// Most values that one change sets or deletes, and most conditions.
+pub const MAX_EDITS: usize = 128;
+/// Most bytes of all paths and values of one change.
+pub const MAX_CHANGE_BYTES: usize = 2 * 1024 * 1024;
+/// Most values there are.
+pub const MAX_VALUES: u64 = 1_000_000;
+/// Most bytes of all paths and values.
+pub const MAX_VALUES_BYTES: u64 = 2 * 1024 * 1024 * 1024;
+/// Most leases.
+pub const MAX_LEASES: u64 = 100_000;
+/// Most stored responses. The leader refuses further changes, since it must not forget one early.
+pub const MAX_REQUESTS: u64 = 8_000_000;
+
+/// Sets and deletes values, all at once or none.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct ValuesChange {
+    /// The same for each attempt of one request: it is carried out once.
+    pub id: Option<Arc<str>>,
+    /// The grant under which certain names were held when this was proposed: void once there is a later one. None when
+    /// no name has to be held.
+    pub fence: Option<Epoch>,
+    /// The conditions.
+    pub conditions: Vec<Condition>,
+    /// The edits, at most one for each path.
+    pub edits: Vec<Edit>,
+    /// The account to which the values count, and its limits; none while the cluster has no access rules.
+    pub writer: Option<(Arc<str>, AccountLimits)>,
+    /// A range to delete, in place of edits.
+    pub delete_range: Option<PathRange>,
+    /// A new lease, to which the values of the edits belong.
+    pub grant: Option<LeaseGrant>,
+    /// A lease to revoke, in place of edits.
+    pub revoke: Option<u64>,
+    /// Whether the leader found that a required name is not held.
+    pub not_held: bool,
+    /// Whether this is a retry that may only repeat the first response.
+    pub is_late: bool,
+}
+
+/// A range of paths, in the order of their bytes.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct PathRange {
+    /// The prefix of all paths.
+    pub prefix: String,
+    /// The first path, or empty.
+    pub start: String,
+    /// The first path after the range, or empty.
+    pub end: String,
+}
+
+/// A new lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct LeaseGrant {
+    /// A random number, from which the id is derived.
+    pub seed: u64,
+    /// The time to live.
+    pub ttl: Duration,
+}
+
+/// A condition on a value.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum Condition {
+    /// It was last changed at this revision; with 0, there is none.
+    Modified {
+        /// Its path.
+        path: Path,
+        /// The revision.
+        revision: u64,
+    },
+    /// The value does not exist, or its last change is at least this old.
+    OlderThan {
+        /// Its path.
+        path: Path,
+        /// So long.
+        age: Duration,
+        /// With history, in place of the age: the last change was in another period of this length.
+        period: Option<Duration>,
+    },
+}
+
+/// Sets a value, or deletes it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Edit {
+    /// Its path.
+    pub path: Path,
+    /// The value; none deletes it.
+    pub value: Option<Arc<[u8]>>,
+    /// Its lease, or 0.
+    pub lease: u64,
+}
+
+/// The metadata of a value.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Mark {
+    /// The revision at which there was one again.
+    pub created: u64,
+    /// The revision at which it was last changed.
+    pub modified: u64,
+    /// When, by the clock of the node that led.
+    pub time: WallTime,
+    /// Its lease, or 0.
+    pub lease: u64,
+}
+
+/// The result of a change.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum Outcome {
+    /// It was made.
+    Done {
+        /// At this revision; the newest one when nothing had to be changed.
+        revision: u64,
+        /// How many values were set or deleted.
+        changed: u32,
+        /// The lease that it granted, or 0.
+        lease: u64,
+    },
+    /// A condition does not hold.
+    Unmet {
+        /// Of this value.
+        path: Path,
+        /// When it was last changed; 0 when there is none.
+        modified: u64,
+    },
+    /// Whether the names are held has to be checked once more.
+    Fenced,
+    /// The id was used for another change.
+    OtherRequest,
+    /// The account would have more values than this.
+    AccountValues(u64),
+    /// The values of the account would have more bytes than this.
+    AccountBytes(u64),
+    /// A limit of the cluster is reached.
+    Limit(Limit),
+    /// A required name is not held.
+    NotHeld,
+    /// The account has no lease with this id.
+    NoLease(u64),
+    /// The outcome of an earlier attempt is no longer known.
+    Forgotten,
+}
+
+/// A limit of the cluster. The numbers are stored, and sent to peers.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Limit {
+    /// [`MAX_VALUES`].
+    Values = 0,
+    /// [`MAX_VALUES_BYTES`].
+    Bytes = 1,
+    /// [`MAX_LEASES`].
+    Leases = 2,
+    /// [`MAX_REQUESTS`].
+    Requests = 3,
+    /// The free space on the disks of the voters.
+    Disk = 4,
+}
+
+impl Limit {
+    /// Returns the limit with this number.
+    #[must_use]
+    pub fn from_number(number: u32) -> Option<Self> {
+        [Self::Values, Self::Bytes, Self::Leases, Self::Requests, Self::Disk].get(number as usize).copied()
+    }
+}
+
+impl ValuesChange {
+    /// Returns the bytes of all its paths and contents.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.edits.iter().map(Edit::bytes).sum()
+    }
+
+    /// Returns whether it stores anything new.
+    #[must_use]
+    pub fn adds_data(&self) -> bool {
+        self.grant.is_some() || self.edits.iter().any(|edit| edit.value.is_some())
+    }
+
+    /// Returns whether it needs the feature `value-history`.
+    #[must_use]
+    pub fn needs_history(&self) -> bool {
+        self.delete_range.is_some()
+            || self.grant.is_some()
+            || self.revoke.is_some()
+            || self.edits.iter().any(|edit| edit.lease != 0)
+    }
+
+    pub(super) fn account(&self) -> &[u8] {
+        self.writer.as_ref().map_or(&[], |(account, _)| account.as_bytes())
+    }
+}
+
+impl Edit {
+    pub(super) fn bytes(&self) -> usize {
+        self.path.as_str().len() + self.value.as_ref().map_or(0, |value| value.len())
+    }
+}
+
+impl PathRange {
+    /// Returns the range of all paths with a prefix.
+    pub fn under(prefix: impl Into<String>) -> Self {
+        Self { prefix: prefix.into(), ..Self::default() }
+    }
+
+    pub(super) fn first(&self) -> &[u8] {
+        self.prefix.as_bytes().max(self.start.as_bytes())
+    }
+
+    pub(super) fn contains(&self, path: &[u8]) -> bool {
+        path.starts_with(self.prefix.as_bytes())
+            && path >= self.first()
+            && (self.end.is_empty() || path < self.end.as_bytes())
+    }
+}
+
+impl Condition {
+    /// Returns the path of the value.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        let (Self::Modified { path, .. } | Self::OlderThan { path, .. }) = self;
+        path
+    }
+
+    pub(super) fn holds(&self, found: Option<Mark>, now: WallTime, has_periods: bool) -> bool {
+        match (self, found) {
+            (Self::Modified { revision, .. }, _) => found.map_or(0, |mark| mark.modified) == *revision,
+            (Self::OlderThan { .. }, None) => true,
+            (Self::OlderThan { period: Some(period), .. }, Some(mark)) if has_periods => {
+                is_other_period(mark.time, now, *period)
+            }
+            // The clock of an earlier leader may have been ahead, so a time far in the future also counts as long ago.
+            (Self::OlderThan { age, .. }, Some(mark)) => u128::from(mark.time.0.abs_diff(now.0)) >= age.as_millis(),
+        }
+    }
+}
+
+/// Periods begin early, since cron starts its jobs at their very beginning, by clocks that may be ahead. The least distance is for
+/// machines that start a job just before and just after a boundary.
+fn is_other_period(last: WallTime, now: WallTime, period: Duration) -> bool {
+    let length = period.as_millis().max(1);
+    let number = |time: WallTime| (u128::from(time.0) + (length / 10).min(30_000)) / length;
+    number(last) != number(now) && u128::from(last.0.abs_diff(now.0)) >= (length / 10).min(60_000)
+}

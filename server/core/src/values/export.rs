@@ -1,0 +1,156 @@
+//! The tables in pieces: for a peer that needs a copy, and for backups.
+//!
+//! A piece has rows: a tag, and then the key and the content after their lengths. The head is the last row of all.
+
+use alloc::vec::Vec;
+
+use super::{
+    MAX_VALUE_BYTES, OWN,
+    codec::{self, field, numbers, put_field},
+    head::{HEAD, HISTORY, STAGE},
+    leases::Lease,
+    record::Record,
+    tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
+};
+
+/// Bytes after which a piece gets no further row.
+const PIECE_BYTES: usize = 256 * 1024;
+
+pub const VALUE_TAG: u8 = b'v';
+pub const LEASE_TAG: u8 = b'l';
+pub const HEAD_TAG: u8 = b'h';
+/// The tag of each table. A backup has the first two.
+const TABLES: [(u8, Table); 9] = [
+    (VALUE_TAG, Table::Values),
+    (LEASE_TAG, Table::Leases),
+    (b'r', Table::Requests),
+    (b's', Table::StagedValues),
+    (b'c', Table::Chunks),
+    (b'u', Table::Changes),
+    (b'i', Table::Versions),
+    (b'C', Table::StagedChunks),
+    (b'L', Table::StagedLeases),
+];
+/// The tags of rows of `Meta` that a peer gets before the head.
+const COUNTERS: [(u8, &[u8]); 2] = [(b'g', STAGE), (b'H', HISTORY)];
+
+/// Progress of an export from tables that do not change meanwhile.
+#[derive(Debug)]
+pub struct Export {
+    is_backup: bool,
+    /// Position in the list of tables.
+    table: usize,
+    cursor: Option<Cursor>,
+}
+
+impl Export {
+    /// Begins an export of everything.
+    #[must_use]
+    pub fn for_peer() -> Self {
+        Self { is_backup: false, table: 0, cursor: None }
+    }
+
+    /// Begins an export of the users' values and leases.
+    #[must_use]
+    pub fn for_backup() -> Self {
+        Self { is_backup: true, ..Self::for_peer() }
+    }
+
+    /// Returns the next piece, which is never empty.
+    ///
+    /// # Errors
+    /// Those of the tables.
+    pub fn next_piece(&mut self, tables: &dyn Tables) -> Result<Option<Vec<u8>>> {
+        let (selection, mut piece) = (if self.is_backup { &TABLES[..2] } else { &TABLES[..] }, Vec::new());
+        if self.table > selection.len() {
+            return Ok(None);
+        }
+        while let Some(&(tag, table)) = selection.get(self.table) {
+            if piece.len() >= PIECE_BYTES {
+                return Ok(Some(piece));
+            }
+            match self.cursor.get_or_insert_with(|| Cursor::new(table, &[])).next(tables)? {
+                None => (self.table, self.cursor) = (self.table + 1, None),
+                Some((key, row)) if !self.is_backup => put(&mut piece, tag, &swap_key(table, &key), &row),
+                Some((path, row)) if table == Table::Values && !path.starts_with(OWN.as_bytes()) => {
+                    let record = Record::decode(&path, &row)?;
+                    let whole = Record { tail: record.content(tables)?, content_number: 0, chunk_bytes: 0, ..record };
+                    put(&mut piece, tag, &path, &whole.encode(&path));
+                }
+                Some((id, row)) if table == Table::Leases && !row.is_empty() => put(&mut piece, tag, &id, &row),
+                Some(_) => {}
+            }
+        }
+        for (tag, key) in COUNTERS.into_iter().filter(|_| !self.is_backup) {
+            tables.get(Table::Meta, key)?.iter().for_each(|row| put(&mut piece, tag, &[], row));
+        }
+        put(&mut piece, HEAD_TAG, &[], tables.get(Table::Meta, HEAD)?.as_deref().unwrap_or(&[0; 32]));
+        self.table += 1;
+        Ok(Some(piece))
+    }
+}
+
+/// Converts a key between a table and a piece, where the numbers of requests are little-endian.
+fn swap_key(table: Table, key: &[u8]) -> Vec<u8> {
+    if table == Table::Requests { key.iter().rev().copied().collect() } else { key.to_vec() }
+}
+
+fn put(piece: &mut Vec<u8>, tag: u8, key: &[u8], content: &[u8]) {
+    piece.push(tag);
+    put_field(piece, key);
+    put_field(piece, content);
+}
+
+/// Returns the tag, the key and the content of each row of a piece.
+pub fn rows(mut piece: &[u8]) -> impl Iterator<Item = Result<(u8, &[u8], &[u8])>> {
+    core::iter::from_fn(move || {
+        let tag = *piece.split_off_first()?;
+        Some(field(&mut piece).and_then(|key| Ok((tag, key, field(&mut piece)?))))
+    })
+}
+
+/// Writes a piece from a peer. Returns whether it was the last one.
+///
+/// # Errors
+/// Those of the tables, and [`StorageError::Damaged`](super::StorageError::Damaged) for an invalid piece.
+pub fn import(tables: &mut dyn TablesMut, piece: &[u8]) -> Result<bool> {
+    let mut is_last = false;
+    for row in rows(piece) {
+        let (tag, key, content) = row?;
+        if tag == VALUE_TAG {
+            Record::decode(key, content)?;
+        }
+        if let Some((_, table)) = TABLES.into_iter().find(|(known, _)| *known == tag) {
+            tables.insert(table, &swap_key(table, key), content)?;
+        } else {
+            let counter = COUNTERS.into_iter().chain([(HEAD_TAG, HEAD)]).find(|(known, _)| *known == tag);
+            tables.insert(Table::Meta, counter.ok_or_else(|| damaged("a piece has an unknown table"))?.1, content)?;
+        }
+        is_last = tag == HEAD_TAG;
+    }
+    Ok(is_last)
+}
+
+/// Checks a piece of a backup. Only such a piece may enter the log, since every voter must be able to apply it.
+///
+/// # Errors
+/// [`StorageError::Damaged`](super::StorageError::Damaged).
+pub fn check_piece(piece: &[u8]) -> Result<()> {
+    for row in rows(piece) {
+        let is_valid = match row? {
+            (VALUE_TAG, path, row) => {
+                let record = Record::decode(path, row)?;
+                !codec::path(path)?.as_str().starts_with(OWN)
+                    && record.chunk_bytes == 0
+                    && record.tail.len() <= MAX_VALUE_BYTES
+            }
+            (LEASE_TAG, id, row) => id.len() == 8 && Lease::decode(row).is_ok(),
+            (HEAD_TAG, _, mut row) => numbers::<4>(&mut row).is_ok(),
+            _ => false,
+        };
+        if !is_valid {
+            return Err(damaged("a row of the values is invalid"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,84 @@
+//! The order between a fenced write and later requests, on the leader (S1).
+//!
+//! The leader checks that a name is held before the write enters the log. If the name gets a new holder in between, that holder must see
+//! the write, or the write must fail. So a later request for the same values waits for its outcome.
+
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
+
+use super::{Query, ValuesChange};
+use crate::types::Path;
+
+/// The values that a request reads or writes.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    paths: Vec<Path>,
+    prefix: Option<String>,
+}
+
+impl Scope {
+    /// Returns the scope of a change.
+    #[must_use]
+    pub fn of_change(change: &ValuesChange) -> Self {
+        let paths =
+            change.edits.iter().map(|edit| &edit.path).chain(change.conditions.iter().map(super::Condition::path));
+        let range = change.delete_range.as_ref().map(|range| range.prefix.clone());
+        Self { paths: paths.cloned().collect(), prefix: change.revoke.map(|_| String::new()).or(range) }
+    }
+
+    /// Returns the scope of a read.
+    #[must_use]
+    pub fn of_query(query: &Query) -> Self {
+        Self {
+            paths: query.path.iter().cloned().collect(),
+            prefix: query.path.is_none().then(|| query.range.prefix.clone()),
+        }
+    }
+
+    fn has_prefix_of(&self, other: &Self) -> bool {
+        let mut texts = other.paths.iter().map(Path::as_str).chain(other.prefix.as_deref());
+        self.prefix.as_ref().is_some_and(|prefix| texts.any(|text| text.starts_with(prefix)))
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        self.paths.iter().any(|path| other.paths.contains(path))
+            || self.has_prefix_of(other)
+            || other.has_prefix_of(self)
+    }
+}
+
+/// The fenced writes under way.
+#[derive(Clone, Debug, Default)]
+pub struct Fences {
+    next: u64,
+    open: BTreeMap<u64, Scope>,
+}
+
+/// The position of a request among the fenced writes.
+#[derive(Clone, Debug, Default)]
+pub struct Turn {
+    number: u64,
+    earlier: Vec<u64>,
+}
+
+impl Fences {
+    /// Adds a request. The caller checks the names of a fenced write in the same step.
+    pub fn enter(&mut self, scope: Scope, is_fenced: bool) -> Turn {
+        let earlier = self.open.iter().filter(|(_, open)| open.overlaps(&scope)).map(|(number, _)| *number).collect();
+        self.next += 1;
+        if is_fenced {
+            self.open.insert(self.next, scope);
+        }
+        Turn { number: self.next, earlier }
+    }
+
+    /// Returns whether a request may proceed.
+    #[must_use]
+    pub fn is_due(&self, turn: &Turn) -> bool {
+        !turn.earlier.iter().rev().any(|number| self.open.contains_key(number))
+    }
+
+    /// Removes a request whose outcome is decided. Returns whether it was a fenced write.
+    pub fn leave(&mut self, turn: &Turn) -> bool {
+        self.open.remove(&turn.number).is_some()
+    }
+}

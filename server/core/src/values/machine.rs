@@ -1,0 +1,296 @@
+//! The state machine: it applies log entries to the tables.
+
+use super::{
+    Cleanup, Leadership, LeaseTimes, Limit, MAX_LEASES, MAX_VALUES, MAX_VALUES_BYTES, Outcome, Poll, Since,
+    ValuesChange,
+    accounts::Accounts,
+    head::{self, Head},
+    history,
+    leases::Lease,
+    recent::Recent,
+    record::Record,
+    requests::Requests,
+    schedule::Schedule,
+    tables::{Result, Tables, TablesMut},
+    transaction::Transaction,
+};
+use crate::types::{Epoch, WallTime};
+
+/// The position of a log entry, and the state of the cluster database there.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry {
+    /// Index in the log.
+    pub index: u64,
+    /// Clock time of the proposer.
+    pub time: WallTime,
+    /// Epoch of the newest grant.
+    pub epoch: Epoch,
+    /// Whether the cluster uses the feature `value-history`.
+    pub has_history: bool,
+}
+
+/// The content of a log entry.
+#[derive(Clone, Copy, Debug)]
+pub enum Command<'a> {
+    /// Makes a change.
+    Change(&'a ValuesChange),
+    /// Removes what has outlived its time.
+    Cleanup(&'a Cleanup),
+    /// Stores a piece of a backup beside the values.
+    Stage {
+        /// Id of the restore.
+        id: u64,
+        /// Number of the piece. Piece 0 discards an earlier restore.
+        number: u64,
+        /// The piece.
+        piece: &'a [u8],
+    },
+    /// Replaces the values by the staged ones.
+    Activate {
+        /// Id of the restore.
+        id: u64,
+        /// Whether the backup is of this cluster.
+        own: bool,
+    },
+}
+
+/// The amount of stored data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Usage {
+    /// Number of values.
+    pub count: u64,
+    /// Bytes of all paths and contents.
+    pub bytes: u64,
+    /// Revision of the last change.
+    pub revision: u64,
+    /// Bytes of the history.
+    pub history_bytes: u64,
+    /// Bytes of the values of a restore in progress.
+    pub staged_bytes: u64,
+    /// Number of leases.
+    pub leases: u64,
+    /// Number of stored responses.
+    pub requests: u64,
+    /// Index of the last log entry that was applied.
+    pub applied: u64,
+}
+
+/// The state in memory that belongs to one set of tables. All its errors are those of the tables.
+#[derive(Clone, Debug, Default)]
+pub struct Machine {
+    pub(super) head: Head,
+    pub(super) accounts: Accounts,
+    pub(super) recent: Recent,
+    /// The timers, while this node leads.
+    pub(super) schedule: Option<Schedule>,
+    pub(super) staged_bytes: u64,
+    requests: Requests,
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl Machine {
+    /// Loads the state. The last changes may take `cache_bytes` of memory.
+    pub fn load(tables: &dyn Tables, cache_bytes: usize) -> Result<Self> {
+        let head = Head::load(tables)?;
+        let (accounts, requests) = (Accounts::load(tables)?, Requests::load(tables, head.next_request)?);
+        let [_, _, _, staged_bytes] = head::read(tables, head::STAGE)?.unwrap_or_default();
+        Ok(Self {
+            head,
+            accounts,
+            recent: Recent::new(head.revision, cache_bytes),
+            schedule: None,
+            staged_bytes,
+            requests,
+        })
+    }
+
+    /// Writes the counters that the [pieces](super::import) of a peer do not have.
+    pub fn finish_import(tables: &mut dyn TablesMut) -> Result<()> {
+        Head::load(tables)?.store(tables)?;
+        Accounts::count(tables)?.store(tables)
+    }
+
+    /// Writes the counters. The tables must not be committed or read without them.
+    pub fn flush(&self, tables: &mut dyn TablesMut) -> Result<()> {
+        Head { next_request: self.requests.next, ..self.head }.store(tables)?;
+        self.accounts.store(tables)
+    }
+
+    /// Returns the amount of stored data.
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        let Head { count, bytes, revision, history_bytes, leases, applied, .. } = self.head;
+        Usage {
+            count,
+            bytes,
+            revision,
+            history_bytes,
+            staged_bytes: self.staged_bytes,
+            leases,
+            requests: self.requests.count(),
+            applied,
+        }
+    }
+
+    /// Answers like [`Reader::since`](super::Reader::since), if the changes are in memory.
+    #[must_use]
+    pub fn since(&self, revision: u64, bytes: usize) -> Option<Since> {
+        self.recent.since(revision, bytes)
+    }
+
+    /// Applies an entry. One that the tables have already changes nothing, and its outcome is [`Outcome::Forgotten`].
+    pub fn apply(&mut self, tables: &mut dyn TablesMut, entry: Entry, command: Command<'_>) -> Result<Outcome> {
+        if entry.index <= self.head.applied {
+            return Ok(Outcome::Forgotten);
+        }
+        self.head.applied = entry.index;
+        if entry.has_history && !self.head.has_history {
+            (self.head.has_history, self.head.oldest) = (true, self.head.revision);
+        }
+        match command {
+            Command::Change(change) => return self.change(tables, entry, change),
+            Command::Cleanup(cleanup) => self.clean_up(tables, cleanup)?,
+            Command::Stage { id, number, piece } => self.stage(tables, id, number, piece)?,
+            Command::Activate { id, own } => self.activate(tables, id, own, entry.time)?,
+        }
+        Ok(Outcome::Done { revision: self.head.revision, changed: 0, lease: 0 })
+    }
+
+    /// Returns the first response to a request, if it is stored.
+    pub fn recall(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Outcome>> {
+        self.requests.recall(tables, change, self.head.has_history)
+    }
+
+    fn change(&mut self, tables: &mut dyn TablesMut, entry: Entry, change: &ValuesChange) -> Result<Outcome> {
+        if let Some(first) = self.recall(tables, change)? {
+            return Ok(first);
+        }
+        let outcome = match self.refusal(tables, entry, change)? {
+            Some(refusal) => refusal,
+            None => Transaction::new(self, tables).run(change, entry.time)?,
+        };
+        if self.head.has_history {
+            self.requests.remember(tables, entry.time, change, &outcome)?;
+        } else {
+            self.requests.remember_in_format_1(tables, entry.time, change, &outcome)?;
+        }
+        Ok(outcome)
+    }
+
+    fn refusal(&self, tables: &dyn Tables, entry: Entry, change: &ValuesChange) -> Result<Option<Outcome>> {
+        if change.is_late {
+            return Ok(Some(Outcome::Forgotten));
+        }
+        if change.fence.is_some_and(|fence| fence != entry.epoch) {
+            return Ok(Some(Outcome::Fenced));
+        }
+        if change.not_held {
+            return Ok(Some(Outcome::NotHeld));
+        }
+        for condition in &change.conditions {
+            let mark = Record::current(tables, condition.path().as_str().as_bytes())?.map(|record| record.mark);
+            if !condition.holds(mark, entry.time, self.head.has_history) {
+                return Ok(Some(Outcome::Unmet {
+                    path: condition.path().clone(),
+                    modified: mark.map_or(0, |mark| mark.modified),
+                }));
+            }
+        }
+        for id in change.edits.iter().map(|edit| edit.lease).filter(|id| *id != 0).chain(change.revoke) {
+            if Lease::of(tables, id, change.account())?.is_none() {
+                return Ok(Some(Outcome::NoLease(id)));
+            }
+        }
+        if let Some((account, limits)) = &change.writer {
+            let most =
+                [limits.values.into(), limits.value_bytes].map(|limit| if limit == 0 { u64::MAX } else { limit });
+            match excess(tables, change, Some(account.as_bytes()), self.accounts.get(account.as_bytes()), most)? {
+                [true, _] => return Ok(Some(Outcome::AccountValues(most[0]))),
+                [_, true] => return Ok(Some(Outcome::AccountBytes(most[1]))),
+                _ => {}
+            }
+        }
+        Ok(if self.head.has_history { self.limit(tables, change)?.map(Outcome::Limit) } else { None })
+    }
+
+    /// Returns the limit of the cluster that a change would exceed. In format 1, the leader asks this before it proposes the change.
+    pub fn limit(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Limit>> {
+        Ok(match excess(tables, change, None, [self.head.count, self.head.bytes], [MAX_VALUES, MAX_VALUES_BYTES])? {
+            [true, _] => Some(Limit::Values),
+            [_, true] => Some(Limit::Bytes),
+            _ => (change.grant.is_some() && self.head.leases >= MAX_LEASES).then_some(Limit::Leases),
+        })
+    }
+
+    fn clean_up(&mut self, tables: &mut dyn TablesMut, cleanup: &Cleanup) -> Result<()> {
+        history::compact(tables, &mut self.head, cleanup)?;
+        self.requests.forget_before(tables, cleanup.request)?;
+        for id in &cleanup.leases {
+            let revocation = ValuesChange { revoke: Some(*id), ..ValuesChange::default() };
+            Transaction::new(self, tables).run(&revocation, WallTime::default())?;
+        }
+        Ok(())
+    }
+
+    fn take_schedule(&mut self, tables: &dyn Tables, term: u64) -> Result<Schedule> {
+        self.schedule.take().filter(|known| known.term == term).map_or_else(|| Schedule::load(tables, term), Ok)
+    }
+
+    /// Returns the leader's next task. On a full disk the history is given up, so that deletions free space.
+    pub fn poll(
+        &mut self,
+        tables: &dyn Tables,
+        Leadership { term, now }: Leadership,
+        is_disk_full: bool,
+    ) -> Result<Poll> {
+        if !self.head.has_history {
+            return Ok(Poll::Wait(None));
+        }
+        let schedule = self.take_schedule(tables, term)?;
+        self.schedule.insert(schedule).poll(tables, &self.head, &self.requests, now, is_disk_full)
+    }
+
+    /// Reads or renews a lease of an account. The leader must have confirmed its term after the request arrived.
+    pub fn lease(
+        &mut self,
+        tables: &dyn Tables,
+        leader: Leadership,
+        account: &str,
+        id: u64,
+        renew: bool,
+    ) -> Result<Option<LeaseTimes>> {
+        let Some(lease) = Lease::of(tables, id, account.as_bytes())? else { return Ok(None) };
+        let schedule = self.take_schedule(tables, leader.term)?;
+        Ok(self.schedule.insert(schedule).lease(leader.now, id, lease.ttl, renew))
+    }
+
+    /// Drops the timers, so that all periods start again. Within a term, no [`Cleanup`] may be under way.
+    pub fn reset_timers(&mut self) {
+        self.schedule = None;
+    }
+}
+
+/// Returns whether a change would raise the count and the bytes of an account, or of all, above their limits.
+fn excess(
+    tables: &dyn Tables,
+    change: &ValuesChange,
+    account: Option<&[u8]>,
+    before: [u64; 2],
+    most: [u64; 2],
+) -> Result<[bool; 2]> {
+    let exceeds = |after: [u64; 2]| [0, 1].map(|at| after[at] > most[at].max(before[at]));
+    let lease = u64::from(account.is_some() && change.grant.is_some() && change.edits.is_empty());
+    let puts = change.edits.iter().filter(|edit| edit.value.is_some());
+    let mut after =
+        puts.fold([before[0] + lease, before[1]], |[count, bytes], put| [count + 1, bytes + put.bytes() as u64]);
+    if exceeds(after) != [false; 2] {
+        for path in change.edits.iter().map(|edit| edit.path.as_str().as_bytes()) {
+            if let Some(record) =
+                Record::current(tables, path)?.filter(|record| account.is_none_or(|name| record.writer == name))
+            {
+                after = [after[0].saturating_sub(1), after[1].saturating_sub(record.size(path))];
+            }
+        }
+    }
+    Ok(exceeds(after))
+}

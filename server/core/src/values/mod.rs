@@ -1,0 +1,49 @@
+//! Durable values: a state machine over ordered tables, which the caller stores.
+//!
+//! ```text
+//!   log entry --> Machine::apply --> TablesMut       Tables --> Reader: pages and changes, at any revision of the history
+//!   leader's clock --> Machine::poll --> Cleanup     Tables --> Export: pieces for a peer or a backup
+//! ```
+//!
+//! Until a cluster uses the feature `value-history`, the machine decides and stores exactly as release 0.3.0 does. The first entry after
+//! that raises the format. No row is rewritten: rows of the earlier format stay valid.
+
+mod accounts;
+mod change;
+mod codec;
+mod export;
+mod feed;
+mod fences;
+mod head;
+mod history;
+mod leases;
+mod machine;
+mod read;
+mod recent;
+mod record;
+mod requests;
+mod restore;
+mod schedule;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod transaction;
+
+pub use change::{
+    Condition, Edit, LeaseGrant, Limit, MAX_CHANGE_BYTES, MAX_EDITS, MAX_LEASES, MAX_REQUESTS, MAX_VALUE_BYTES,
+    MAX_VALUES, MAX_VALUES_BYTES, Mark, Outcome, PathRange, ValuesChange,
+};
+pub use export::{Export, check_piece, import};
+pub use feed::{Feed, FeedMessage};
+pub use fences::{Fences, Scope, Turn};
+pub use machine::{Command, Entry, Machine, Usage};
+pub use read::{Page, Query, Reader, RevisionUnavailable, Value};
+pub use recent::{Changed, Since};
+pub use requests::RETRY_WINDOW;
+pub use schedule::{Cleanup, Leadership, LeaseTimes, Poll};
+pub use tables::{MemoryTables, Row, StorageError, Table, Tables, TablesMut};
+
+/// Prefix of the cluster's own values. They have no history, and only reads of exactly this prefix show them. No backup has them.
+pub const OWN: &str = "_quorate/";
+/// The first path after those.
+const AFTER_OWN: &str = "_quorate0";

@@ -1,0 +1,200 @@
+//! Reads of values and of their changes.
+
+use alloc::{string::String, sync::Arc, vec::Vec};
+
+use super::{
+    AFTER_OWN, Changed, Mark, OWN, PathRange, Since, StorageError,
+    codec::{self, key, split_key},
+    head::Head,
+    history,
+    recent::MAX_CHANGES,
+    record::Record,
+    tables::{Cursor, Table, Tables},
+};
+use crate::types::Path;
+
+/// Most bytes of a page, unless its only value has more.
+const PAGE_BYTES: u64 = 1024 * 1024;
+
+/// A value.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Value {
+    /// Its metadata.
+    pub mark: Mark,
+    /// Its content.
+    pub value: Arc<[u8]>,
+}
+
+/// Selection of the values of a page.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Query {
+    /// A single path, in place of the range.
+    pub path: Option<Path>,
+    /// The range.
+    pub range: PathRange,
+    /// The last path of the previous page, or empty.
+    pub after: String,
+    /// Most values.
+    pub count: u32,
+    /// Whether contents are left out.
+    pub paths_only: bool,
+    /// The revision, or 0 for the current one. A store without history ignores it.
+    pub revision: u64,
+    /// Whether the page has the versions that `revision` replaced.
+    pub replaced: bool,
+}
+
+/// Values in the order of their paths.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Page {
+    /// The revision that the page shows.
+    pub revision: u64,
+    /// The values.
+    pub values: Vec<(Path, Value)>,
+    /// Whether more follow.
+    pub more: bool,
+}
+
+/// A revision is compacted, or in the future.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RevisionUnavailable {
+    /// The oldest revision that can be read.
+    pub oldest: u64,
+    /// The current revision.
+    pub newest: u64,
+}
+
+/// Receiver of versions, which returns whether it wants more.
+type Visit<'a> = &'a mut dyn FnMut(&[u8], Record) -> Result<bool, StorageError>;
+
+/// Reader of tables that do not change meanwhile. All its errors are those of the tables.
+pub struct Reader<'a> {
+    tables: &'a dyn Tables,
+    head: Head,
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl<'a> Reader<'a> {
+    /// Opens tables to which the machine was [flushed](super::Machine::flush).
+    pub fn new(tables: &'a dyn Tables) -> Result<Self, StorageError> {
+        Ok(Self { tables, head: Head::load(tables)? })
+    }
+
+    /// Returns the current revision.
+    #[must_use]
+    pub fn revision(&self) -> u64 {
+        self.head.revision
+    }
+
+    /// Reads a page.
+    pub fn page(&self, query: &Query) -> Result<Result<Page, RevisionUnavailable>, StorageError> {
+        let Head { oldest, revision: newest, has_history, .. } = self.head;
+        let revision = if query.revision == 0 || !has_history { newest } else { query.revision };
+        if revision < oldest + u64::from(query.replaced) || query.revision > newest {
+            return Ok(Err(RevisionUnavailable { oldest, newest }));
+        }
+        let (mut page, mut bytes) = (Page { revision, ..Page::default() }, 0);
+        let mut add = |path: &[u8], record: Record| {
+            bytes += if query.paths_only { path.len() as u64 } else { record.size(path) };
+            page.more = !page.values.is_empty() && (page.values.len() >= query.count as usize || bytes > PAGE_BYTES);
+            if !page.more {
+                let record = if query.paths_only { Record { mark: record.mark, ..Record::default() } } else { record };
+                page.values.push((codec::path(path)?, record.value(self.tables)?));
+            }
+            Ok(!page.more)
+        };
+        // No path has a zero byte, so this key follows all keys of `after`, also in the history.
+        let after = [query.after.as_bytes(), &[1]].concat();
+        let from = query.range.first().max(&after);
+        match query.path.as_ref().map(|path| path.as_str().as_bytes()) {
+            Some(path) => drop(self.version_at(path, revision)?.map(|record| add(path, record)).transpose()?),
+            None if query.replaced => self.scan_replaced(&query.range, from, revision, &mut add)?,
+            None => self.scan(&query.range, from, revision, &mut add)?,
+        }
+        Ok(Ok(page))
+    }
+
+    fn version_at(&self, path: &[u8], revision: u64) -> Result<Option<Record>, StorageError> {
+        if revision == self.head.revision {
+            return Record::current(self.tables, path);
+        }
+        history::version_at(self.tables, path, revision)
+    }
+
+    /// Visits the paths that exist now, merged with those that exist only in the history.
+    fn scan(&self, range: &PathRange, from: &[u8], revision: u64, visit: Visit<'_>) -> Result<(), StorageError> {
+        let mut cursor = Cursor::new(Table::Values, from);
+        let mut current = cursor.next(self.tables)?;
+        let mut former = if revision < self.head.revision { history::first_path(self.tables, from)? } else { None };
+        while let Some(path) = current.iter().map(|(path, _)| path).chain(&former).min().cloned()
+            && range.contains(&path)
+        {
+            if path.starts_with(OWN.as_bytes()) && !range.prefix.starts_with(OWN) {
+                return self.scan(range, AFTER_OWN.as_bytes(), revision, visit);
+            }
+            let mut record = None;
+            if let Some((_, row)) = current.take_if(|(found, _)| *found == path) {
+                (record, current) = (Some(Record::decode(&path, &row)?), cursor.next(self.tables)?);
+            }
+            if former.as_ref() == Some(&path) {
+                record = self.version_at(&path, revision)?;
+                former = history::first_path(self.tables, &[path.as_slice(), &[1]].concat())?;
+            }
+            if !record.map_or(Ok(true), |record| visit(&path, record))? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn scan_replaced(
+        &self,
+        range: &PathRange,
+        from: &[u8],
+        revision: u64,
+        visit: Visit<'_>,
+    ) -> Result<(), StorageError> {
+        let mut cursor = Cursor::new(Table::Changes, &key(revision, from));
+        while let Some((key, row)) = cursor.next(self.tables)? {
+            let (found, path) = split_key(&key)?;
+            let is_selected = found == revision && range.contains(path);
+            if !is_selected || !history::decode(path, &row)?.map_or(Ok(true), |record| visit(path, record))? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whole revisions after this one: at least one if there is any, and no further one after `bytes`.
+    pub fn since(&self, revision: u64, bytes: usize) -> Result<Since, StorageError> {
+        if revision < self.head.oldest {
+            return Ok(Since::Forgotten);
+        }
+        let mut cursor = Cursor::new(Table::Changes, &key(revision.saturating_add(1), &[]));
+        let (mut changes, mut size, mut whole) = (Vec::<Arc<Changed>>::new(), 0, 0);
+        while let Some((key, _)) = cursor.next(self.tables)? {
+            let (revision, path) = split_key(&key)?;
+            if changes.last().is_some_and(|last| last.revision != revision) {
+                whole = changes.len();
+                if size > bytes {
+                    break;
+                }
+            }
+            if changes.len() - whole == MAX_CHANGES {
+                changes.truncate(whole);
+                return Ok(if whole == 0 { Since::BulkDeletion(revision) } else { Since::Changes(changes) });
+            }
+            let value = self.version_at(path, revision)?.map(|record| record.value(self.tables)).transpose()?;
+            let changed = Changed { revision, path: codec::path(path)?, value };
+            size += changed.size();
+            changes.push(Arc::new(changed));
+        }
+        Ok(Since::Changes(changes))
+    }
+}
+
+impl core::fmt::Debug for Reader<'_> {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("Reader").field("head", &self.head).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,94 @@
+//! Restores: a backup is staged beside the values, and then replaces them in one step (D3, D4).
+
+use super::{
+    Machine, OWN,
+    accounts::Accounts,
+    codec::{encode, key, numbers},
+    export::{self, HEAD_TAG, LEASE_TAG, VALUE_TAG},
+    head::{self, STAGE},
+    leases,
+    record::Record,
+    tables::{Cursor, Result, Table, TablesMut, damaged},
+};
+use crate::{database::skip_numbers, types::WallTime};
+
+/// More revisions than a cluster gives in a second.
+const REVISIONS_PER_SECOND: u64 = 1_000_000;
+/// Each staged table, and the table that it replaces.
+const STAGED: [(Table, Table); 3] =
+    [(Table::StagedValues, Table::Values), (Table::StagedChunks, Table::Chunks), (Table::StagedLeases, Table::Leases)];
+
+impl Machine {
+    pub(super) fn stage(&mut self, tables: &mut dyn TablesMut, id: u64, number: u64, piece: &[u8]) -> Result<()> {
+        let [mut count, mut bytes] = match head::read(tables, STAGE)? {
+            _ if number == 0 => STAGED.into_iter().try_for_each(|(staged, _)| tables.clear(staged)).map(|()| [0; 2])?,
+            Some([known, next, count, bytes]) if (known, next) == (id, number) => [count, bytes],
+            _ => return Err(damaged("a piece of a restore is missing")),
+        };
+        for row in export::rows(piece) {
+            match row? {
+                (VALUE_TAG, path, row) if tables.get(Table::StagedValues, path)?.is_none() => {
+                    (count, bytes) = (count + 1, bytes + self.stage_value(tables, path, Record::decode(path, row)?)?);
+                }
+                (LEASE_TAG, id, lease) if self.head.has_history => tables.insert(Table::StagedLeases, id, lease)?,
+                (HEAD_TAG, _, mut row) if self.head.has_history => [_, self.head.staged_revision] = numbers(&mut row)?,
+                _ => {}
+            }
+        }
+        self.staged_bytes = bytes;
+        tables.insert(Table::Meta, STAGE, &encode([id, number + 1, count, bytes]))
+    }
+
+    /// Stages a value, and returns its size.
+    fn stage_value(&mut self, tables: &mut dyn TablesMut, path: &[u8], mut record: Record) -> Result<u64> {
+        if self.head.has_history {
+            let content = core::mem::take(&mut record.tail);
+            record.split(tables, Table::StagedChunks, &mut self.head, &content)?;
+        }
+        if record.mark.lease != 0 {
+            tables.insert(Table::StagedLeases, &key(record.mark.lease, path), &[])?;
+        }
+        tables.insert(Table::StagedValues, path, &record.encode(path))?;
+        Ok(record.size(path))
+    }
+
+    pub(super) fn activate(&mut self, tables: &mut dyn TablesMut, id: u64, own: bool, time: WallTime) -> Result<()> {
+        if head::read(tables, STAGE)? != Some([id]) {
+            return Err(damaged("the values of a restore are missing"));
+        }
+        let mut cursor = Cursor::new(Table::Values, OWN.as_bytes());
+        while let Some((path, row)) = cursor.next(tables)?.filter(|(path, _)| path.starts_with(OWN.as_bytes())) {
+            tables.insert(Table::StagedValues, &path, &row)?;
+        }
+        STAGED.into_iter().try_for_each(|(staged, table)| tables.rename(staged, table))?;
+        [Table::Changes, Table::Versions].into_iter().try_for_each(|table| tables.clear(table))?;
+        tables.remove(Table::Meta, STAGE)?;
+
+        let (head, mut cursor) = (&mut self.head, Cursor::new(Table::Values, &[]));
+        (head.count, head.bytes, head.leases, head.history_bytes) = (0, 0, 0, 0);
+        while let Some((path, row)) = cursor.next(tables)? {
+            let record = Record::decode(&path, &row)?;
+            (head.count, head.bytes) = (head.count + 1, head.bytes + record.size(&path));
+            head.revision = head.revision.max(record.mark.modified);
+        }
+        leases::each(tables, |_, _| head.leases += 1)?;
+        let revision = head.revision.max(core::mem::take(&mut head.staged_revision)) + 1;
+        (self.accounts, self.schedule, self.staged_bytes) = (Accounts::count(tables)?, None, 0);
+        self.continue_at(revision);
+        if self.head.has_history && !own {
+            self.skip_revisions(time);
+        }
+        Ok(())
+    }
+
+    /// Skips all revisions that another copy of these values may have given (D4).
+    pub fn skip_revisions(&mut self, time: WallTime) {
+        self.continue_at(skip_numbers(self.head.revision, time, REVISIONS_PER_SECOND));
+    }
+
+    /// Sets the revision, so that all watches begin again with a snapshot.
+    fn continue_at(&mut self, revision: u64) {
+        (self.head.revision, self.head.oldest) = (revision, revision);
+        self.recent.reset(revision);
+    }
+}

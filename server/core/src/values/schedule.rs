@@ -1,0 +1,162 @@
+//! The leader's timers: for leases, the history and stored responses. They use its monotonic clock, and start again in each term.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    vec::Vec,
+};
+
+use super::{
+    head::Head,
+    history, leases,
+    requests::{RETRY_WINDOW, Requests},
+    tables::{Result, Tables},
+};
+use crate::types::{Duration, Instant};
+
+const HISTORY_TIME: Duration = Duration::from_secs(3600);
+/// Bytes that the history may always have.
+const HISTORY_BYTES: u64 = 32 * 1024 * 1024;
+/// Time for which a response is stored. The margin is for a retry on its way.
+const REQUEST_TIME: Duration = RETRY_WINDOW.saturating_add(Duration::from_secs(30));
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
+/// Most leases that one log entry ends.
+const EXPIRIES: usize = 1000;
+
+/// A log entry that removes what has outlived its time. One entry may do only a part of the work.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Cleanup {
+    /// The revision up to which the history is compacted.
+    pub revision: u64,
+    /// Most bytes of the remaining history.
+    pub history_bytes: u64,
+    /// Number of the first request that stays.
+    pub request: u64,
+    /// Ids of expired leases.
+    pub leases: Vec<u64>,
+}
+
+/// The term and the clock of the leader.
+#[derive(Clone, Copy, Debug)]
+pub struct Leadership {
+    /// The term of the log.
+    pub term: u64,
+    /// The current time.
+    pub now: Instant,
+}
+
+/// The leader's next task.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Poll {
+    /// Propose this entry, and poll again.
+    Due(Cleanup),
+    /// Poll again after the next change, or at this time.
+    Wait(Option<Instant>),
+}
+
+/// The times of a lease.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LeaseTimes {
+    /// The time to live.
+    pub ttl: Duration,
+    /// The time until it expires.
+    pub remaining: Duration,
+}
+
+/// Samples of a rising number, which tell its value of some time ago.
+#[derive(Clone, Debug, Default)]
+struct Delay {
+    /// The time at which each sample is old enough.
+    samples: VecDeque<(Instant, u64)>,
+    value: u64,
+}
+
+impl Delay {
+    fn advance(&mut self, now: Instant, delay: Duration, current: u64) -> u64 {
+        match self.samples.back_mut() {
+            Some((due, value)) if *due >= now + delay || *value == current => *value = current,
+            None if self.value == current => {}
+            _ => self.samples.push_back((now + delay + SAMPLE_INTERVAL, current)),
+        }
+        while let Some((_, value)) = self.samples.front().filter(|(due, _)| *due <= now) {
+            self.value = *value;
+            self.samples.pop_front();
+        }
+        self.value
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Schedule {
+    pub term: u64,
+    /// Leases whose time starts at the next look at the clock.
+    new: BTreeMap<u64, Duration>,
+    deadlines: BTreeMap<u64, Instant>,
+    queue: BTreeSet<(Instant, u64)>,
+    revision: Delay,
+    request: Delay,
+}
+
+impl Schedule {
+    pub fn load(tables: &dyn Tables, term: u64) -> Result<Self> {
+        let mut schedule = Self { term, ..Self::default() };
+        leases::each(tables, |id, lease| schedule.add(id, lease.ttl))?;
+        Ok(schedule)
+    }
+
+    pub fn add(&mut self, id: u64, ttl: Duration) {
+        self.new.insert(id, ttl);
+    }
+
+    pub fn remove(&mut self, id: u64) {
+        self.new.remove(&id);
+        if let Some(deadline) = self.deadlines.remove(&id) {
+            self.queue.remove(&(deadline, id));
+        }
+    }
+
+    fn start_new(&mut self, now: Instant) {
+        for (id, ttl) in core::mem::take(&mut self.new) {
+            self.deadlines.insert(id, now + ttl);
+            self.queue.insert((now + ttl, id));
+        }
+    }
+
+    /// Returns the times of a lease. After its deadline there are none, since its expiry may be in the log already.
+    pub fn lease(&mut self, now: Instant, id: u64, ttl: Duration, renew: bool) -> Option<LeaseTimes> {
+        self.start_new(now);
+        let deadline = self.deadlines.get(&id).copied().filter(|deadline| *deadline > now)?;
+        if renew {
+            self.remove(id);
+            self.add(id, ttl);
+            self.start_new(now);
+        }
+        Some(LeaseTimes { ttl, remaining: if renew { ttl } else { deadline.since(now) } })
+    }
+
+    pub fn poll(
+        &mut self,
+        tables: &dyn Tables,
+        head: &Head,
+        requests: &Requests,
+        now: Instant,
+        is_disk_full: bool,
+    ) -> Result<Poll> {
+        self.start_new(now);
+        let limit = if is_disk_full { 0 } else { HISTORY_BYTES.max(head.bytes / 2) };
+        let is_large = head.history_bytes > limit;
+        let expired = self.queue.iter().take_while(|(deadline, _)| *deadline <= now);
+        let cleanup = Cleanup {
+            revision: self.revision.advance(now, HISTORY_TIME, head.revision),
+            history_bytes: if is_large { limit - limit / 8 } else { limit },
+            request: self.request.advance(now, REQUEST_TIME, requests.next),
+            leases: expired.take(EXPIRIES).map(|(_, id)| *id).collect(),
+        };
+        let compacts = history::first_revision(tables)?
+            .is_some_and(|first| is_large || first <= cleanup.revision.max(head.oldest));
+        if compacts || cleanup.request > requests.first || !cleanup.leases.is_empty() {
+            return Ok(Poll::Due(cleanup));
+        }
+        let timers = [self.queue.first(), self.revision.samples.front(), self.request.samples.front()];
+        Ok(Poll::Wait(timers.into_iter().flatten().map(|(due, _)| *due).min()))
+    }
+}

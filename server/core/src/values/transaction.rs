@@ -1,0 +1,150 @@
+//! The writes of one revision, after its conditions were checked.
+
+use alloc::{collections::BTreeSet, vec::Vec};
+
+use super::{
+    Changed, LeaseGrant, Machine, Mark, OWN, Outcome, PathRange, Value, ValuesChange,
+    codec::{self, key},
+    history,
+    leases::{self, Lease},
+    recent::MAX_CHANGES,
+    record::Record,
+    tables::{Cursor, Result, Table, TablesMut},
+};
+use crate::types::WallTime;
+
+pub struct Transaction<'a> {
+    machine: &'a mut Machine,
+    tables: &'a mut dyn TablesMut,
+    /// The first changes, for watches.
+    changes: Vec<Changed>,
+    count: u32,
+    /// Leases that have lost a value.
+    reduced_leases: BTreeSet<u64>,
+}
+
+impl<'a> Transaction<'a> {
+    pub fn new(machine: &'a mut Machine, tables: &'a mut dyn TablesMut) -> Self {
+        Self { machine, tables, changes: Vec::new(), count: 0, reduced_leases: BTreeSet::new() }
+    }
+
+    pub fn run(mut self, change: &ValuesChange, time: WallTime) -> Result<Outcome> {
+        let granted = change.grant.map(|grant| self.grant(grant, change)).transpose()?;
+        let revision = self.machine.head.revision + 1;
+        for edit in &change.edits {
+            let path = edit.path.as_str().as_bytes();
+            let mark = Mark { created: revision, modified: revision, time, lease: granted.unwrap_or(edit.lease) };
+            match edit.value.clone() {
+                Some(value) => self.put(path, Value { mark, value }, change.account())?,
+                None => self.delete(path)?,
+            }
+        }
+        change.delete_range.iter().try_for_each(|range| self.delete_range(range))?;
+        change.revoke.iter().try_for_each(|id| self.revoke(*id))?;
+        while let Some(id) = self.reduced_leases.pop_first() {
+            if Lease::get(self.tables, id)?.is_some_and(|lease| lease.is_implicit)
+                && leases::first_path(self.tables, id)?.is_none()
+            {
+                self.revoke(id)?;
+            }
+        }
+        let Machine { head, recent, .. } = self.machine;
+        head.revision += u64::from(self.count > 0);
+        if self.count as usize > MAX_CHANGES {
+            recent.reset(revision);
+        } else {
+            self.changes.into_iter().for_each(|changed| recent.push(changed));
+        }
+        Ok(Outcome::Done { revision: head.revision, changed: self.count, lease: granted.unwrap_or(0) })
+    }
+
+    fn has_history(&self, path: &[u8]) -> bool {
+        self.machine.head.has_history && !path.starts_with(OWN.as_bytes())
+    }
+
+    fn put(&mut self, path: &[u8], mut value: Value, account: &[u8]) -> Result<()> {
+        let before = Record::current(self.tables, path)?;
+        self.supersede(path, before.as_ref())?;
+        value.mark.created = before.as_ref().map_or(value.mark.created, |before| before.mark.created);
+        let mut record = Record { mark: value.mark, writer: account.to_vec(), ..Record::default() };
+        if self.has_history(path) {
+            record.version = before.map_or(1, |before| before.version.max(1) + 1);
+            record.split(self.tables, Table::Chunks, &mut self.machine.head, &value.value)?;
+        } else {
+            record.tail = value.value.to_vec();
+        }
+        self.tables.insert(Table::Values, path, &record.encode(path))?;
+        if value.mark.lease != 0 {
+            self.tables.insert(Table::Leases, &key(value.mark.lease, path), &[])?;
+        }
+        self.machine.head.count += 1;
+        self.machine.head.bytes += record.size(path);
+        self.machine.accounts.add(account, record.size(path));
+        self.announce(path, Some(value))
+    }
+
+    fn delete(&mut self, path: &[u8]) -> Result<()> {
+        let Some(before) = Record::current(self.tables, path)? else { return Ok(()) };
+        self.supersede(path, Some(&before))?;
+        self.tables.remove(Table::Values, path)?;
+        self.announce(path, None)
+    }
+
+    /// Moves the current version into the history, and out of the counts and its lease.
+    fn supersede(&mut self, path: &[u8], before: Option<&Record>) -> Result<()> {
+        if self.has_history(path) {
+            history::push(self.tables, &mut self.machine.head, path, before)?;
+        }
+        let Some(before) = before else { return Ok(()) };
+        self.machine.head.count -= 1;
+        self.machine.head.bytes -= before.size(path);
+        self.machine.accounts.remove(&before.writer, before.size(path));
+        if before.mark.lease != 0 {
+            self.reduced_leases.insert(before.mark.lease);
+            self.tables.remove(Table::Leases, &key(before.mark.lease, path))?;
+        }
+        Ok(())
+    }
+
+    fn announce(&mut self, path: &[u8], value: Option<Value>) -> Result<()> {
+        self.count += 1;
+        if self.changes.len() < MAX_CHANGES && !path.starts_with(OWN.as_bytes()) {
+            self.changes.push(Changed { revision: self.machine.head.revision + 1, path: codec::path(path)?, value });
+        }
+        Ok(())
+    }
+
+    fn delete_range(&mut self, range: &PathRange) -> Result<()> {
+        let mut cursor = Cursor::new(Table::Values, range.first());
+        while let Some((path, _)) = cursor.next(self.tables)?.filter(|(path, _)| range.contains(path)) {
+            if !path.starts_with(OWN.as_bytes()) {
+                self.delete(&path)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn grant(&mut self, LeaseGrant { seed, ttl }: LeaseGrant, change: &ValuesChange) -> Result<u64> {
+        let id = leases::free_id(self.tables, seed)?;
+        let lease = Lease { ttl, is_implicit: !change.edits.is_empty(), owner: change.account().to_vec() };
+        self.tables.insert(Table::Leases, &key(id, &[]), &lease.encode())?;
+        self.machine.head.leases += 1;
+        self.machine.accounts.add(lease.charged_account(), 0);
+        self.machine.schedule.iter_mut().for_each(|schedule| schedule.add(id, ttl));
+        Ok(id)
+    }
+
+    fn revoke(&mut self, id: u64) -> Result<()> {
+        self.machine.schedule.iter_mut().for_each(|schedule| schedule.remove(id));
+        let Some(lease) = Lease::get(self.tables, id)? else { return Ok(()) };
+        let mut cursor = Cursor::new(Table::Leases, &key(id, &[0]));
+        while let Some((key, _)) = cursor.next(self.tables)?
+            && let Some(path) = key.strip_prefix(&id.to_be_bytes())
+        {
+            self.delete(path)?;
+        }
+        self.machine.head.leases -= 1;
+        self.machine.accounts.remove(lease.charged_account(), 0);
+        self.tables.remove(Table::Leases, &key(id, &[]))
+    }
+}

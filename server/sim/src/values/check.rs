@@ -1,0 +1,192 @@
+//! The checker of values. It gets the responses to all clients, and a list of the values after each entry of the log.
+
+use std::collections::BTreeMap;
+
+use quorate_core::{
+    request::Certainty,
+    types::{Duration, Instant, Path},
+    values::{Condition, Outcome, Page, RETRY_WINDOW, Usage, Value, ValuesChange},
+};
+
+use super::cluster::Attempt;
+
+pub type State = BTreeMap<Path, Value>;
+pub type Verdict = Result<(), Violation>;
+
+/// A broken invariant.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Violation {
+    /// Its id.
+    pub invariant: &'static str,
+    /// The evidence.
+    pub what: String,
+}
+
+/// Counts of the situations that a run met.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Coverage {
+    /// Confirmed changes.
+    pub changes: u64,
+    /// Responses to retries of a call that had one already.
+    pub repeated: u64,
+    /// Calls that ended with an unknown outcome.
+    pub unknown: u64,
+    /// Leases that expired.
+    pub expiries: u64,
+    /// Restores.
+    pub restores: u64,
+    /// Lists and caches that were compared.
+    pub comparisons: u64,
+}
+
+struct Call {
+    attempt: Attempt,
+    begun: Instant,
+    response: Option<Outcome>,
+    /// The revision at which readers saw its content.
+    revision: Option<u64>,
+    /// Whether the client was told that nothing was changed.
+    is_denied: bool,
+}
+
+#[derive(Default)]
+pub struct Checker {
+    states: BTreeMap<u64, State>,
+    calls: Vec<Call>,
+    /// The highest token whose holder has read the values.
+    reader_token: u64,
+    pub coverage: Coverage,
+}
+
+pub fn ensure(holds: bool, invariant: &'static str, what: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err(Violation { invariant, what: what() }) }
+}
+
+impl Checker {
+    pub fn current(&self) -> State {
+        self.states.values().next_back().cloned().unwrap_or_default()
+    }
+
+    fn revision(&self) -> u64 {
+        self.states.keys().next_back().copied().unwrap_or(0)
+    }
+
+    pub fn called(&mut self, attempt: Attempt, begun: Instant) {
+        self.calls.push(Call { attempt, begun, response: None, revision: None, is_denied: false });
+    }
+
+    /// Returns whether an attempt is later than the network of this model allows.
+    pub fn is_overdue(&self, call: usize, now: Instant) -> bool {
+        now.since(self.calls[call].begun) > RETRY_WINDOW + Duration::from_secs(25)
+    }
+
+    pub fn holder_has_read(&mut self, token: u64) {
+        self.reader_token = self.reader_token.max(token);
+    }
+
+    /// Takes a linearizable list of all values.
+    pub fn latest(&mut self, Page { revision, values, .. }: Page) -> Verdict {
+        ensure(revision >= self.revision(), "D4", || format!("revision {revision} follows {}", self.revision()))?;
+        if revision == self.revision() {
+            return self.shows("D4", "", revision, &values);
+        }
+        let new = values.iter().find(|(_, value)| value.mark.modified == revision);
+        let number = new
+            .and_then(|(_, value)| value.value.first_chunk())
+            .map_or(usize::MAX, |bytes| usize::from_le_bytes(*bytes));
+        if let Some(call) = self.calls.get_mut(number) {
+            ensure(call.revision.replace(revision).is_none(), "C2", || format!("call {number} was applied twice"))?;
+            ensure(!call.is_denied, "C1", || format!("call {number} was applied after its failure"))?;
+            let is_holder = call.attempt.token.is_none_or(|token| token >= self.reader_token);
+            ensure(is_holder, "S1", || format!("call {number} wrote after the next holder had read"))?;
+        }
+        self.states.insert(revision, values.into_iter().collect());
+        Ok(())
+    }
+
+    pub fn gave_up(&mut self, number: usize, effect: Certainty) -> Verdict {
+        if effect == Certainty::Unknown {
+            self.coverage.unknown += 1;
+            return Ok(());
+        }
+        self.calls[number].is_denied = true;
+        ensure(self.calls[number].revision.is_none(), "C1", || {
+            format!("call {number} was applied, and reported as not done")
+        })
+    }
+
+    pub fn responded(&mut self, number: usize, outcome: &Outcome) -> Verdict {
+        if *outcome == Outcome::Forgotten {
+            return self.gave_up(number, Certainty::Unknown);
+        }
+        ensure(*outcome != Outcome::OtherRequest, "C2", || format!("call {number} met the id of another account"))?;
+        if let Some(first) = self.calls[number].response.replace(outcome.clone()) {
+            self.coverage.repeated += 1;
+            return ensure(first == *outcome, "C2", || format!("call {number} got {first:?}, and then {outcome:?}"));
+        }
+        let Outcome::Done { revision, changed, lease } = *outcome else {
+            return self.gave_up(number, Certainty::NoEffect);
+        };
+        self.coverage.changes += 1;
+        let state = |revision| self.states.get(&revision).cloned().unwrap_or_default();
+        let (before, after) = (state(revision - u64::from(changed > 0)), state(revision));
+        let expected = model(&before, &self.calls[number].attempt.change, revision, lease);
+        ensure(expected == Some(summary(&after)), "D1", || {
+            format!("revision {revision} is not the result of call {number}")
+        })
+    }
+
+    /// Checks that a reader has the values of a prefix at a revision.
+    pub fn shows(&mut self, invariant: &'static str, prefix: &str, revision: u64, values: &[(Path, Value)]) -> Verdict {
+        self.coverage.comparisons += 1;
+        let expected =
+            self.states.get(&revision).into_iter().flatten().filter(|(path, _)| path.as_str().starts_with(prefix));
+        let is_equal = expected.eq(values.iter().map(|(path, value)| (path, value)));
+        ensure(is_equal, invariant, || format!("a reader of {prefix:?} has other values than revision {revision}"))
+    }
+
+    pub fn restored(&mut self, page: Page, backup: &State) -> Verdict {
+        self.coverage.restores += 1;
+        self.latest(page)?;
+        ensure(self.current() == *backup, "D3", || "the values differ from the backup".into())
+    }
+
+    /// Checks the metrics of a copy after all timers have run out.
+    pub fn at_rest(&self, usage: Usage) -> Verdict {
+        let state = self.current();
+        ensure(state.values().all(|value| value.mark.lease == 0), "D6", || "a value outlives its lease".into())?;
+        let bytes = state.iter().map(|(path, value)| (path.as_str().len() + value.value.len()) as u64).sum();
+        let expected = Usage {
+            count: state.len() as u64,
+            bytes,
+            revision: self.revision(),
+            applied: usage.applied,
+            ..Usage::default()
+        };
+        ensure(usage == expected, "D5", || format!("{usage:?} remains instead of {expected:?}"))
+    }
+}
+
+/// The content, revision and lease of each path.
+type Summary<'a> = BTreeMap<&'a Path, (&'a [u8], u64, u64)>;
+
+fn summary(state: &State) -> Summary<'_> {
+    state.iter().map(|(path, value)| (path, (&*value.value, value.mark.modified, value.mark.lease))).collect()
+}
+
+/// Returns the values after a change; none if a condition forbids it.
+fn model<'a>(before: &'a State, change: &'a ValuesChange, revision: u64, granted: u64) -> Option<Summary<'a>> {
+    let mut values = summary(before);
+    let holds = change.conditions.iter().all(|condition| {
+        matches!(condition, Condition::Modified { path, revision } if values.get(path).map_or(0, |value| value.1) == *revision)
+    });
+    values.retain(|path, value| {
+        change.revoke != Some(value.2)
+            && change.delete_range.as_ref().is_none_or(|range| !path.as_str().starts_with(&range.prefix))
+    });
+    for edit in &change.edits {
+        values.remove(&edit.path);
+        values.extend(edit.value.as_deref().map(|value| (&edit.path, (value, revision, granted.max(edit.lease)))));
+    }
+    holds.then_some(values)
+}

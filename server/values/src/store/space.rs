@@ -1,0 +1,65 @@
+//! The disk space of the values (D5).
+
+use std::{
+    io,
+    sync::{PoisonError, atomic::Ordering},
+    time::{Duration, Instant},
+};
+
+use quorate_core::values::Usage;
+
+use super::{FILE, Store};
+use crate::tables::error;
+
+/// Bytes that a value, a lease or a response takes beside its path and its content.
+const ROW_BYTES: u64 = 96;
+/// From so many bytes of values on, the node keeps a reserve for deleting them.
+const RESERVE_FROM: u64 = 1024 * 1024;
+/// Time for which a compaction waits for readers. A backup or a copy for a peer postpones it.
+const READERS: Duration = Duration::from_millis(100);
+
+#[allow(clippy::missing_errors_doc)]
+impl Store {
+    /// Returns the free bytes that values may still take. Blocks.
+    #[must_use]
+    pub fn spare_bytes(&self) -> u64 {
+        self.0.place.spare_bytes()
+    }
+
+    /// Gives up the reserve if the disk is full. Blocks.
+    pub fn use_reserve(&self) {
+        self.0.place.files.iter().for_each(quorate_volume::Files::use_reserve);
+    }
+
+    /// Returns unused space to the file system, if there is much. Returns false if that must be tried again later. Blocks, and reads
+    /// and changes wait meanwhile.
+    pub fn reclaim_space(&self) -> io::Result<bool> {
+        let Some(files) = &self.0.place.files else { return Ok(true) };
+        let Usage { count, bytes, history_bytes, staged_bytes, leases, requests, .. } = self.usage();
+        if bytes >= RESERVE_FROM {
+            files.keep_reserve();
+        }
+        let data = bytes + history_bytes + staged_bytes + (count + leases + requests) * ROW_BYTES;
+        let mut rule = self.0.compaction.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_needed = rule.is_needed(files.disk_bytes(FILE), data, files.spare_bytes() == 0);
+        if !is_needed || !rule.is_allowed() {
+            return Ok(!is_needed);
+        }
+        let begun = Instant::now();
+        self.0.is_compacting.store(true, Ordering::SeqCst);
+        let compacted = self.with_file(|file| {
+            file.commit()?;
+            file.exclusive(READERS).map(redb::Database::compact).transpose().map_err(error)
+        });
+        self.0.is_compacting.store(false, Ordering::SeqCst);
+        // A failure counts as an attempt, so that a full disk is not tried again and again.
+        rule.record(begun, (!matches!(compacted, Ok(None))).then(|| (files.disk_bytes(FILE), data)));
+        Ok(compacted?.is_some())
+    }
+
+    /// Returns whether a compaction keeps other calls waiting.
+    #[must_use]
+    pub fn is_compacting(&self) -> bool {
+        self.0.is_compacting.load(Ordering::SeqCst)
+    }
+}

@@ -1,0 +1,204 @@
+//! The tables of the core, in redb.
+
+use std::io;
+
+use quorate_core::values::{Row, StorageError, Table, Tables, TablesMut};
+use redb::{Key, ReadTransaction, ReadableTable, TableDefinition, TableError, WriteTransaction};
+
+pub type Result<T> = std::result::Result<T, StorageError>;
+
+/// Bytes after which no further row is read ahead.
+const READ_AHEAD: usize = 256 * 1024;
+
+/// A transaction that reads.
+pub struct Reading(pub ReadTransaction);
+/// A transaction that writes.
+pub struct Writing(pub WriteTransaction);
+
+/// Converts an error of redb or of the disk.
+pub fn error(why: impl Into<redb::Error>) -> StorageError {
+    use io::ErrorKind::{InvalidData, QuotaExceeded, StorageFull, UnexpectedEof};
+    match why.into() {
+        redb::Error::Io(why) if matches!(why.kind(), StorageFull | QuotaExceeded) => {
+            StorageError::Full(why.to_string())
+        }
+        redb::Error::Io(why) if matches!(why.kind(), InvalidData | UnexpectedEof) => {
+            StorageError::Damaged(why.to_string())
+        }
+        redb::Error::Io(why) => StorageError::Io(why.to_string()),
+        why @ (redb::Error::Corrupted(_) | redb::Error::UpgradeRequired(_)) => StorageError::Damaged(why.to_string()),
+        why => StorageError::Io(why.to_string()),
+    }
+}
+
+/// A type of keys. The tables of format 1 have texts and numbers.
+trait KeyType: Key + Sized + 'static {
+    fn decode(bytes: &[u8]) -> Option<Self::SelfType<'_>>;
+
+    fn encode(key: Self::SelfType<'_>) -> Vec<u8>;
+
+    fn key(bytes: &[u8]) -> Result<Self::SelfType<'_>> {
+        Self::decode(bytes).ok_or_else(|| StorageError::Damaged("a key is invalid".into()))
+    }
+
+    fn definition(table: Table) -> TableDefinition<'static, Self, &'static [u8]> {
+        TableDefinition::new(match table {
+            Table::Meta => "meta",
+            Table::Values => "values",
+            Table::Chunks => "chunks",
+            Table::Leases => "leases",
+            Table::Changes => "changes",
+            Table::Versions => "versions",
+            Table::Requests => "requests",
+            Table::StagedValues => "staged",
+            Table::StagedChunks => "staged-chunks",
+            Table::StagedLeases => "staged-leases",
+        })
+    }
+}
+
+impl KeyType for &'static str {
+    fn decode(bytes: &[u8]) -> Option<&str> {
+        str::from_utf8(bytes).ok()
+    }
+
+    fn encode(key: &str) -> Vec<u8> {
+        key.into()
+    }
+}
+
+impl KeyType for &'static [u8] {
+    fn decode(bytes: &[u8]) -> Option<&[u8]> {
+        Some(bytes)
+    }
+
+    fn encode(key: &[u8]) -> Vec<u8> {
+        key.into()
+    }
+}
+
+impl KeyType for u64 {
+    /// Returns the first number that does not sort before these bytes.
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let Some((number, rest)) = bytes.split_first_chunk() else { return bytes.is_empty().then_some(0) };
+        Self::from_be_bytes(*number).checked_add((!rest.is_empty()).into())
+    }
+
+    fn encode(key: Self) -> Vec<u8> {
+        key.to_be_bytes().into()
+    }
+}
+
+/// Evaluates an expression with `K` as the type of the keys of a table.
+macro_rules! typed {
+    ($table:expr, $body:expr) => {
+        match $table {
+            Table::Meta | Table::Values | Table::StagedValues => {
+                type K = &'static str;
+                $body
+            }
+            Table::Requests => {
+                type K = u64;
+                $body
+            }
+            _ => {
+                type K = &'static [u8];
+                $body
+            }
+        }
+    };
+}
+
+type Opened<T> = std::result::Result<T, TableError>;
+
+fn existing<T>(table: Opened<T>) -> Result<Option<T>> {
+    match table {
+        Err(TableError::TableDoesNotExist(_)) => Ok(None),
+        table => table.map(Some).map_err(error),
+    }
+}
+
+fn get<K: KeyType>(table: Opened<impl ReadableTable<K, &'static [u8]>>, key: &[u8]) -> Result<Option<Vec<u8>>> {
+    let Some(table) = existing(table)? else { return Ok(None) };
+    Ok(table.get(K::key(key)?).map_err(error)?.map(|row| row.value().to_vec()))
+}
+
+fn rows<K: KeyType>(
+    table: Opened<impl ReadableTable<K, &'static [u8]>>,
+    from: &[u8],
+    limit: usize,
+) -> Result<Vec<Row>> {
+    let Some(table) = existing(table)? else { return Ok(Vec::new()) };
+    let (mut rows, mut bytes) = (Vec::new(), 0);
+    for row in table.range(K::key(from)?..).map_err(error)?.take(limit) {
+        let (key, content) = row.map_err(error)?;
+        bytes += content.value().len();
+        rows.push((K::encode(key.value()), content.value().to_vec()));
+        if bytes > READ_AHEAD {
+            break;
+        }
+    }
+    Ok(rows)
+}
+
+macro_rules! readable {
+    ($($transaction:ty),*) => { $(
+        impl Tables for $transaction {
+            fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>> {
+                typed!(table, get(self.0.open_table(K::definition(table)), key))
+            }
+
+            fn rows(&self, table: Table, from: &[u8], limit: usize) -> Result<Vec<Row>> {
+                typed!(table, rows(self.0.open_table(K::definition(table)), from, limit))
+            }
+        }
+    )* };
+}
+
+readable!(Reading, Writing);
+
+impl Writing {
+    /// Begins a transaction that does not wait for the disk.
+    pub fn begin(database: &redb::Database) -> Result<Self> {
+        let mut write = database.begin_write().map_err(error)?;
+        write.set_durability(redb::Durability::None).map_err(error)?;
+        Ok(Self(write))
+    }
+
+    /// Commits, and waits until this transaction and all before it are on the disk.
+    pub fn sync(mut self) -> Result<()> {
+        self.0.set_durability(redb::Durability::Immediate).map_err(error)?;
+        // This commits in two phases, so a damaged page cannot pass for a torn write.
+        self.0.set_quick_repair(true);
+        self.0.commit().map_err(error)
+    }
+
+    /// Makes a table, unless it exists.
+    pub fn create(&self, table: Table) -> Result<()> {
+        typed!(table, self.open::<K>(table).map(drop))
+    }
+
+    fn open<K: KeyType>(&self, table: Table) -> Result<redb::Table<'_, K, &'static [u8]>> {
+        self.0.open_table(K::definition(table)).map_err(error)
+    }
+}
+
+impl TablesMut for Writing {
+    fn insert(&mut self, table: Table, key: &[u8], content: &[u8]) -> Result<()> {
+        typed!(table, self.open::<K>(table)?.insert(K::key(key)?, content).map(drop).map_err(error))
+    }
+
+    fn remove(&mut self, table: Table, key: &[u8]) -> Result<()> {
+        typed!(table, self.open::<K>(table)?.remove(K::key(key)?).map(drop).map_err(error))
+    }
+
+    fn clear(&mut self, table: Table) -> Result<()> {
+        typed!(table, self.0.delete_table(K::definition(table)).map(drop).map_err(error))
+    }
+
+    fn rename(&mut self, from: Table, to: Table) -> Result<()> {
+        self.create(from)?;
+        self.clear(to)?;
+        typed!(from, self.0.rename_table(K::definition(from), K::definition(to)).map_err(error))
+    }
+}

@@ -1,0 +1,115 @@
+//! Storage that notices when a page changes while the file is open (D2).
+//!
+//! redb verifies its checksums only when it opens a file. This storage keeps a checksum of each page that it has read or written since.
+
+use std::{
+    io,
+    ops::Bound,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use redb::{BackendError, StorageBackend};
+
+use crate::PAGE;
+
+/// The checksum of a page that has not been seen.
+const UNKNOWN: u32 = 0;
+
+/// Storage with a checksum of each page in memory.
+#[derive(Debug, Clone)]
+pub struct Checked {
+    storage: Arc<dyn StorageBackend>,
+    checksums: Arc<Mutex<Vec<u32>>>,
+}
+
+impl Checked {
+    /// Wraps storage. The first read of each page is trusted, so the database must verify it.
+    #[must_use]
+    pub fn new(storage: Arc<dyn StorageBackend>) -> Self {
+        Self { storage, checksums: Arc::default() }
+    }
+
+    /// Wraps another handle of the same file.
+    #[must_use]
+    pub fn reopened(self, storage: Arc<dyn StorageBackend>) -> Self {
+        Self { storage, ..self }
+    }
+
+    /// Locks the checksums, of which there are at least so many.
+    fn checksums(&self, pages: usize) -> MutexGuard<'_, Vec<u32>> {
+        let mut checksums = self.checksums.lock().unwrap_or_else(PoisonError::into_inner);
+        let pages = pages.max(checksums.len());
+        checksums.resize(pages, UNKNOWN);
+        checksums
+    }
+}
+
+/// Returns the number and the checksum of each whole page among these bytes.
+fn pages(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (usize, u32)> {
+    let first = offset.div_ceil(PAGE as u64);
+    let whole = bytes.get((first * PAGE as u64 - offset) as usize..).unwrap_or_default();
+    (first as usize..).zip(whole.chunks_exact(PAGE).map(|page| crc32fast::hash(page).max(1)))
+}
+
+impl StorageBackend for Checked {
+    fn len(&self) -> io::Result<u64> {
+        self.storage.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.storage.read(offset, out)?;
+        for (page, checksum) in pages(offset, out) {
+            let known = &mut self.checksums(page + 1)[page];
+            if ![UNKNOWN, checksum].contains(known) {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, format!("checksum mismatch in page {page}")));
+            }
+            *known = checksum;
+        }
+        Ok(())
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.checksums(0).truncate((len / PAGE as u64) as usize);
+        self.storage.set_len(len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.storage.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        let end = (offset + data.len() as u64).div_ceil(PAGE as u64) as usize;
+        self.checksums(end)[(offset / PAGE as u64) as usize..end].fill(UNKNOWN);
+        self.storage.write(offset, data)?;
+        pages(offset, data).for_each(|(page, checksum)| self.checksums(end)[page] = checksum);
+        Ok(())
+    }
+
+    fn close(&self) -> io::Result<()> {
+        self.storage.close()
+    }
+
+    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.storage.try_lock_range(start, end)
+    }
+
+    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.storage.try_lock_shared_range(start, end)
+    }
+
+    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.storage.lock_range(start, end)
+    }
+
+    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.storage.lock_shared_range(start, end)
+    }
+
+    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.storage.unlock_range(start, end)
+    }
+
+    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.storage.query_lock_range(start, end)
+    }
+}

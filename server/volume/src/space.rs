@@ -1,0 +1,104 @@
+//! Disk space: the margin that values leave free, a reserve for deletions on a full disk, and the return of unused space (D5).
+
+use std::{
+    fs, io,
+    os::unix::fs::MetadataExt,
+    time::{Duration, Instant},
+};
+
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
+
+use crate::files::{Files, create};
+
+const MIB: u64 = 1024 * 1024;
+/// Bytes that values leave free for the log, deletions and other programs. At most a quarter of the disk.
+const MARGIN: u64 = 32 * MIB;
+const RESERVE_FILE: &str = "reserve";
+const RESERVE: u64 = 8 * MIB;
+/// A large file is only made where it fits so many times.
+const FITS: u64 = 4;
+/// Shortest pause between two compactions. The pause is also ten times as long as the last compaction took.
+const PAUSE: Duration = Duration::from_secs(2);
+
+impl Files {
+    /// Returns the free bytes and the margin; none if the file system does not tell.
+    fn space(&self) -> Option<(u64, u64)> {
+        let Self::Folder(folder) = self else { return None };
+        let disk = statvfs(folder).ok().filter(|disk| disk.f_blocks > 0)?;
+        Some((disk.f_bavail.saturating_mul(disk.f_frsize), MARGIN.min(disk.f_blocks.saturating_mul(disk.f_frsize) / 4)))
+    }
+
+    /// Returns the free bytes above the margin.
+    #[must_use]
+    pub fn spare_bytes(&self) -> u64 {
+        self.space().map_or(u64::MAX, |(free, margin)| free.saturating_sub(margin))
+    }
+
+    /// Checks that there is room for a file that takes all its bytes at once.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::StorageFull`].
+    pub fn has_room(&self, bytes: u64) -> io::Result<()> {
+        if self.space().is_some_and(|(free, _)| free < bytes * FITS) {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full"));
+        }
+        Ok(())
+    }
+
+    /// Returns the bytes that a file takes on the disk; 0 in a volume.
+    #[must_use]
+    pub fn disk_bytes(&self, name: &str) -> u64 {
+        let Self::Folder(folder) = self else { return 0 };
+        fs::metadata(folder.join(name)).map_or(0, |file| file.blocks() * 512)
+    }
+
+    /// Makes the reserve, if it is missing and there is room.
+    pub fn keep_reserve(&self) {
+        let Self::Folder(folder) = self else { return };
+        let path = folder.join(RESERVE_FILE);
+        if !path.exists() && self.spare_bytes() > 2 * RESERVE {
+            // Some file systems cannot reserve space, and the agent works without.
+            let _ = create(&path).map(|file| fallocate(file, FallocateFlags::empty(), 0, RESERVE));
+        }
+    }
+
+    /// Removes the reserve if the disk is full.
+    pub fn use_reserve(&self) {
+        if self.space().is_some_and(|(free, _)| free < RESERVE) {
+            // The next write reports a disk that refuses this.
+            let _ = self.remove(RESERVE_FILE);
+        }
+    }
+}
+
+/// The rule for when a database file is compacted.
+#[derive(Debug, Default)]
+pub struct Compaction {
+    /// Bytes of the file and of its data after the last compaction.
+    last: (u64, u64),
+    not_before: Option<Instant>,
+}
+
+impl Compaction {
+    /// Returns whether a file has much unused space, beyond what the last compaction had to leave.
+    #[must_use]
+    pub fn is_needed(&self, file_bytes: u64, data_bytes: u64, is_disk_full: bool) -> bool {
+        let (unused, left) = (file_bytes.saturating_sub(data_bytes), self.last.0.saturating_sub(self.last.1));
+        if is_disk_full {
+            return unused > left + MIB / 2;
+        }
+        unused > data_bytes * 3 / 4 + 12 * MIB && unused > left + data_bytes / 4 + 4 * MIB
+    }
+
+    /// Returns whether the pause after the last compaction is over.
+    #[must_use]
+    pub fn is_allowed(&self) -> bool {
+        self.not_before.is_none_or(|time| time <= Instant::now())
+    }
+
+    /// Records an attempt that began at this time, with the bytes of the file and of its data if it was made.
+    pub fn record(&mut self, begun: Instant, sizes: Option<(u64, u64)>) {
+        self.not_before = Some(Instant::now() + PAUSE.max(begun.elapsed() * 10));
+        self.last = sizes.unwrap_or(self.last);
+    }
+}

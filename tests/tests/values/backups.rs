@@ -1,0 +1,66 @@
+//! Backups are whole and current, and numbers never go back (D3, D4).
+
+use quorate::{Reason, v1};
+use quorate_tests::wait_until;
+
+use crate::support::*;
+
+#[tokio::test]
+async fn d3_cut_backup_changes_nothing_and_backup_of_an_empty_store_empties_it() {
+    let cluster = start(plan(1)).await;
+    let client = client(&cluster);
+    let empty = client.backup().await.unwrap();
+    put_all(&client, ["a", "b"], &vec![1; MIB / 2]).await;
+    let whole = client.backup().await.unwrap();
+    put_all(&client, ["c"], b"1").await;
+    for end in [whole.windows(7).position(|bytes| bytes == b"QRTVALS").unwrap(), whole.len() - 8] {
+        assert_eq!(client.restore(&whole[..end], None, false).await.unwrap_err().reason(), Some(&Reason::BadBackup));
+        assert_eq!(all(&client).await.len(), 3);
+    }
+    for (backup, count) in [(empty, 0), (whole, 2)] {
+        client.restore(&backup, None, false).await.unwrap();
+        assert_eq!(all(&client).await.len(), count);
+    }
+}
+
+#[tokio::test]
+async fn d4_revisions_rise_when_one_backup_is_restored_into_two_new_clusters() {
+    let mut cluster = start(plan(1)).await;
+    let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
+    put_all(&client, ["stock"], b"100").await;
+    let backup = client.backup().await.unwrap();
+    for _ in 0..2 {
+        put_all(&client, ["stock"], b"99").await;
+        let lost = put_all(&client, ["stock"], b"98").await;
+        restart_all(&mut cluster, false).await;
+        client.restore(&backup, Some(&uid), false).await.unwrap();
+        assert!(put_all(&client, ["stock"], b"5").await > lost);
+    }
+}
+
+#[tokio::test]
+async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_revisions() {
+    let mut cluster = start(plan(3)).await;
+    let uid = cluster.quorum("n3").await.cluster_uid;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    let early = cluster.agent("n3").client().backup().await.unwrap();
+    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.quorum_all().await;
+    let lost = put_all(&client(&cluster), ["a"], b"2").await;
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    cluster.agent_mut("n3").restart();
+    cluster.minority("n3").await;
+
+    let mut admin = v1::admin_service_client::AdminServiceClient::new(cluster.agent("n3").channel());
+    assert_reason(admin.backup(v1::BackupRequest { require_quorum: true }).await, "STALE");
+    let survivor = cluster.agent("n3").client();
+    let stale = survivor.backup().await.unwrap();
+    assert_eq!([&early, &stale].map(|file| quorate_backup::verify(file.as_slice()).unwrap().stale), [false, true]);
+
+    wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
+    cluster.quorum_all().await;
+    let forced = put_all(survivor, ["a"], b"3").await;
+    survivor.restore(&early, Some(&uid), false).await.unwrap();
+    assert_eq!(all(survivor).await["a"], b"1");
+    assert!(lost < forced && forced < put_all(survivor, ["a"], b"4").await);
+}

@@ -1,0 +1,138 @@
+//! A stored file that is changed, cut short or old gives correct answers or a report, and the node repairs itself (D2).
+
+use std::{collections::BTreeMap, fs, os::unix::fs::FileExt, path::Path};
+
+use quorate::v1;
+use quorate_tests::{Cluster, LIMIT, seeded, wait_for};
+
+use crate::support::*;
+
+const FILES: [&str; 5] = ["values.redb", "database.redb", "database.journal", "database.watermark", "identity.quorate"];
+
+#[derive(Clone, Copy, Debug)]
+enum Damage {
+    Change,
+    Cut,
+    OldCopy,
+}
+
+/// The content of the values of this round. A change of the file hits all places that have it.
+fn content(round: usize) -> Vec<u8> {
+    format!("content of round {round};").into_bytes()
+}
+
+fn change_bits(file: &Path, needle: &[u8], rng: &mut fastrand::Rng) {
+    let (bytes, open) = (fs::read(file).unwrap(), fs::File::options().write(true).open(file).unwrap());
+    let found: Vec<_> =
+        (0..bytes.len()).filter(|at| bytes[*at] == needle[0] && bytes[*at..].starts_with(needle)).collect();
+    for at in if found.is_empty() { vec![rng.usize(..bytes.len().min(320))] } else { found } {
+        open.write_all_at(&[bytes[at] ^ (1 << rng.u8(..8))], at as u64).unwrap();
+    }
+}
+
+/// Damages the files of a node one after the other, and compares each answer of that node with the state at its revision.
+async fn damage_each(damage: Damage) {
+    let (mut cluster, (_, mut rng)) = (start(plan(3)).await, seeded("damage"));
+    let (mut state, mut states) = (BTreeMap::new(), BTreeMap::from([(0, BTreeMap::new())]));
+    for (round, name) in FILES.into_iter().enumerate() {
+        let node = ["n1", "n2", "n3"][round % 3];
+        let file = cluster.agent(node).spec().data.join(name);
+        let old = fs::read(&file).unwrap();
+        let paths: Vec<_> = (0..100).map(|at| format!("key/{at}/{}", rng.u8(..3))).collect();
+        state.extend(paths.iter().map(|path| (path.clone(), content(round))));
+        states.insert(put_all(&client(&cluster), paths, &content(round)).await, state.clone());
+        catches_up(&cluster, node, &states).await;
+        // An orderly stop moves everything from the journal to the other files.
+        if name.ends_with("redb") {
+            cluster.agent(node).sigterm();
+            cluster.agent_mut(node).exit().await;
+        } else {
+            cluster.agent_mut(node).kill_dash_nine();
+        }
+        let earlier_log = cluster.agent(node).log();
+        match damage {
+            Damage::Change => change_bits(&file, &content(round), &mut rng),
+            Damage::Cut => fs::write(&file, &fs::read(&file).unwrap()[..rng.usize(..old.len().min(4096) / 2)]).unwrap(),
+            Damage::OldCopy => fs::write(&file, old).unwrap(),
+        }
+        cluster.agent_mut(node).restart();
+        catches_up(&cluster, node, &states).await;
+        let log = cluster.agent(node).log().replacen(&earlier_log, "", 1);
+        // The log repairs old values, and nothing depends on the watermark alone.
+        let is_harmless =
+            matches!((name, damage), ("database.watermark", _) | ("values.redb" | "identity.quorate", Damage::OldCopy));
+        assert!(is_harmless || log.contains(name), "{damage:?} of {name} is not named:\n{log}");
+        assert!(!log.contains("panicked"), "{log}");
+    }
+}
+
+async fn catches_up(cluster: &Cluster, node: &str, states: &BTreeMap<u64, BTreeMap<String, Vec<u8>>>) {
+    wait_for(format!("{node} to vote and to have all values"), LIMIT, async || {
+        let is_healthy = cluster.cli(&[node]).run(&["status", "--check"]).await.code == 0;
+        let request =
+            v1::ListValuesRequest { page_size: 1000, consistency: v1::Consistency::Local.into(), ..<_>::default() };
+        let list = stub(cluster, node).list_values(request).await.map_err(|why| why.to_string())?.into_inner();
+        let revision = list.header.unwrap().revision;
+        assert!(
+            list.values.into_iter().map(|value| (value.path, value.value)).eq(states[&revision].clone()),
+            "at {revision}"
+        );
+        let is_done =
+            is_healthy && states.keys().next_back() == Some(&revision) && cluster.voters(node).await.len() == 3;
+        is_done.then_some(()).ok_or(format!("revision {revision}, healthy: {is_healthy}"))
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn d2_changed_files_are_named_and_repaired() {
+    damage_each(Damage::Change).await;
+}
+
+#[tokio::test]
+async fn d2_cut_files_are_named_and_repaired() {
+    damage_each(Damage::Cut).await;
+}
+
+#[tokio::test]
+async fn d2_old_files_are_named_and_repaired() {
+    damage_each(Damage::OldCopy).await;
+}
+
+#[tokio::test]
+async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
+    let cluster = start(plan(3).flags(&["--cache-mib=1"])).await;
+    let (client, value) = (client(&cluster), [content(0), vec![0; MIB / 2]].concat());
+    for number in 0..6 {
+        put_all(&client, [number.to_string()], &value).await;
+    }
+    let expected = all(&client).await;
+    let read = async || {
+        for path in expected.keys() {
+            let request = v1::GetValueRequest { path: path.clone(), revision: 6, ..<_>::default() };
+            assert!(stub(&cluster, "n2").get_value(request).await?.into_inner().value.unwrap().value == value);
+        }
+        Ok::<_, tonic::Status>(())
+    };
+    cluster.agent("n2").client().backup().await.unwrap();
+    change_bits(&cluster.agent("n2").spec().data.join(FILES[0]), &content(0), &mut seeded("damage").1);
+    wait_for("correct values", LIMIT, read).await;
+    cluster.agent("n2").logged(&["values.redb is damaged", "joins as a new one"]).await;
+    cluster.quorum_all().await;
+    wait_for("correct values", LIMIT, read).await;
+}
+
+#[tokio::test]
+async fn d2_only_voter_whose_log_is_behind_its_values_confirms_no_write() {
+    let mut cluster = start(plan(1)).await;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    let files = FILES[1..4].iter().map(|name| cluster.agent("n1").spec().data.join(name));
+    let old: Vec<_> = files.rev().map(|file| (fs::read(&file).unwrap(), file)).collect();
+    put_all(&client(&cluster), ["a"], b"2").await;
+    cluster.agent("n1").sigterm();
+    cluster.agent_mut("n1").exit().await;
+    old.into_iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
+    cluster.agent_mut("n1").restart();
+    cluster.agent("n1").logged(&["database.redb is damaged", "which this node has applied"]).await;
+    assert!(stub(&cluster, "n1").put_value(put("a", "3")).await.is_err());
+}

@@ -1,0 +1,64 @@
+//! Lists at one revision, ranges, and watches that feed a cache, with plain stubs (C4, D7).
+
+use quorate::v1::{self, watch_values_response::Message};
+use quorate_tests::{Plan, services::PATIENT};
+
+use crate::support::*;
+
+fn watch(prefix: &str) -> v1::WatchValuesRequest {
+    v1::WatchValuesRequest { prefix: prefix.into(), ..<_>::default() }
+}
+
+#[tokio::test]
+async fn d7_list_and_watch_survive_a_bulk_deletion_at_a_voter_and_at_another_node() {
+    let mut plan = Plan::new(2).flags(&PATIENT);
+    plan.specs()[0].flags.push("--bootstrap-expect=1".into());
+    plan.specs()[1].flags.push("--vote=never".into());
+    let cluster = start(plan).await;
+    for node in ["n1", "n2"] {
+        let (mut stub, mut revision) = (stub(&cluster, node), 0);
+        for block in 0..12 {
+            revision = put_all(&client(&cluster), (0..100).map(|at| format!("a/{block:02}{at:02}")), b"1").await;
+        }
+        let mut stream = stub.watch_values(watch("a/")).await.unwrap().into_inner();
+        let snapshot = next_batch(&mut stream).await;
+        let firsts = snapshot.iter().map(|part| matches!(&part.message, Some(Message::Snapshot(page)) if page.first));
+        assert_eq!(firsts.collect::<Vec<_>>(), [true, false]);
+        let list = v1::ListValuesRequest { page_size: 1000, ..<_>::default() };
+        let page_token = stub.list_values(list.clone()).await.unwrap().into_inner().next_page_token;
+
+        assert_reason(stub.delete_values(v1::DeleteValuesRequest::default()).await, "BAD_REQUEST");
+        let delete = v1::DeleteValuesRequest { prefix: "a/".into(), start_path: "a/0050".into(), ..<_>::default() };
+        let deletion = stub.delete_values(delete).await.unwrap().into_inner();
+        assert_eq!((deletion.deleted, deletion.revision), (1150, revision + 1));
+
+        assert_eq!(
+            stub.list_values(v1::ListValuesRequest { page_token, ..list }).await.unwrap().get_ref().values.len(),
+            200
+        );
+        assert_eq!(next_batch(&mut stream).await.len(), 1150);
+        for (revision, count) in [(revision, 100), (0, 50)] {
+            let request = v1::CountValuesRequest { revision, end_path: "a/0100".into(), ..<_>::default() };
+            assert_eq!(stub.count_values(request).await.unwrap().get_ref().count, count);
+        }
+    }
+}
+
+#[tokio::test]
+async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart() {
+    let mut cluster = start(plan(3)).await;
+    let after_revision = put_all(&client(&cluster), ["a"], b"1").await;
+    let request = v1::WatchValuesRequest { exact: true, with_previous: true, after_revision, ..watch("a") };
+    put_all(&client(&cluster), ["a", "ab", "z"], b"2").await;
+    put_all(&client(&cluster), ["a", "z"], b"3").await;
+    let mut cursor = String::new();
+    for (node, previous) in [("n1", b"1"), ("n2", b"2")] {
+        let stream = stub(&cluster, node).watch_values(v1::WatchValuesRequest { cursor, ..request.clone() }).await;
+        let [change] = <[_; 1]>::try_from(next_batch(&mut stream.unwrap().into_inner()).await).unwrap();
+        assert_eq!(change.previous.unwrap().value, previous);
+        cursor = change.cursor;
+        if node == "n1" {
+            restart_all(&mut cluster, true).await;
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! Values with a time to live (D6).
+
+use std::time::{Duration, Instant};
+
+use quorate::v1;
+use quorate_tests::wait_until;
+
+use crate::support::*;
+
+#[tokio::test]
+async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
+    let mut cluster = start(plan(3)).await;
+    let grant = v1::GrantLeaseRequest { ttl: seconds(3660), ..<_>::default() };
+    let lease_id = stub(&cluster, "n1").grant_lease(grant).await.unwrap().into_inner().lease.unwrap().id;
+    stub(&cluster, "n2").put_value(v1::PutValueRequest { lease_id, ..put("long", "1") }).await.unwrap();
+    let (backup, begun) = (client(&cluster).backup().await.unwrap(), Instant::now());
+    stub(&cluster, "n3").put_value(v1::PutValueRequest { ttl: seconds(4), ..put("short", "1") }).await.unwrap();
+    restart_all(&mut cluster, true).await;
+    let (client, mut stub) = (client(&cluster), stub(&cluster, "n2"));
+    wait_until("the short lease to expire", async || all(&client).await.keys().eq(["long"])).await;
+    assert!(begun.elapsed() >= Duration::from_secs(4));
+
+    client.restore(&backup, None, false).await.unwrap();
+    let renewed = stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await.unwrap().into_inner();
+    assert_eq!(renewed.lease.unwrap().remaining, seconds(3660));
+    assert_eq!(
+        stub.revoke_lease(v1::RevokeLeaseRequest { lease_id, ..<_>::default() }).await.unwrap().get_ref().deleted,
+        1
+    );
+    assert_reason(stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await, "LEASE_NOT_FOUND");
+    assert_reason(stub.put_value(v1::PutValueRequest { lease_id, ..put("long", "2") }).await, "LEASE_NOT_FOUND");
+}

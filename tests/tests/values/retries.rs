@@ -1,0 +1,39 @@
+//! A retry gets the first response (C2).
+
+use quorate::{SessionOptions, v1};
+use quorate_tests::LIMIT;
+
+use crate::support::*;
+
+#[tokio::test]
+async fn c2_retry_after_its_lock_is_gone_gets_the_first_response_in_both_formats() {
+    for flags in [&[][..], &["--disable-feature=value-history"]] {
+        let cluster = start(plan(3).flags(flags)).await;
+        let session = client(&cluster).open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+        let token = session.acquire(v1::LockClaim { path: "lock".into(), ..<_>::default() }).await.unwrap().token;
+        let condition = token.map(v1::value_condition::Condition::HeldUnder);
+        let conditions = vec![v1::ValueCondition { path: "lock".into(), condition, period: None }];
+        let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "1") };
+        let first = stub(&cluster, "n1").put_value(request.clone()).await.unwrap().into_inner().modified_revision;
+        session.release("lock").await.unwrap();
+        for (node, request_age) in [("n2", None), ("n3", seconds(61))] {
+            let retry = stub(&cluster, node).put_value(v1::PutValueRequest { request_age, ..request.clone() }).await;
+            assert_eq!(retry.unwrap().into_inner().modified_revision, first, "{flags:?}");
+        }
+        let late = v1::PutValueRequest { request_id: "two".into(), request_age: seconds(61), ..put("b", "1") };
+        assert_reason(stub(&cluster, "n2").put_value(late).await, "REQUEST_FORGOTTEN");
+        assert_eq!(all(&client(&cluster)).await.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
+    let mut cluster = start(plan(1)).await;
+    let condition = Some(v1::value_condition::Condition::ModifiedRevision(1));
+    let conditions = vec![v1::ValueCondition { path: "a".into(), condition, period: None }];
+    let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "late") };
+    assert_reason(stub(&cluster, "n1").put_value(request.clone()).await, "VALUE_CHANGED");
+    assert_eq!(put_all(&client(&cluster), ["a"], b"1").await, 1);
+    restart_all(&mut cluster, true).await;
+    assert_reason(stub(&cluster, "n1").put_value(request).await, "VALUE_CHANGED");
+}

@@ -1,0 +1,85 @@
+//! Disk and memory follow the data (D5).
+
+use std::{fs, os::unix::fs::MetadataExt};
+
+use quorate::v1;
+use quorate_tests::{Agent, LIMIT, wait_for};
+
+use crate::support::*;
+
+fn disk_mib(agent: &Agent) -> u64 {
+    let files = fs::read_dir(&agent.spec().data).unwrap().filter_map(|file| file.ok()?.metadata().ok());
+    files.map(|file| file.blocks()).sum::<u64>() / 2048
+}
+
+/// Returns the memory that the kernel cannot take back.
+fn memory_mib(agent: &Agent) -> u64 {
+    let status = fs::read_to_string(format!("/proc/{}/status", agent.pid())).unwrap();
+    status.split("RssAnon:").nth(1).unwrap().split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
+}
+
+fn under(prefix: &str) -> v1::DeleteValuesRequest {
+    v1::DeleteValuesRequest { prefix: prefix.into(), ..<_>::default() }
+}
+
+#[tokio::test]
+async fn d5_values_fit_their_bounds_and_their_space_returns() {
+    // The cache that a memory limit of 64 MiB gives.
+    let cluster = start(plan(1).flags(&["--cache-mib=4"])).await;
+    let (client, agent) = (client(&cluster), cluster.agent("n1"));
+    for number in 0..200 {
+        put_all(&client, [format!("big/{number}")], &vec![7; MIB / 2]).await;
+        assert!(memory_mib(agent) < 64, "{} MiB of memory after {number} values", memory_mib(agent));
+    }
+    assert!(disk_mib(agent) <= 2 * 100 + 64, "{} MiB", disk_mib(agent));
+    let mut stub = stub(&cluster, "n1");
+    stub.delete_values(under("big/")).await.unwrap();
+    wait_for("the space to return", LIMIT, async || Some(disk_mib(agent)).filter(|mib| *mib > 64).map_or(Ok(()), Err))
+        .await;
+    let read = v1::GetValueRequest { path: "big/1".into(), revision: 200, ..<_>::default() };
+    assert_reason(stub.get_value(read).await, "REVISION_COMPACTED");
+}
+
+mod as_root {
+    use quorate_tests::SmallDisk;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn d5_full_disk_allows_reads_and_deletions_and_then_writes_again() {
+        let mut plan = plan(1);
+        let disk = SmallDisk::under(&mut plan.specs()[0], "140m");
+        let cluster = start(plan).await;
+        let (client, value) = (client(&cluster), vec![7; MIB]);
+        for number in 0.. {
+            if let Err(refusal) = client.put_value(&format!("big/{number}"), value.clone()).await {
+                assert!(
+                    refusal.to_string().contains("free disk space") && number >= 38,
+                    "{refusal} after {number} values"
+                );
+                break;
+            }
+        }
+        cluster.agent("n1").logged(&["nearly full"]).await;
+        // Another program takes the rest.
+        disk.fill();
+        assert_eq!(wait_for("a read", LIMIT, async || client.value("big/1").await).await.unwrap().value, value);
+        wait_for("a deletion", LIMIT, async || stub(&cluster, "n1").delete_values(under("big/")).await).await;
+        wait_for("a write", LIMIT, async || client.put_value("small", "1").await).await;
+    }
+
+    #[tokio::test]
+    async fn d5_leader_with_space_refuses_values_while_the_other_voters_have_none() {
+        let mut plan = plan(3);
+        let disks: Vec<_> =
+            plan.specs().iter_mut().map(|spec| (spec.name.clone(), SmallDisk::under(spec, "100m"))).collect();
+        let cluster = start(plan).await;
+        let (client, leader) = (client(&cluster), cluster.holder().await);
+        disks.iter().filter(|(name, _)| *name != leader).for_each(|(_, disk)| disk.fill());
+        let is_refused =
+            async || client.put_value("a", "1").await.is_err_and(|why| why.to_string().contains("free disk space"));
+        quorate_tests::wait_until("a refusal", is_refused).await;
+        disks.iter().filter(|(name, _)| *name != leader).for_each(|(_, disk)| disk.free());
+        wait_for("a write", LIMIT, async || client.put_value("a", "2").await).await;
+    }
+}

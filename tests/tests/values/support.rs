@@ -1,0 +1,87 @@
+//! Clusters and plain stubs for the tests of values.
+
+use std::collections::BTreeMap;
+
+use quorate::{
+    Client, ClientOptions,
+    v1::{self, value_service_client::ValueServiceClient},
+};
+use quorate_tests::{Cluster, LIMIT, Plan, services::PATIENT, wait_for};
+use tonic::{Status, Streaming, transport::Channel};
+
+pub const MIB: usize = 1024 * 1024;
+
+pub fn plan(size: usize) -> Plan {
+    Plan::new(size).quorate().flags(&PATIENT)
+}
+
+pub async fn start(plan: Plan) -> Cluster {
+    let cluster = plan.start();
+    cluster.quorum_all().await;
+    cluster
+}
+
+/// Returns a client that gives disks with other work the time for large values.
+pub fn client(cluster: &Cluster) -> Client {
+    Client::new(ClientOptions::new(cluster.endpoints("n1")).call_timeout(LIMIT)).unwrap()
+}
+
+pub fn stub(cluster: &Cluster, node: &str) -> ValueServiceClient<Channel> {
+    ValueServiceClient::new(cluster.agent(node).channel())
+}
+
+pub fn seconds(seconds: i64) -> Option<prost_types::Duration> {
+    Some(prost_types::Duration { seconds, nanos: 0 })
+}
+
+pub fn put(path: &str, value: &str) -> v1::PutValueRequest {
+    v1::PutValueRequest { path: path.into(), value: value.into(), ..<_>::default() }
+}
+
+/// Sets these paths in one transaction, and returns its revision.
+pub async fn put_all(client: &Client, paths: impl IntoIterator<Item = impl Into<String>>, value: &[u8]) -> u64 {
+    let edit = Some(v1::value_edit::Edit::Put(value.into()));
+    let edits =
+        paths.into_iter().map(|path| v1::ValueEdit { path: path.into(), edit: edit.clone(), lease_id: 0 }).collect();
+    client.change_values(v1::ChangeValuesRequest { edits, ..<_>::default() }).await.unwrap().revision
+}
+
+pub async fn all(client: &Client) -> BTreeMap<String, Vec<u8>> {
+    let list = wait_for("the values", LIMIT, async || client.values("").await).await;
+    list.values.into_iter().map(|value| (value.path, value.value)).collect()
+}
+
+#[track_caller]
+pub fn assert_reason<T>(result: Result<T, Status>, reason: &str) {
+    let status = result.err().expect("an error");
+    assert!(String::from_utf8_lossy(status.details()).contains(reason), "{status:?} instead of {reason}");
+}
+
+/// Kills all agents, and starts them again: with their data, or as a new cluster.
+pub async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
+    let names: Vec<_> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
+    names.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    for name in &names {
+        if !keeps_data {
+            std::fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
+        }
+        cluster.agent_mut(name).restart();
+    }
+    cluster.quorum_all().await;
+    all(&client(cluster)).await;
+}
+
+/// Reads messages up to the next cursor, after any idle bookmarks.
+pub async fn next_batch(stream: &mut Streaming<v1::WatchValuesResponse>) -> Vec<v1::WatchValuesResponse> {
+    let mut batch = Vec::<v1::WatchValuesResponse>::new();
+    let read = async {
+        while batch.last().is_none_or(|last| last.cursor.is_empty()) {
+            let next = stream.message().await.unwrap().unwrap();
+            if !batch.is_empty() || !matches!(next.message, Some(v1::watch_values_response::Message::Bookmark(_))) {
+                batch.push(next);
+            }
+        }
+    };
+    tokio::time::timeout(LIMIT, read).await.unwrap();
+    batch
+}
