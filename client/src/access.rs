@@ -30,7 +30,8 @@ impl Client {
         &self,
         request: v1::ApplyAccessRulesRequest,
     ) -> Result<v1::ApplyAccessRulesResponse, Error> {
-        self.ask(request, |a, r| async move { a.access().apply_access_rules(r).await }).await
+        let limits = self.limits(request.dry_run);
+        self.ask_within(limits, request, |a, r| async move { a.access().apply_access_rules(r).await }).await.result
     }
 
     /// Creates, changes or removes a space inside one that this client's account owns. Repeated when needed. Reasons:

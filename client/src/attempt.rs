@@ -47,6 +47,7 @@ pub struct Attempt {
     pub(crate) key: Option<AsciiMetadataValue>,
     pub(crate) max_message_size: usize,
     pub(crate) require_quorum: bool,
+    pub(crate) age: Option<Duration>,
 }
 
 impl Attempt {
@@ -60,6 +61,11 @@ impl Attempt {
             request.metadata_mut().insert(REQUIRE_QUORUM, AsciiMetadataValue::from_static("true"));
         }
         request
+    }
+
+    /// Returns the time since the first attempt of this call that may have been carried out, for the `request_age` of a request.
+    pub fn request_age(&self) -> Option<prost_types::Duration> {
+        self.age.and_then(|age| age.try_into().ok())
     }
 
     /// How long the agent is told that it has.

@@ -50,7 +50,7 @@ impl Client {
             let first = messages.message().await?.ok_or_else(|| Status::unavailable("the backup is empty"))?;
             Ok(Response::from_parts(metadata, (first, messages), extensions))
         };
-        let begun = self.pool.call(Safety::Idempotent, self.patient(), begin).await;
+        let begun = self.pool.call(Safety::Idempotent, self.patient(true), begin).await;
         let (first, messages) = begun.result?;
         Ok(BackupReader {
             total_bytes: first.total_bytes,
@@ -101,13 +101,13 @@ impl Client {
             let messages = stream::iter([first.clone()]).chain(rest);
             async move { attempt.admin().restore(attempt.request(messages)).await }
         };
-        self.pool.call(Safety::Idempotent, self.patient(), restore).await.result
+        self.pool.call(Safety::Idempotent, self.patient(dry_run), restore).await.result
     }
 
     /// An agent may take as long as it needs, and may be too busy for other calls: a restore that is repeated for that would only make it
     /// busier. That the agent is gone shows at the connection.
-    fn patient(&self) -> Limits {
-        Limits { rounds: self.pool.options().rounds as usize, looks: false, ..Limits::NONE }
+    fn patient(&self, is_read_only: bool) -> Limits {
+        Limits { rounds: self.pool.options().rounds as usize, looks: false, is_read_only, ..Limits::NONE }
     }
 }
 

@@ -16,7 +16,7 @@ use crate::retry::{Limits, Outcome, Safety};
 use crate::watch::{self, EventWatchOptions, MembershipWatchOptions, Watch};
 
 /// Most events or nodes to ask for in one page; what the schema allows.
-const PAGE_SIZE: u32 = 1000;
+pub(crate) const PAGE_SIZE: u32 = 1000;
 /// Least time for forming a new cluster.
 const FORCE_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -279,7 +279,7 @@ impl Client {
             return Err(Error::SeveralEndpoints(self.pool.len()));
         }
         let message = v1::ForceNewClusterRequest { cluster_uid: cluster_uid.to_owned(), dry_run };
-        let limits = self.pool.limits(self.call_timeout.max(FORCE_TIMEOUT));
+        let limits = Limits { is_read_only: dry_run, ..self.pool.limits(self.call_timeout.max(FORCE_TIMEOUT)) };
         let force = |a: Attempt| {
             let request = a.request(message.clone());
             async move { a.quorum().force_new_cluster(request).await }
@@ -375,7 +375,7 @@ impl Client {
 
     /// Makes a call that is safe to repeat, within the client's deadline; tells also whether an attempt before the last one may
     /// have been carried out.
-    pub(crate) async fn ask_unsure<M, T, F, Fut>(&self, message: M, call: F) -> Outcome<T>
+    async fn ask_unsure<M, T, F, Fut>(&self, message: M, call: F) -> Outcome<T>
     where
         M: Clone,
         F: Fn(Attempt, Request<M>) -> Fut,
@@ -384,7 +384,12 @@ impl Client {
         self.ask_within(self.pool.limits(self.call_timeout), message, call).await
     }
 
-    async fn ask_within<M, T, F, Fut>(&self, limits: Limits, message: M, call: F) -> Outcome<T>
+    /// Returns the limits of a call that can be a dry run.
+    pub(crate) fn limits(&self, dry_run: bool) -> Limits {
+        Limits { is_read_only: dry_run, ..self.pool.limits(self.call_timeout) }
+    }
+
+    pub(crate) async fn ask_within<M, T, F, Fut>(&self, limits: Limits, message: M, call: F) -> Outcome<T>
     where
         M: Clone,
         F: Fn(Attempt, Request<M>) -> Fut,
@@ -401,7 +406,7 @@ impl Client {
 /// A change that found the state it was to bring about, after an attempt that may have been carried out, is done.
 fn settled<T: Default>(outcome: Outcome<T>) -> Result<T, Error> {
     match outcome.result {
-        Err(error) if outcome.unsure && error.reason() == Some(&Reason::EvictionState) => Ok(T::default()),
+        Err(_) if outcome.retry_refused == Some(Reason::EvictionState) => Ok(T::default()),
         result => result,
     }
 }

@@ -39,7 +39,9 @@ impl Session {
         match self.client.wait(message, |a, r| async move { a.elections().campaign(r).await }).await {
             Ok(answer) => Ok((place, answer)),
             Err(error) => {
-                place.settle();
+                if !error.outcome_unknown() {
+                    place.settle();
+                }
                 Err(error)
             }
         }

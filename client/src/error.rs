@@ -9,8 +9,9 @@ use thiserror::Error;
 use tonic::{Code, ConnectError, Status};
 
 use crate::reason::Reason;
+use crate::uncertainty::{MAY_BE_MADE, leaves_outcome_open};
 
-/// Why a call or a watch failed.
+/// Why a call or a watch failed. [`outcome_unknown`](Self::outcome_unknown) says whether it may have changed something.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -21,15 +22,14 @@ pub enum Error {
     /// [`Client::at`](crate::Client::at).
     #[error("the call acts on one agent, but {0} endpoints are given: give exactly one")]
     SeveralEndpoints(usize),
-    /// No endpoint answered, or every one that did said it cannot serve now. For a call that changes something, an
-    /// attempt whose cause is [`Cause::Lost`] or [`Cause::Silent`] may have been carried out.
-    #[error("no endpoint could serve the call: {}", Listed(tried))]
+    /// No endpoint answered, or every one that did said it cannot serve now.
+    #[error("no endpoint could serve the call{}", Listed(tried))]
     Unavailable {
         /// Each endpoint that was tried, with what went wrong there last.
         tried: Vec<Tried>,
     },
-    /// The deadline passed. For a call that changes something it is not known whether it was carried out.
-    #[error("no answer within {:?}: {}", to_millis(*limit), Listed(tried))]
+    /// The deadline passed.
+    #[error("no answer within {:?}{}", to_millis(*limit), Listed(tried))]
     Deadline {
         /// The deadline of the call.
         limit: Duration,
@@ -38,7 +38,7 @@ pub enum Error {
     },
     /// The connection failed in the middle of a call that may not be repeated. It is not known whether it was carried
     /// out.
-    #[error("{0}; the call may have been carried out")]
+    #[error("{0}; the change may have been made")]
     Lost(Tried),
     /// The agent refused the call.
     #[error(transparent)]
@@ -51,17 +51,45 @@ pub enum Error {
         /// What was wrong.
         what: &'static str,
     },
+    /// An agent of an earlier release ignored a part of the request, with this consequence.
+    #[error("{0}: the agent is too old for this request")]
+    Unsupported(&'static str),
 }
 
 impl Error {
+    /// Whether the call changes something and may have done so, or may still do so, although it failed. False for reads.
+    ///
+    /// The outcome of a call whose future is dropped is unknown too.
+    pub fn outcome_unknown(&self) -> bool {
+        match self {
+            Self::Lost(_) => true,
+            Self::Refused(refusal) => {
+                // Other refusals can quote the request, and with it any text.
+                leaves_outcome_open(refusal) && refusal.message.contains(MAY_BE_MADE)
+            }
+            Self::Unavailable { tried } | Self::Deadline { tried, .. } => {
+                tried.last().is_some_and(|last| last.cause == Cause::OutcomeUnknown)
+            }
+            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } | Self::Unsupported(_) => false,
+        }
+    }
+
+    /// Whether an agent refused the call, and no attempt has taken effect.
+    pub(crate) fn is_certain_refusal(&self) -> bool {
+        matches!(self, Self::Refused(_)) && !self.outcome_unknown()
+    }
+
     /// The documented reason the agent gave; for [`Error::Unavailable`] and [`Error::Deadline`] the first that any
-    /// agent gave. `None` when no agent gave one.
+    /// agent gave, or [`Reason::OutcomeUnknown`] in its place if the outcome is unknown. `None` when no agent gave one.
     pub fn reason(&self) -> Option<&Reason> {
         match self {
             Self::Refused(refusal) => refusal.reason.as_ref(),
             Self::Lost(tried) => tried.cause.reason(),
-            Self::Unavailable { tried } | Self::Deadline { tried, .. } => tried.iter().find_map(|t| t.cause.reason()),
-            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } => None,
+            Self::Unavailable { tried } | Self::Deadline { tried, .. } => {
+                let first = tried.iter().find_map(|t| t.cause.reason())?;
+                Some(if self.outcome_unknown() { &Reason::OutcomeUnknown } else { first })
+            }
+            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } | Self::Unsupported(_) => None,
         }
     }
 }
@@ -99,7 +127,8 @@ pub enum OptionsError {
     },
 }
 
-/// An agent's answer that it will not do what was asked. Nothing was changed by the call, unless the method says so.
+/// An agent's answer that it will not do what was asked. Nothing was changed by the call, unless
+/// [`Error::outcome_unknown`] or the method says so.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
     /// The endpoint that answered.
@@ -178,6 +207,9 @@ pub enum Cause {
     /// The agent answered that it cannot.
     #[error("{0}")]
     Refused(Refusal),
+    /// An attempt at this endpoint may have made the change. This is an additional entry, the last of its list.
+    #[error("{MAY_BE_MADE}")]
+    OutcomeUnknown,
 }
 
 impl Cause {
@@ -185,7 +217,12 @@ impl Cause {
     pub fn reason(&self) -> Option<&Reason> {
         match self {
             Self::Refused(refusal) => refusal.reason.as_ref(),
-            Self::Connect(_) | Self::Untrusted(_) | Self::Lost(_) | Self::Silent(_) | Self::Ended => None,
+            Self::Connect(_)
+            | Self::Untrusted(_)
+            | Self::Lost(_)
+            | Self::Silent(_)
+            | Self::Ended
+            | Self::OutcomeUnknown => None,
         }
     }
 
@@ -266,8 +303,11 @@ struct Listed<'a>(&'a [Tried]);
 impl fmt::Display for Listed<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, tried) in self.0.iter().enumerate() {
-            let before = if index == 0 { "" } else { "; " };
-            write!(f, "{before}{tried}")?;
+            let before = if index == 0 { ": " } else { "; " };
+            match tried.cause {
+                Cause::OutcomeUnknown => write!(f, "{before}{MAY_BE_MADE}")?,
+                _ => write!(f, "{before}{tried}")?,
+            }
         }
         Ok(())
     }

@@ -19,7 +19,7 @@
 //! Programs that use what is shared take part in recovery after a change of the cluster with [`Client::participate`].
 //!
 //! Everything runs on tokio. Dropping a future or a stream cancels its call. One task is spawned for each open [`Session`],
-//! which keeps it alive and ends with it.
+//! which keeps it alive and ends with it, and one for each [`Cache`].
 //! (The HTTP/2 connections are driven by tasks of the transport; they end with the last clone of the client.)
 
 #[cfg(doctest)]
@@ -32,6 +32,7 @@ mod admission;
 mod attempt;
 mod backup;
 mod barrier;
+mod cache;
 mod client;
 mod election;
 mod error;
@@ -53,12 +54,14 @@ mod session;
 mod staleness;
 mod streamed;
 mod tls;
+mod uncertainty;
 mod upgrade;
 mod value;
 mod watch;
 
 pub use attempt::Attempt;
 pub use backup::BackupReader;
+pub use cache::Cache;
 pub use client::Client;
 pub use error::{Cause, Error, OptionsError, Refusal, Tried};
 pub use held::Held;
@@ -72,4 +75,5 @@ pub use retry::Safety;
 pub use session::{Loss, Session, SessionOptions};
 pub use tls::TlsOptions;
 pub use tonic::Code;
+pub use value::{ReadOptions, ValueRange, new_period};
 pub use watch::{EventWatchOptions, MembershipWatchOptions, NameWatchOptions, ValueWatchOptions, Watch, WatchStatus};

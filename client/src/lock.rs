@@ -47,7 +47,7 @@ impl Session {
             Ok(answer) => Ok((place, answer)),
             Err(error) => {
                 // Without an answer it may have been granted all the same.
-                if matches!(error, Error::Refused(_)) {
+                if error.is_certain_refusal() {
                     place.settle();
                 }
                 Err(error)

@@ -103,5 +103,6 @@ where
 }
 
 fn may_start_again(error: &Error) -> bool {
-    matches!(error, Error::Unavailable { .. }) || error.reason() == Some(&Reason::BadPageToken)
+    matches!(error, Error::Unavailable { .. })
+        || matches!(error.reason(), Some(Reason::BadPageToken | Reason::RevisionCompacted))
 }

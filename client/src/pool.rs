@@ -109,6 +109,7 @@ impl Pool {
             key: self.key.clone(),
             max_message_size: self.options.max_message_size,
             require_quorum: false,
+            age: None,
         }
     }
 

@@ -37,7 +37,7 @@ pub enum Reason {
     Internal,
     /// No leader of the cluster database could be reached. Nothing was changed. Retry when there is quorum.
     QuorumLost,
-    /// The leader did not answer in time: the change may have been made or not. Retry, which is safe.
+    /// The change may have been made or not. A new call is a new request, so read first unless the change can be made twice.
     OutcomeUnknown,
     /// The state of the cluster does not allow it: it has a majority, is in transition, was never formed, or the node does
     /// not vote. Nothing was changed.
@@ -92,6 +92,12 @@ pub enum Reason {
     BadKey,
     /// The agent is cut off or has not joined, and the call requires quorum. Nothing was changed. Ask another agent.
     Stale,
+    /// The history of durable values no longer has this revision. Read the current one instead.
+    RevisionCompacted,
+    /// The lease has ended, never existed, or belongs to another account. Nothing was changed.
+    LeaseNotFound,
+    /// The retry came too late for the cluster to tell whether the change was made. Do not retry: read the values.
+    RequestForgotten,
     /// A reason that this version of the client does not know, as the agent wrote it.
     Unknown(String),
 }
@@ -138,6 +144,9 @@ impl Reason {
             Self::AccessDenied => ErrorReason::AccessDenied,
             Self::BadKey => ErrorReason::BadKey,
             Self::Stale => ErrorReason::Stale,
+            Self::RevisionCompacted => ErrorReason::RevisionCompacted,
+            Self::LeaseNotFound => ErrorReason::LeaseNotFound,
+            Self::RequestForgotten => ErrorReason::RequestForgotten,
             Self::Unknown(text) => return text,
         };
         known.as_str_name().trim_start_matches(PREFIX)
@@ -184,6 +193,9 @@ impl Reason {
             Some(ErrorReason::AccessDenied) => Self::AccessDenied,
             Some(ErrorReason::BadKey) => Self::BadKey,
             Some(ErrorReason::Stale) => Self::Stale,
+            Some(ErrorReason::RevisionCompacted) => Self::RevisionCompacted,
+            Some(ErrorReason::LeaseNotFound) => Self::LeaseNotFound,
+            Some(ErrorReason::RequestForgotten) => Self::RequestForgotten,
             Some(ErrorReason::Unspecified) | None => Self::Unknown(text.to_owned()),
         }
     }

@@ -2,6 +2,7 @@
 
 use quorate_proto::v1::{self, control_service_request::Action};
 
+use crate::attempt::Attempt;
 use crate::client::Client;
 use crate::error::Error;
 use crate::reason::Reason;
@@ -17,14 +18,13 @@ impl Client {
     /// without changes. Reasons: `BAD_REQUEST`, `SERVICE_INVALID` with all that is wrong in the message, `CONFLICT`
     /// when the definitions are at another revision than expected, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn apply_services(&self, request: v1::ApplyServicesRequest) -> Result<v1::ApplyServicesResponse, Error> {
-        let outcome =
-            self.ask_unsure(request.clone(), |a, r| async move { a.recovery().apply_services(r).await }).await;
+        let apply = |a: Attempt, r| async move { a.recovery().apply_services(r).await };
+        let outcome = self.ask_within(self.limits(request.dry_run), request.clone(), apply).await;
         match outcome.result {
-            Err(error) if outcome.unsure && error.reason() == Some(&Reason::Conflict) => {
+            Err(error) if outcome.retry_refused == Some(Reason::Conflict) => {
                 // Another revision than expected: is that our own doing?
                 let look = v1::ApplyServicesRequest { dry_run: true, expected_revision: 0, ..request };
-                let seen = self.ask(look, |a, r| async move { a.recovery().apply_services(r).await }).await?;
-                if seen.changes.is_empty() { Ok(seen) } else { Err(error) }
+                self.ask(look, apply).await.ok().filter(|seen| seen.changes.is_empty()).ok_or(error)
             }
             result => result,
         }

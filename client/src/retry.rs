@@ -8,12 +8,14 @@ use tonic::{Code, Response, Status};
 use tracing::Instrument;
 
 use crate::attempt::Attempt;
-use crate::error::{Cause, Error, Refusal, TriedList};
+use crate::error::{Cause, Error, Refusal, Tried, TriedList};
 use crate::observe;
 use crate::pool::Pool;
 use crate::reason::Reason;
 use crate::rotation::Step;
+use crate::session::clock::Moment;
 use crate::staleness::{Requirement, SEARCH};
+use crate::uncertainty;
 use crate::watch::GOOD_AFTER;
 
 /// Whether a call may be carried out more than once.
@@ -38,11 +40,14 @@ pub(crate) struct Limits {
     pub(crate) rounds: usize,
     /// Whether an agent that lets the call wait has to answer other questions at once meanwhile.
     pub(crate) looks: bool,
+    /// Whether the call changes nothing, whatever the name of its method says.
+    pub(crate) is_read_only: bool,
 }
 
 impl Limits {
     /// As long as it takes: it is looked meanwhile whether the agent is still there.
-    pub(crate) const NONE: Self = Self { deadline: None, share: None, rounds: usize::MAX, looks: true };
+    pub(crate) const NONE: Self =
+        Self { deadline: None, share: None, rounds: usize::MAX, looks: true, is_read_only: false };
 
     fn left(&self) -> Option<Duration> {
         self.deadline.map(|(_, end)| end.saturating_duration_since(Instant::now()))
@@ -59,8 +64,8 @@ pub(crate) struct Outcome<T> {
     pub(crate) result: Result<T, Error>,
     /// The endpoint asked last.
     pub(crate) index: usize,
-    /// True when an attempt before the last one may have been carried out, though no answer came.
-    pub(crate) unsure: bool,
+    /// The reason that an agent gave after an attempt that may have been carried out. `result` may have another one.
+    pub(crate) retry_refused: Option<Reason>,
 }
 
 /// The state of one call.
@@ -69,7 +74,8 @@ struct Call<'a> {
     safety: Safety,
     limits: Limits,
     tried: TriedList,
-    unsure: bool,
+    /// The first attempt that may have been carried out, and its start.
+    uncertain: Option<(Tried, Moment)>,
     requirement: Requirement,
 }
 
@@ -92,7 +98,13 @@ impl Pool {
     pub(crate) fn limits(&self, total: Duration) -> Limits {
         let options = self.options();
         let share = Some(options.share(total, self.len()));
-        Limits { deadline: Some((total, Instant::now() + total)), share, rounds: options.rounds as usize, looks: false }
+        Limits {
+            deadline: Some((total, Instant::now() + total)),
+            share,
+            rounds: options.rounds as usize,
+            looks: false,
+            is_read_only: false,
+        }
     }
 
     /// Makes a call, at one endpoint after the other until one answers or the time is up.
@@ -102,7 +114,7 @@ impl Pool {
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
         let requirement = Requirement::new(self);
-        let mut state = Call { pool: self, safety, limits, tried: TriedList::default(), unsure: false, requirement };
+        let mut state = Call { pool: self, safety, limits, tried: TriedList::default(), uncertain: None, requirement };
         let (mut rotation, mut at_once) = (self.rotation(), None);
         loop {
             let step = at_once.take().map_or_else(|| rotation.step(), Step::at_once);
@@ -111,13 +123,16 @@ impl Pool {
                 return state.out_of_attempts(index);
             }
             let require_quorum = state.requirement.is_required();
-            let attempt = Attempt { require_quorum, ..self.attempt(index, state.attempt_limit()) };
+            let started = Moment::now();
+            let age = state.uncertain.as_ref().map(|(_, since)| since.elapsed());
+            let attempt = Attempt { require_quorum, age, ..self.attempt(index, state.attempt_limit()) };
             let (began, span) = (Instant::now(), observe::span::<T>(self.name(index)));
             let came = match state.try_once(index, attempt, &mut call).instrument(span.clone()).await {
                 Ok(answer) => Ok(answer),
                 Err(Failure::Failed(cause)) => Err(cause),
                 Err(Failure::Found(current)) => {
-                    (at_once, state.requirement, state.unsure) = (Some(current), requirement, true);
+                    state.note_if_uncertain(index, &Cause::Silent(began.elapsed()), started);
+                    (at_once, state.requirement) = (Some(current), requirement);
                     continue;
                 }
             };
@@ -126,10 +141,11 @@ impl Pool {
             let cause = match came {
                 Ok(answer) => {
                     self.prefer(index);
-                    return Outcome { result: Ok(answer), index, unsure: state.unsure };
+                    return Outcome { result: Ok(answer), index, retry_refused: None };
                 }
                 Err(cause) => cause,
             };
+            state.note_if_uncertain(index, &cause, started);
             // A call that waits without a deadline begins anew after each long attempt, as behind a proxy that cuts it.
             if limits.deadline.is_none() && began.elapsed() >= GOOD_AFTER {
                 rotation.reset();
@@ -139,7 +155,7 @@ impl Pool {
             if at_once.is_some() {
                 state.tried.note(self.tried(index, cause));
             } else if let Some(error) = state.end(index, cause) {
-                return Outcome { result: Err(error), index, unsure: state.unsure };
+                return state.failed(index, error);
             }
         }
     }
@@ -231,10 +247,6 @@ impl Call<'_> {
     /// Takes note of a failed attempt; returns the error when it ends the call.
     fn end(&mut self, index: usize, cause: Cause) -> Option<Error> {
         let tried = self.pool.tried(index, cause);
-        let sent = match &tried.cause {
-            Cause::Refused(refusal) => is_from_proxy(refusal),
-            cause => matches!(cause, Cause::Lost(_) | Cause::Silent(_) | Cause::Ended),
-        };
         match (&tried.cause, self.safety) {
             (Cause::Refused(refusal), _) if refusal.reason == Some(Reason::Stale) => {}
             (Cause::Refused(refusal), Safety::Idempotent) if may_pass(refusal) => {}
@@ -242,21 +254,35 @@ impl Call<'_> {
             (Cause::Silent(_), Safety::AtMostOnce) => {
                 return Some(Error::Deadline { limit: self.limits.total(), tried: vec![tried] });
             }
-            (Cause::Lost(_) | Cause::Ended, Safety::AtMostOnce) => return Some(Error::Lost(tried)),
-            (Cause::Connect(_) | Cause::Untrusted(_), _) | (_, Safety::Idempotent) => {}
+            (cause, Safety::AtMostOnce) if uncertainty::is_uncertain(cause) => return Some(Error::Lost(tried)),
+            _ => {}
         }
-        self.unsure |= sent;
         self.tried.note(tried);
         None
     }
 
-    fn out_of_attempts<T>(self, index: usize) -> Outcome<T> {
-        let Self { limits, tried, unsure, .. } = self;
-        let error = match limits.deadline {
+    fn out_of_attempts<T>(mut self, index: usize) -> Outcome<T> {
+        let tried = std::mem::take(&mut self.tried);
+        let error = match self.limits.deadline {
             Some((limit, _)) if tried.any_silent() => Error::Deadline { limit, tried: tried.into_vec() },
             _ => Error::Unavailable { tried: tried.into_vec() },
         };
-        Outcome { result: Err(error), index, unsure }
+        self.failed(index, error)
+    }
+
+    fn note_if_uncertain(&mut self, index: usize, cause: &Cause, started: Moment) {
+        if self.uncertain.is_none() && uncertainty::is_uncertain(cause) {
+            self.uncertain = Some((self.pool.tried(index, cause.clone()), started));
+        }
+    }
+
+    fn failed<T>(self, index: usize, error: Error) -> Outcome<T> {
+        let is_read_only = self.limits.is_read_only || uncertainty::is_read_only(observe::method::<T>());
+        let (retry_refused, error) = match self.uncertain {
+            Some((first, _)) if !is_read_only => (error.reason().cloned(), uncertainty::mark(error, first)),
+            _ => (None, error),
+        };
+        Outcome { result: Err(error), index, retry_refused }
     }
 }
 

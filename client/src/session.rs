@@ -1,6 +1,6 @@
 //! Sessions: what a program holds in the cluster rests on one.
 
-mod clock;
+pub(crate) mod clock;
 mod keep;
 mod options;
 mod pending;

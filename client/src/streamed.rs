@@ -91,18 +91,19 @@ impl Attempt {
 
 /// Methods of [`Attempt`] that make a call on a stream where that is possible, and with the stub of its service otherwise.
 macro_rules! streamed {
-    ($($stub:ident.$function:ident: $method:ident($request:ident) -> $response:ident;)*) => {
+    ($($stub:ident.$function:ident: $method:ident($request:ident $(, $age:ident)?) -> $response:ident;)*) => {
         impl Attempt {$(
             pub(crate) async fn $function(self, message: &v1::$request) -> Result<Response<v1::$response>, Status> {
+                let request = || v1::$request { $($age: self.request_age(),)? ..message.clone() };
                 if self.may_stream(message) {
-                    match self.exchange(Call::$method(message.clone())).await {
+                    match self.exchange(Call::$method(request())).await {
                         Ok(Some(Answer::$method(response))) => return Ok(Response::new(response)),
                         Ok(_) => return Err(Status::internal("the agent sent the response of another method")),
                         Err(status) if status.code() != Code::Unimplemented => return Err(status),
                         Err(_) => self.streams.are_unknown.store(true, Ordering::Relaxed),
                     }
                 }
-                Box::pin(async { self.$stub().$function(self.request(message.clone())).await }).await
+                Box::pin(async { self.$stub().$function(self.request(request())).await }).await
             }
         )*}
     };
@@ -115,7 +116,7 @@ streamed! {
     names.unbind_name: UnbindName(UnbindNameRequest) -> UnbindNameResponse;
     barriers.enter_barrier: EnterBarrier(EnterBarrierRequest) -> EnterBarrierResponse;
     barriers.leave_barrier: LeaveBarrier(LeaveBarrierRequest) -> LeaveBarrierResponse;
-    values.put_value: PutValue(PutValueRequest) -> PutValueResponse;
-    values.delete_value: DeleteValue(DeleteValueRequest) -> DeleteValueResponse;
-    values.change_values: ChangeValues(ChangeValuesRequest) -> ChangeValuesResponse;
+    values.put_value: PutValue(PutValueRequest, request_age) -> PutValueResponse;
+    values.delete_value: DeleteValue(DeleteValueRequest, request_age) -> DeleteValueResponse;
+    values.change_values: ChangeValues(ChangeValuesRequest, request_age) -> ChangeValuesResponse;
 }

@@ -1,10 +1,13 @@
 //! Watches: one function for each call that an agent answers with an endless stream.
 
+mod backlog;
+mod message;
 mod options;
 mod resume;
 mod session;
 mod stream;
 
+use futures_util::{StreamExt, TryStreamExt};
 use quorate_proto::v1;
 
 use self::options::ResumeOptions;
@@ -61,13 +64,20 @@ pub(crate) fn names(pool: Pool, options: NameWatchOptions) -> Result<Watch<v1::W
 
 /// Watches values.
 pub(crate) fn values(pool: Pool, options: ValueWatchOptions) -> Result<Watch<v1::WatchValuesResponse>, OptionsError> {
-    let ValueWatchOptions { prefix, cursor, resume } = options;
+    let ValueWatchOptions { prefix, cursor, resume, exact, with_previous, after_revision } = options;
     resume.check()?;
+    let path = prefix.clone();
     let open = move |a: Attempt, cursor: String| {
-        let request = v1::WatchValuesRequest { prefix: prefix.clone(), cursor, require_quorum: false };
+        let (prefix, after_revision) = (prefix.clone(), if cursor.is_empty() { after_revision } else { 0 });
+        let request =
+            v1::WatchValuesRequest { prefix, cursor, exact, with_previous, after_revision, require_quorum: false };
         async move { a.values().watch_values(a.request(request)).await }
     };
-    Ok(resume::watch(pool, resume, cursor.unwrap_or_default(), open, |message| &message.cursor))
+    let mut watch = resume::watch(pool, resume, cursor.unwrap_or_default(), open, |message| &message.cursor);
+    if exact {
+        watch.messages = watch.messages.map_ok(move |response| message::only_path(response, &path)).boxed();
+    }
+    Ok(watch)
 }
 
 /// Watches the leader of an election.

@@ -4,12 +4,17 @@ use std::time::Duration;
 
 /// A moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Moment(Duration);
+pub(crate) struct Moment(Duration);
 
 impl Moment {
     /// This one.
-    pub(super) fn now() -> Self {
+    pub(crate) fn now() -> Self {
         Self(elapsed())
+    }
+
+    /// Returns the time since then.
+    pub(crate) fn elapsed(self) -> Duration {
+        elapsed().saturating_sub(self.0)
     }
 
     /// That much later.

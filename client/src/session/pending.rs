@@ -30,7 +30,7 @@ impl Pending {
 
     /// A request has an answer, or none.
     pub(crate) fn settle<T>(&self, path: &str, leaves: bool, result: &Result<T, Error>) {
-        if matches!(result, Ok(_) | Err(Error::Refused(_))) {
+        if result.as_ref().err().is_none_or(Error::is_certain_refusal) {
             self.lock().remove(&(path.to_owned(), leaves));
         }
     }

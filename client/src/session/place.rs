@@ -66,7 +66,7 @@ impl Place {
     /// Gives it up at once.
     pub(crate) async fn give_up(self) -> Result<(), Error> {
         let result = self.session.leave(&self.path, &self.queue).await;
-        if matches!(result, Ok(()) | Err(Error::Refused(_))) {
+        if result.as_ref().err().is_none_or(Error::is_certain_refusal) {
             self.settle();
         }
         result

@@ -111,6 +111,9 @@ impl NameWatchOptions {
 /// Options of [`Client::watch_values`](crate::Client::watch_values).
 #[derive(Debug, Clone, Default)]
 pub struct ValueWatchOptions {
+    pub(crate) exact: bool,
+    pub(crate) with_previous: bool,
+    pub(crate) after_revision: u64,
     pub(crate) prefix: String,
     pub(crate) cursor: Option<String>,
     pub(crate) resume: ResumeOptions,
@@ -120,6 +123,25 @@ impl ValueWatchOptions {
     /// Starts with the present values of all paths that begin with a text, and reconnects for ever.
     pub fn new(prefix: impl Into<String>) -> Self {
         Self { prefix: prefix.into(), ..Self::default() }
+    }
+
+    /// Watches only the path that equals the prefix.
+    #[must_use]
+    pub fn exact(self, exact: bool) -> Self {
+        Self { exact, ..self }
+    }
+
+    /// Has each change come with the value that it replaced.
+    #[must_use]
+    pub fn with_previous(self, with_previous: bool) -> Self {
+        Self { with_previous, ..self }
+    }
+
+    /// Starts with the changes after this revision, instead of a snapshot. With 0, and at agents before 0.4.0, a snapshot comes
+    /// first. A cursor takes precedence.
+    #[must_use]
+    pub fn after_revision(self, after_revision: u64) -> Self {
+        Self { after_revision, ..self }
     }
 }
 

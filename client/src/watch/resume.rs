@@ -8,10 +8,11 @@ use std::task::{Context, Poll, ready};
 use futures_util::future::BoxFuture;
 use futures_util::stream::poll_fn;
 use futures_util::{FutureExt, StreamExt};
-use quorate_proto::v1;
 use tokio::time::Instant;
 use tonic::{Response, Status, Streaming};
 
+use super::backlog::Backlog;
+use super::message::Message;
 use super::options::ResumeOptions;
 use super::session::{End, Inbound, Session};
 use super::stream::Watch;
@@ -19,31 +20,10 @@ use crate::attempt::Attempt;
 use crate::error::Error;
 use crate::pool::Pool;
 
-/// A message of a watch.
-pub(super) trait Message: Send + 'static {
-    /// Whether it comes from stale data.
-    fn is_stale(&self) -> bool;
-}
-
-macro_rules! messages {
-    ($($message:ident)*) => {
-        $(impl Message for v1::$message {
-            fn is_stale(&self) -> bool {
-                self.header.as_ref().is_some_and(|header| header.stale)
-            }
-        })*
-    };
-}
-
-messages! {
-    WatchMembershipResponse WatchEventsResponse WatchNamesResponse WatchValuesResponse ObserveLeaderResponse WatchBarrierResponse
-    WatchSitesResponse WatchRecoveryResponse
-}
-
 #[expect(clippy::large_enum_variant, reason = "a watch is reading nearly all the time")]
 enum State<M, O> {
     Opening(BoxFuture<'static, Result<Self, Error>>),
-    Reading(Session, Inbound<M>, O),
+    Reading(Session, Inbound<M>, Backlog<M>, O),
     Ended,
 }
 
@@ -74,7 +54,7 @@ where
     fn opening(mut session: Session, open: O, last: Option<(usize, Instant, End)>) -> Self {
         Self::Opening(Box::pin(async move {
             let inbound = session.open(&open, last).await?;
-            Ok(Self::Reading(session, inbound, open))
+            Ok(Self::Reading(session, inbound, Backlog::new(), open))
         }))
     }
 
@@ -82,16 +62,15 @@ where
         loop {
             let went_on = match self {
                 Self::Opening(opening) => ready!(opening.poll_unpin(cx)).map(|reading| *self = reading),
-                Self::Reading(session, inbound, _) => match ready!(session.poll_next(inbound, cx)) {
-                    Ok(message) => {
-                        session.received(inbound, cursor_of(&message), message.is_stale());
-                        return Poll::Ready(Some(Ok(message)));
+                Self::Reading(session, inbound, backlog, _) => {
+                    match ready!(read(session, inbound, backlog, cx, cursor_of)) {
+                        Ok(message) => return Poll::Ready(Some(Ok(message))),
+                        Err(end) => {
+                            self.reopen(end);
+                            Ok(())
+                        }
                     }
-                    Err(end) => {
-                        self.reopen(end);
-                        Ok(())
-                    }
-                },
+                }
                 Self::Ended => return Poll::Ready(None),
             };
             if let Err(error) = went_on {
@@ -102,8 +81,29 @@ where
     }
 
     fn reopen(&mut self, end: End) {
-        if let Self::Reading(session, inbound, open) = std::mem::replace(self, Self::Ended) {
+        if let Self::Reading(session, inbound, _, open) = std::mem::replace(self, Self::Ended) {
             *self = Self::opening(session, open, Some((inbound.index(), inbound.opened(), end)));
+        }
+    }
+}
+
+/// Returns the next message that the program may get, or why the stream has ended.
+fn read<M: Message>(
+    session: &mut Session,
+    inbound: &mut Inbound<M>,
+    backlog: &mut Backlog<M>,
+    cx: &mut Context<'_>,
+    cursor_of: fn(&M) -> &str,
+) -> Poll<Result<M, End>> {
+    loop {
+        if let Some(message) = backlog.pop() {
+            return Poll::Ready(Ok(message));
+        }
+        let message = ready!(session.poll_next(inbound, cx))?;
+        session.received(inbound, cursor_of(&message), message.is_stale());
+        let has_cursor = !cursor_of(&message).is_empty();
+        if let Some(message) = backlog.push(message, has_cursor) {
+            return Poll::Ready(Ok(message));
         }
     }
 }

@@ -172,6 +172,8 @@ impl Session {
 
     /// Takes note of the end of a stream. Returns the endpoint to try at once, or an error when there is no use in another stream.
     async fn lost(&mut self, index: usize, opened: Instant, end: End) -> Result<Option<usize>, Error> {
+        // A move to another agent changes no status, but a cache is stale meanwhile.
+        self.state.send_modify(|_| {});
         if self.source.take().is_some() {
             self.requirement = Requirement::new(&self.pool);
             if opened.elapsed() >= GOOD_AFTER {

@@ -15,6 +15,9 @@ use crate::error::{Error, Tried};
 /// **What comes.** Everything the agent sends, unchanged: a snapshot first, then changes, and bookmarks while all is
 /// quiet. Each message has a cursor that resumes after it, also in another watch or another process.
 ///
+/// **Whole snapshots and transactions.** Of values and names, these can have several messages, and only the last has a cursor.
+/// The watch holds them back until that has arrived. So a program never gets half of one, nor a part twice.
+///
 /// **What it does on its own.** When the stream breaks, ends, or is silent for `idle_timeout`, the same watch is opened
 /// after the last message, at the next endpoint, round and round with growing pauses (with jitter, 4 s at most). The
 /// agent then sends a snapshot that says how it went on: `RESUMED` means that there is no gap, `LAGGED` and
@@ -31,12 +34,13 @@ use crate::error::{Error, Tried};
 /// cancels the call.
 pub struct Watch<M> {
     pub(super) messages: BoxStream<'static, Result<M, Error>>,
-    pub(super) state: watch::Receiver<State>,
+    /// Notifies of each change of the status, and of the end of each stream.
+    pub(crate) state: watch::Receiver<State>,
 }
 
 /// The state of a watch as its reader sees it.
-pub(super) struct State {
-    pub(super) status: WatchStatus,
+pub(crate) struct State {
+    pub(crate) status: WatchStatus,
     pub(super) is_stale: bool,
 }
 

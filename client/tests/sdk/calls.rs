@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use crate::support::{self, Answer, MockAgent, data, refusal};
 use quorate::{Attempt, Cause, Client, ClientOptions, Code, Error, Reason, Safety, v1};
 
-fn client(endpoints: &[&str]) -> Client {
+pub fn client(endpoints: &[&str]) -> Client {
     Client::new(options(endpoints)).unwrap()
 }
 
 /// Waits far longer than a busy machine needs, so that only tests about time depend on it.
-fn options(endpoints: &[&str]) -> ClientOptions {
+pub fn options(endpoints: &[&str]) -> ClientOptions {
     ClientOptions::new(endpoints.iter().copied())
         .connect_timeout(Duration::from_secs(30))
         .call_timeout(support::PATIENCE)

@@ -3,8 +3,10 @@
 #![allow(clippy::unwrap_used)]
 
 mod calls;
+mod outcomes;
 mod recovery;
 mod released;
 mod released_0_3;
 mod support;
+mod values;
 mod watches;

@@ -102,11 +102,11 @@ async fn a_conflict_with_ones_own_lost_attempt_is_none() {
     assert!(answer.changes.is_empty());
     assert_eq!(agent.calls(), ["ApplyServices api false 7", "ApplyServices api true 0"]);
 
-    // Somebody else's change is one, and so is any where no attempt was lost.
+    // Somebody else's change may have followed the lost attempt. Without a lost attempt, a conflict is one.
     agent.services(|known| drop(known.services.pop()));
     agent.answer([conflict()]);
     let error = client(&[&rude, &agent.address]).apply_services(apply(7)).await.unwrap_err();
-    assert_eq!(error.reason(), Some(&Reason::Conflict));
+    assert_eq!(error.reason(), Some(&Reason::OutcomeUnknown));
     agent.answer([conflict()]);
     assert!(client(&[&agent.address]).apply_services(apply(7)).await.is_err());
     assert_eq!(agent.calls().len(), 5);

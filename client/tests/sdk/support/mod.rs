@@ -7,6 +7,7 @@
 
 pub mod data;
 mod services;
+mod values;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -70,6 +71,8 @@ pub struct State {
     applied: Mutex<Vec<v1::ApplyServicesRequest>>,
     backups: Mutex<VecDeque<Vec<Step<v1::BackupResponse>>>>,
     restored: Mutex<Vec<v1::RestoreRequest>>,
+    values: Mutex<VecDeque<Vec<Step<v1::WatchValuesResponse>>>>,
+    puts: Mutex<Vec<v1::PutValueRequest>>,
     watch_dropped: Notify,
 }
 
@@ -92,6 +95,8 @@ impl MockAgent {
             applied: Mutex::default(),
             backups: Mutex::default(),
             restored: Mutex::default(),
+            values: Mutex::default(),
+            puts: Mutex::default(),
             watch_dropped: Notify::new(),
         });
         let router = services::router(&state);
@@ -127,6 +132,16 @@ impl MockAgent {
     /// Scripts the next WatchRecovery call.
     pub fn watch_recovery(&self, steps: Vec<Step<v1::WatchRecoveryResponse>>) {
         self.state.recovery.lock().unwrap().push_back(steps);
+    }
+
+    /// Scripts the next WatchValues call.
+    pub fn watch_values(&self, steps: Vec<Step<v1::WatchValuesResponse>>) {
+        self.state.values.lock().unwrap().push_back(steps);
+    }
+
+    /// Returns the requests of PutValue so far.
+    pub fn puts(&self) -> Vec<v1::PutValueRequest> {
+        self.state.puts.lock().unwrap().clone()
     }
 
     /// Scripts the next Participate call.

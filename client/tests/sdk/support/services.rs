@@ -12,19 +12,20 @@ use quorate::v1::membership_service_server::{MembershipService, MembershipServic
 use quorate::v1::participate_request::Message as Said;
 use quorate::v1::quorum_service_server::{QuorumService, QuorumServiceServer};
 use quorate::v1::recovery_service_server::{RecoveryService, RecoveryServiceServer};
+use quorate::v1::value_service_server::ValueServiceServer;
 use tokio_stream::Stream;
 use tonic::transport::server::Router;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Answer, State, Step, data};
 
-type Reply<T> = Result<Response<T>, Status>;
-type Messages<M> = Pin<Box<dyn Stream<Item = Result<M, Status>> + Send>>;
+pub type Reply<T> = Result<Response<T>, Status>;
+pub type Messages<M> = Pin<Box<dyn Stream<Item = Result<M, Status>> + Send>>;
 
-struct Mock(Arc<State>);
+pub struct Mock(pub Arc<State>);
 
 /// The cluster database has whole-system tests.
-fn not_mocked() -> Status {
+pub fn not_mocked() -> Status {
     Status::unimplemented("the mock has no cluster database")
 }
 
@@ -34,12 +35,13 @@ pub fn router(state: &Arc<State>) -> Router {
         .add_service(EventServiceServer::new(Mock(Arc::clone(state))))
         .add_service(AdminServiceServer::new(Mock(Arc::clone(state))))
         .add_service(RecoveryServiceServer::new(Mock(Arc::clone(state))))
+        .add_service(ValueServiceServer::new(Mock(Arc::clone(state))))
         .add_service(QuorumServiceServer::new(Mock(Arc::clone(state))))
 }
 
 impl Mock {
     /// Writes the call down and does what the script says.
-    async fn unary<T: Default>(&self, call: String, usual: impl FnOnce(&State) -> Result<T, Status>) -> Reply<T> {
+    pub async fn unary<T: Default>(&self, call: String, usual: impl FnOnce(&State) -> Result<T, Status>) -> Reply<T> {
         self.0.calls.lock().unwrap().push(call);
         let answer = self.0.answers.lock().unwrap().pop_front().unwrap_or(Answer::Usual);
         match answer {
@@ -50,11 +52,11 @@ impl Mock {
         }
     }
 
-    fn header(&self) -> Option<v1::ResponseHeader> {
+    pub fn header(&self) -> Option<v1::ResponseHeader> {
         Some(data::header(&self.0.name))
     }
 
-    fn watch<M: Send + 'static>(&self, call: String, script: &Mutex<VecDeque<Vec<Step<M>>>>) -> Reply<Messages<M>> {
+    pub fn watch<M: Send + 'static>(&self, call: String, script: &Mutex<VecDeque<Vec<Step<M>>>>) -> Reply<Messages<M>> {
         self.0.calls.lock().unwrap().push(call);
         let steps = script.lock().unwrap().pop_front().unwrap_or_default();
         let dropped = Dropped(Arc::clone(&self.0));

@@ -1,0 +1,85 @@
+//! Decides whether a failed call may have changed something, and makes its error say so (invariant C1).
+//!
+//! Released programs name all fields of [`Error`] and [`Refusal`], so these cannot get a flag. A list of attempts ends with
+//! [`Cause::OutcomeUnknown`] instead, and the message of a refusal gets [`MAY_BE_MADE`].
+
+use quorate_tls::Fault;
+use tonic::Code;
+
+use crate::error::{Cause, Error, Refusal, Tried};
+use crate::reason::Reason;
+
+/// Part of the text of every error with an unknown outcome.
+pub(crate) const MAY_BE_MADE: &str = "the change may have been made";
+
+/// Whether a method only reads or renews.
+pub(crate) fn is_read_only(method: &str) -> bool {
+    ["Get", "List", "Count", "Watch", "Observe", "Explain", "Read", "Backup", "Keep", "Renew"]
+        .iter()
+        .any(|verb| method.strip_prefix(verb).is_some_and(|rest| !rest.starts_with(char::is_lowercase)))
+}
+
+/// Whether an attempt that failed for this cause may have taken effect.
+pub(crate) fn is_uncertain(cause: &Cause) -> bool {
+    match cause {
+        Cause::Connect(_) => false,
+        // The other faults end a handshake. This one can also end a connection that is in use.
+        Cause::Untrusted(fault) => matches!(fault, Fault::Protocol(_)),
+        Cause::Refused(refusal) => leaves_outcome_open(refusal),
+        Cause::Lost(_) | Cause::Silent(_) | Cause::Ended | Cause::OutcomeUnknown => true,
+    }
+}
+
+/// Whether a refusal makes no promise about its own attempt.
+pub(crate) fn leaves_outcome_open(refusal: &Refusal) -> bool {
+    match &refusal.reason {
+        Some(reason) => matches!(reason, Reason::OutcomeUnknown | Reason::Internal | Reason::RequestForgotten),
+        None => refusal.code != Code::Unimplemented,
+    }
+}
+
+/// Whether a refusal also holds for earlier attempts, because the cluster looks for them before it gives this one.
+fn covers_earlier_attempts(refusal: &Refusal) -> bool {
+    refusal.code == Code::InvalidArgument
+        || refusal.reason.as_ref().is_some_and(|reason| {
+            matches!(reason, Reason::ValueChanged | Reason::LeaseNotFound | Reason::EvictionState)
+                || ["NAME_", "BARRIER_", "SESSION_"].iter().any(|family| reason.as_str().starts_with(family))
+        })
+}
+
+/// Returns the error of a changing call whose attempt `first` may have taken effect.
+pub(crate) fn mark(mut error: Error, first: Tried) -> Error {
+    match &mut error {
+        Error::Refused(refusal) if !covers_earlier_attempts(refusal) => {
+            remove_promise(refusal);
+            if !leaves_outcome_open(refusal) {
+                refusal.message = format!("a retry was refused: {refusal}");
+                (refusal.code, refusal.reason) = (Code::Unavailable, Some(Reason::OutcomeUnknown));
+            }
+            if !refusal.message.contains(MAY_BE_MADE) {
+                let message = if refusal.message.is_empty() { refusal.code.description() } else { &refusal.message };
+                refusal.message = format!("{message}; {MAY_BE_MADE}");
+            }
+        }
+        Error::Unavailable { tried } | Error::Deadline { tried, .. } => {
+            let endpoint = first.endpoint.clone();
+            if !tried.iter().any(|one| is_uncertain(&one.cause)) {
+                tried.insert(0, first);
+            }
+            for one in tried.iter_mut() {
+                if let Cause::Refused(refusal) = &mut one.cause {
+                    remove_promise(refusal);
+                }
+            }
+            tried.push(Tried { endpoint, cause: Cause::OutcomeUnknown });
+        }
+        _ => {}
+    }
+    error
+}
+
+/// An agent speaks for one attempt only.
+fn remove_promise(refusal: &mut Refusal) {
+    let rest = refusal.message.replace("nothing was changed", "").replace("Nothing was changed", "");
+    rest.trim_end_matches([' ', ';', ':', ',', '.']).clone_into(&mut refusal.message);
+}

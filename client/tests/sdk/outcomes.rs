@@ -1,0 +1,72 @@
+//! Errors say whether a change may have been made (C1), and retries say how old they are (C2).
+
+use std::time::Duration;
+
+use quorate::{Client, Code, Error, Reason};
+use tonic::Status;
+
+use crate::calls::{client, options};
+use crate::support::{Answer, MockAgent, refusal};
+
+fn refuse(code: Code, reason: &str) -> Answer {
+    Answer::Refuse(refusal(code, reason, "no; nothing was changed"))
+}
+
+fn no_quorum() -> Answer {
+    refuse(Code::Unavailable, "QUORUM_LOST")
+}
+
+fn cut() -> Answer {
+    Answer::Refuse(Status::unavailable("connection refused"))
+}
+
+async fn with_answers(answers: [Answer; 2]) -> Client {
+    let agent = MockAgent::start("n1").await;
+    agent.answer(answers);
+    Client::new(options(&[&agent.address]).rounds(2)).unwrap()
+}
+
+#[tokio::test]
+async fn c1_failure_after_uncertain_attempt_has_unknown_outcome() {
+    for (answers, reason, gave_up) in [
+        ([cut(), no_quorum()], Some(Reason::OutcomeUnknown), true),
+        ([refuse(Code::Unavailable, "OUTCOME_UNKNOWN"), no_quorum()], Some(Reason::OutcomeUnknown), true),
+        ([cut(), cut()], None, true),
+        ([cut(), refuse(Code::PermissionDenied, "ACCESS_DENIED")], Some(Reason::OutcomeUnknown), false),
+        ([cut(), refuse(Code::FailedPrecondition, "REQUEST_FORGOTTEN")], Some(Reason::RequestForgotten), false),
+        ([no_quorum(), refuse(Code::Internal, "INTERNAL")], Some(Reason::Internal), false),
+    ] {
+        let error = with_answers(answers).await.put_value("a", "1").await.unwrap_err();
+        let text = error.to_string();
+        assert!(error.outcome_unknown() && text.contains("may have been made") && !text.contains("nothing"), "{text}");
+        assert_eq!((error.reason(), matches!(error, Error::Unavailable { .. })), (reason.as_ref(), gave_up));
+    }
+}
+
+#[tokio::test]
+async fn c1_certain_refusals_and_reads_keep_their_reasons() {
+    for (answers, reason) in [
+        ([no_quorum(), no_quorum()], Reason::QuorumLost),
+        ([cut(), refuse(Code::Aborted, "VALUE_CHANGED")], Reason::ValueChanged),
+        ([cut(), refuse(Code::FailedPrecondition, "NAME_NOT_HELD")], Reason::NameNotHeld),
+    ] {
+        let error = with_answers(answers).await.put_value("a", "1").await.unwrap_err();
+        assert_eq!((error.outcome_unknown(), error.reason()), (false, Some(&reason)));
+    }
+    let read = with_answers([cut(), no_quorum()]).await.value("a").await.unwrap_err();
+    let dry_run = with_answers([cut(), no_quorum()]).await.restore(b"a", None, true).await.unwrap_err();
+    assert!(!read.outcome_unknown() && !dry_run.outcome_unknown());
+}
+
+#[tokio::test]
+async fn c2_retries_keep_id_and_count_age_from_first_uncertain_attempt() {
+    let agent = MockAgent::start("n1").await;
+    agent.answer([no_quorum(), cut(), cut()]);
+    Client::new(options(&[&agent.address]).rounds(4)).unwrap().put_value("a", "1").await.unwrap();
+    client(&[&agent.address]).put_value("a", "1").await.unwrap();
+    let puts = agent.puts();
+    assert_eq!(puts.iter().filter(|put| put.request_id == puts[0].request_id).count(), 4);
+    let ages: Vec<_> = puts.iter().map(|put| put.request_age.map(|age| Duration::try_from(age).unwrap())).collect();
+    let [None, None, Some(second), Some(third), None] = ages[..] else { panic!("{ages:?}") };
+    assert!(third >= second + Duration::from_millis(200), "the pause before the fourth round counts: {ages:?}");
+}

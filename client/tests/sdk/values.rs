@@ -1,0 +1,113 @@
+//! Watches and caches of values over streams that break (C4), and values at agents of earlier releases.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, TryStreamExt};
+use quorate::v1::{self, watch_values_response::Message};
+use quorate::{Code, Error, ReadOptions, Reason, ValueRange, ValueWatchOptions};
+use tokio::time::timeout;
+
+use crate::calls::client;
+use crate::support::{Answer, MockAgent, PATIENCE, Step, refusal};
+
+fn value(path: &str) -> v1::Value {
+    v1::Value { path: path.to_owned(), ..<_>::default() }
+}
+
+fn put(path: &str) -> Message {
+    Message::Put(value(path))
+}
+
+fn snapshot(path: &str, first: bool, more: bool) -> Message {
+    Message::Snapshot(v1::ValueSnapshot { values: vec![value(path)], first, more, reason: 0 })
+}
+
+/// The cursor is the revision too.
+fn send(message: Message, cursor: &str) -> Step<v1::WatchValuesResponse> {
+    let header = Some(v1::ResponseHeader { revision: cursor.parse().unwrap_or(0), ..<_>::default() });
+    Step::Send(v1::WatchValuesResponse { header, cursor: cursor.to_owned(), message: Some(message), previous: None })
+}
+
+async fn assert_watch(agent: &MockAgent, options: ValueWatchOptions, expected: &[Message]) {
+    let watch = client(&[&agent.address]).watch_values(options).unwrap();
+    let messages = watch.take(expected.len()).map(|response| response.unwrap().message.unwrap());
+    assert_eq!(timeout(PATIENCE, messages.collect::<Vec<_>>()).await.unwrap(), expected);
+}
+
+#[tokio::test]
+async fn c4_broken_snapshots_and_transactions_are_discarded() {
+    let agent = MockAgent::start("n1").await;
+    agent.watch_values(vec![send(snapshot("gone", false, true), ""), Step::End]);
+    agent.watch_values(vec![
+        send(snapshot("a", false, true), ""),
+        send(snapshot("b", false, false), "1"),
+        send(put("c"), ""),
+        Step::End,
+    ]);
+    agent.watch_values(vec![
+        send(put("c"), ""),
+        send(put("d"), "2"),
+        send(snapshot("gone", true, true), ""),
+        send(snapshot("e", true, false), "3"),
+    ]);
+    let expected =
+        [snapshot("a", true, true), snapshot("b", false, false), put("c"), put("d"), snapshot("e", true, false)];
+    assert_watch(&agent, ValueWatchOptions::new(""), &expected).await;
+    assert_eq!(agent.calls(), ["WatchValues ", "WatchValues ", "WatchValues 1"]);
+}
+
+#[tokio::test]
+async fn cache_is_stale_until_new_snapshot_is_whole() {
+    let agent = MockAgent::start("n1").await;
+    agent.watch_values(vec![send(snapshot("a", true, false), "1"), Step::End]);
+    agent.watch_values(vec![send(snapshot("b", true, true), "")]);
+    let cache = client(&[&agent.address]).cache_values("", PATIENCE).await.unwrap();
+    agent.asked(2).await;
+    assert_eq!((cache.is_stale(), cache.get("a"), cache.get("b")), (true, Some(value("a")), None));
+}
+
+#[tokio::test]
+async fn cache_replaces_entries_by_snapshot_and_exposes_final_error() {
+    let agent = MockAgent::start("n1").await;
+    agent.watch_values(vec![send(snapshot("a", true, false), "1"), Step::End]);
+    agent.watch_values(vec![send(snapshot("b", true, false), "2"), Step::End]);
+    agent.watch_values(vec![Step::Fail(refusal(Code::PermissionDenied, "ACCESS_DENIED", ""))]);
+    let mut cache = client(&[&agent.address]).cache_values("", PATIENCE).await.unwrap();
+    while timeout(PATIENCE, cache.changed()).await.unwrap() {}
+    assert_eq!(cache.entries().into_keys().collect::<Vec<_>>(), ["b"]);
+    assert_eq!((cache.revision(), cache.is_stale()), (2, true));
+    assert_eq!(cache.error().unwrap().reason(), Some(&Reason::AccessDenied));
+}
+
+#[tokio::test]
+async fn dropped_cache_ends_its_watch_and_silent_agent_times_out() {
+    let agent = MockAgent::start("n1").await;
+    let client = client(&[&agent.address]);
+    agent.watch_values(vec![send(snapshot("a", true, false), "1")]);
+    assert!(!client.cache_values("", PATIENCE).await.unwrap().is_stale());
+    agent.watch_dropped().await;
+    assert!(matches!(client.cache_values("", Duration::from_millis(50)).await, Err(Error::Deadline { .. })));
+}
+
+#[tokio::test]
+async fn compacted_list_starts_again() {
+    let agent = MockAgent::start("n1").await;
+    agent.answer([Answer::Usual, Answer::Refuse(refusal(Code::OutOfRange, "REVISION_COMPACTED", ""))]);
+    assert_eq!(client(&[&agent.address]).values("").await.unwrap().values, [value("a"), value("b")]);
+    assert_eq!(agent.calls(), ["ListValues a", "ListValues b"].repeat(2));
+}
+
+#[tokio::test]
+async fn options_that_old_agent_ignores_are_applied_or_reported() {
+    let agent = MockAgent::start("n1").await;
+    let (client, latest) = (client(&[&agent.address]), ReadOptions::new());
+    assert_eq!(client.values_in(&ValueRange::all().end("b"), latest).await.unwrap().values, [value("a")]);
+    assert!(matches!(client.value_with("a", latest.revision(99)).await, Err(Error::Unsupported(_))));
+    let pages = client.value_pages(&ValueRange::all(), latest).try_collect::<Vec<_>>().await;
+    assert!(matches!(pages, Err(Error::Unsupported(_))), "{pages:?}");
+    let error = client.put_value_with(v1::PutValueRequest { lease_id: 1, ..<_>::default() }).await.unwrap_err();
+    assert!(error.to_string().contains("stored without expiry"), "{error}");
+    agent.watch_values(vec![send(put("a"), ""), send(put("ab"), "1")]);
+    assert_watch(&agent, ValueWatchOptions::new("a").exact(true), &[put("a"), Message::Bookmark(v1::Bookmark {})])
+        .await;
+}
