@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::args::{Format, Global};
 use crate::failure::Failure;
-use crate::output::Output;
+use crate::output::{Output, warn};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -91,14 +91,7 @@ impl App {
 
 fn warn_of_stale_data(format: Format, endpoint: &str) {
     let message = format!("the agent at {endpoint} is cut off or has not joined, so its data may be stale");
-    let line = match format {
-        Format::Table => format!("warning: {message}"),
-        Format::Json => {
-            serde_json::json!({"warning": {"kind": "stale", "endpoint": endpoint, "message": message}}).to_string()
-        }
-    };
-    // A closed standard error does not fail the command.
-    let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("{line}\n").as_bytes());
+    warn(format, &message, serde_json::json!({"kind": "stale", "endpoint": endpoint}));
 }
 
 /// TLS as the flags and variables have it.

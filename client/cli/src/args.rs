@@ -8,7 +8,7 @@ mod services;
 #[cfg(test)]
 mod tests;
 mod upgrade;
-mod values;
+pub mod values;
 
 use std::ffi::OsString;
 use std::os::unix::net::UnixStream;
@@ -45,8 +45,7 @@ pub use self::services::{
 use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SERVICE_EXAMPLES};
 use self::upgrade::UPGRADE_EXAMPLES;
 pub use self::upgrade::UpgradeArgs;
-pub use self::values::{ConditionArgs, OnceArgs, PutArgs, TxnArgs, ValueAction, ValueArgs, changed_at, held_under};
-use self::values::{ONCE_EXAMPLES, VALUE_EXAMPLES};
+use self::values::{ONCE_EXAMPLES, OnceArgs, VALUE_EXAMPLES, ValueArgs};
 use crate::since::Since;
 
 /// The agents of `quorated dev`.
@@ -493,6 +492,9 @@ pub struct BackupArgs {
     /// Overwrite the file if it exists
     #[arg(long)]
     pub force: bool,
+    /// Check FILE instead of writing it, and show what it has; needs no agent
+    #[arg(long, conflicts_with = "force")]
+    pub verify: bool,
 }
 
 /// Flags of `restore`.

@@ -27,6 +27,7 @@ mod once;
 mod quorum;
 mod recovered;
 mod recovery;
+mod restore;
 mod selection;
 mod services;
 mod sessions;
@@ -41,12 +42,16 @@ mod voters;
 use crate::app::App;
 use crate::args::{Cli, Command};
 use crate::failure::Failure;
+use crate::output::Output;
 
 /// Does what was asked.
 pub async fn run(cli: Cli) -> Result<(), Failure> {
     match &cli.command {
         Command::Completions(args) => return completions::run(args.shell),
         Command::Man(args) => return man::run(args.all.as_deref()),
+        Command::Backup(args) if args.verify => {
+            return backup::verify(Output::new(cli.global.output, cli.global.color), &args.file);
+        }
         _ => {}
     }
     let app = match cli.command {
@@ -74,8 +79,8 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Settings(args) => settings::run(app, args).await,
         Command::Access(args) => access::run(app, args.action).await,
         Command::Upgrade(args) => upgrade::run(app, args, cli.global).await,
-        Command::Backup(args) => backup::backup(app, args).await,
-        Command::Restore(args) => backup::restore(app, args).await,
+        Command::Backup(args) => backup::run(app, args).await,
+        Command::Restore(args) => restore::run(app, args).await,
         Command::ForceNewCluster(args) => force::run(app, args).await,
         Command::Lock(args) => lock::run(app, args).await,
         Command::Elect(args) => elect::run(app, args).await,

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
 
-use quorate::{Code, Error, Reason, Tried};
+use quorate::{Cause, Code, Error, Reason, Tried};
 use rustix::process::Signal;
 use serde::Serialize;
 use thiserror::Error;
@@ -18,6 +18,17 @@ pub enum Failure {
     /// A call failed.
     #[error(transparent)]
     Call(#[from] Error),
+    /// A call failed after the command had changed something.
+    #[error("{done}: {}", error.to_string().replace("nothing was changed", "this step was not done"))]
+    Partial {
+        /// The part that was done.
+        done: Box<str>,
+        /// The failure of the next step.
+        error: Error,
+    },
+    /// A backup that an agent sent does not pass its check.
+    #[error("the agent sent an unusable backup: {0}")]
+    BadBackup(quorate_backup::Error),
     /// A flag does not fit.
     #[error("{0}")]
     Usage(String),
@@ -106,6 +117,7 @@ struct Body<'a> {
     exit_code: u8,
     code: Option<String>,
     reason: Option<&'a str>,
+    outcome_unknown: bool,
     tried: Vec<TriedEndpoint<'a>>,
 }
 
@@ -140,6 +152,9 @@ impl Failure {
             return ExitCode::SUCCESS;
         }
         let line = match format {
+            Format::Table if self.outcome_unknown() => {
+                format!("error: {}; check before you repeat it", clean(&self.to_string()))
+            }
             Format::Table => format!("error: {}", clean(&self.to_string())),
             Format::Json => self.to_json(),
         };
@@ -151,7 +166,7 @@ impl Failure {
     /// The exit code, as `quorate --help` lists it.
     fn exit_code(&self) -> u8 {
         match self {
-            Self::Call(error) | Self::Outdated(error) => call_exit_code(error),
+            Self::Call(error) | Self::Outdated(error) | Self::Partial { error, .. } => call_exit_code(error),
             Self::Usage(_) => 2,
             Self::NotFound(_) => 4,
             Self::EndsQuorum(_) | Self::Blocked(_) => 5,
@@ -166,7 +181,7 @@ impl Failure {
             Self::CannotRun { found: false, .. } => 127,
             Self::Command(code) => *code,
             Self::Interrupted(signal) => u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX),
-            Self::Declined | Self::Io(_) => 1,
+            Self::Declined | Self::BadBackup(_) | Self::Io(_) => 1,
         }
     }
 
@@ -176,13 +191,27 @@ impl Failure {
             exit_code: self.exit_code(),
             code: self.code().map(snake_case),
             reason: self.call().and_then(Error::reason).map(|reason| reason.as_str()),
-            tried: self.tried().iter().map(TriedEndpoint::from).collect(),
+            outcome_unknown: self.outcome_unknown(),
+            tried: self
+                .tried()
+                .iter()
+                .filter(|one| one.cause != Cause::OutcomeUnknown)
+                .map(TriedEndpoint::from)
+                .collect(),
         };
         serde_json::to_string(&Report { error }).unwrap_or_default()
     }
 
+    fn outcome_unknown(&self) -> bool {
+        self.call().is_some_and(Error::outcome_unknown)
+    }
+
     fn call(&self) -> Option<&Error> {
-        if let Self::Call(error) | Self::Outdated(error) | Self::Taken(error) = self { Some(error) } else { None }
+        if let Self::Call(error) | Self::Outdated(error) | Self::Taken(error) | Self::Partial { error, .. } = self {
+            Some(error)
+        } else {
+            None
+        }
     }
 
     fn code(&self) -> Option<Code> {
@@ -217,6 +246,9 @@ fn call_exit_code(error: &Error) -> u8 {
         Error::Unavailable { .. } | Error::Lost(_) => 3,
         Error::Deadline { .. } => 6,
         _ if matches!(error.reason(), Some(Reason::AccessDenied | Reason::BadKey)) => 12,
+        _ if error.reason() == Some(&Reason::RevisionCompacted) => 4,
+        // Scripts take 5 to mean that nothing was changed.
+        _ if error.reason() == Some(&Reason::RequestForgotten) => 3,
         Error::Refused(refusal) => match refusal.code {
             Code::InvalidArgument | Code::OutOfRange => 2,
             Code::Unavailable => 3,
@@ -245,7 +277,7 @@ fn snake_case(code: Code) -> String {
 mod tests {
     use std::time::Duration;
 
-    use quorate::{Cause, Reason, Refusal};
+    use quorate::Refusal;
 
     use super::*;
 
@@ -290,7 +322,7 @@ mod tests {
             refused(Code::FailedPrecondition).to_json(),
             concat!(
                 r#"{"error":{"message":"evicted already (EVICTION_STATE)","exit_code":5,"#,
-                r#""code":"failed_precondition","reason":"EVICTION_STATE","tried":[]}}"#
+                r#""code":"failed_precondition","reason":"EVICTION_STATE","outcome_unknown":false,"tried":[]}}"#
             )
         );
         let json = Failure::NotFound("there is no service \"x\"".to_owned()).to_json();

@@ -19,7 +19,7 @@ mod values;
 pub use admission::{Invited, NodeKeys, Uninvited};
 pub use common::Header;
 pub use coordination::{Barriers, Binding, Closed, Freed, Held, Leader, Lock, NameChange, Names, Sessions};
-pub use database::{BackupFile, Forced, HistoryRecord, Restored, Settings};
+pub use database::{BackupFile, Forced, HistoryRecord, Restored, Settings, VerifiedBackup};
 pub use event::Event;
 pub use membership::{Agent, Change, Links, Members, Nodes};
 pub use quorum::{Explanation, QuorumAnswer, Voters};
@@ -28,4 +28,4 @@ pub use recovery::{
 };
 pub use sites::Sites;
 pub use status::Status;
-pub use values::{ChangedValues, Value, ValueChange, Values};
+pub use values::{ChangedValues, Lease, Transferred, Value, ValueChange, ValueCount, ValuePaths, Values};

@@ -9,6 +9,8 @@
 //! | [`standing`] | the state of services |
 //! | [`definition`] | services as TOML |
 //! | [`job`], [`guard`] | runs a command while something is held |
+//! | [`edits`], [`fences`] | edits and conditions of values; the grants that a command runs under |
+//! | [`files`], [`export`] | files that appear whole; the format of exported values |
 //! | [`failure`] | errors and exit codes |
 
 mod app;
@@ -16,7 +18,11 @@ mod args;
 mod commands;
 mod confirm;
 mod definition;
+mod edits;
+mod export;
 mod failure;
+mod fences;
+mod files;
 mod guard;
 mod health;
 mod job;

@@ -54,6 +54,11 @@ impl Output {
         if self.is_json() { self.json_line(json) } else { self.text(&text(self.paint)) }
     }
 
+    /// Warns on standard error. Programs match on `kind`.
+    pub fn warn(&self, kind: &str, message: &str) {
+        warn(self.format, message, serde_json::json!({"kind": kind}));
+    }
+
     /// Writes a text that ends with a line break, in every format.
     pub fn text(&mut self, text: &str) -> io::Result<()> {
         self.writer.write_all(text.as_bytes())?;
@@ -85,6 +90,17 @@ impl Output {
         let lines: String = text.lines().take(room).flat_map(|line| [line, CLEAR_LINE]).collect();
         self.text(&format!("{HOME}{lines}{CLEAR_REST}"))
     }
+}
+
+/// Warns on standard error. JSON has these fields beside the message.
+pub fn warn(format: Format, message: &str, mut fields: serde_json::Value) {
+    fields["message"] = message.into();
+    let line = match format {
+        Format::Table => format!("warning: {message}"),
+        Format::Json => serde_json::json!({"warning": fields}).to_string(),
+    };
+    // A closed standard error does not fail the command.
+    let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }
 
 /// Colour, or none.

@@ -3,6 +3,7 @@
 pub mod access;
 pub mod admission;
 pub mod agent;
+pub mod backup;
 pub mod coordination;
 pub mod event;
 pub mod history;

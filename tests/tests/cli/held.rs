@@ -20,7 +20,7 @@ async fn cluster() -> Cluster {
 }
 
 /// Runs a command beside the test.
-fn start(cli: &Cli, args: &[&str]) -> JoinHandle<Output> {
+pub fn start(cli: &Cli, args: &[&str]) -> JoinHandle<Output> {
     let (cli, args) = (cli.clone(), args.iter().map(ToString::to_string).collect::<Vec<_>>());
     tokio::spawn(async move { cli.run(&args.iter().map(String::as_str).collect::<Vec<_>>()).await })
 }

@@ -5,6 +5,8 @@
 mod commands;
 mod held;
 mod logs;
+mod once;
 mod services;
 mod status;
 mod stuck;
+mod values;

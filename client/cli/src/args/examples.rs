@@ -5,7 +5,8 @@ Exit codes:
   0  done (also after Ctrl-C in --follow and --watch)
   1  any other error
   2  usage: a flag or a value was not accepted, by this program or by the agent
-  3  no agent can be reached or trusted, or the agent has no view yet
+  3  no agent can be reached or trusted, or the agent has no view yet; with 1, 3 and 6
+     the error says so if the change may have been made
   4  not found
   5  refused: the state of the cluster does not allow it, or it changed meanwhile
   6  no answer in time, or not recovered within --wait
@@ -70,15 +71,16 @@ Examples:
 pub(super) const BACKUP_EXAMPLES: &str = "\
 An existing file is overwritten only with --force. The backup holds settings, evictions, how voters
 are chosen, definitions of services, durable values, epochs and history. It does not hold the
-members.
+members. The file is verified before it gets its name, and only its owner can read it.
 
 Examples:
   quorate backup quorate-$(date +%F).backup
+  quorate backup --verify quorate.backup
   quorate backup - | ssh elsewhere 'cat > quorate.backup'";
 
 pub(super) const RESTORE_EXAMPLES: &str = "\
-Members, current voters and running programs stay as they are. Epochs continue 1,000,000,000 above
-any epoch in the backup or granted since. Either everything is restored, or nothing.
+Members, current voters and running programs stay as they are. Epochs and revisions continue above
+any in the backup or given since. Either everything is restored, or nothing.
 
 If all machines were lost: start agents on empty data folders, wait until they have quorum, and
 restore with --from-cluster and the uid of the lost cluster, which --dry-run shows.

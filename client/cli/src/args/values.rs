@@ -4,13 +4,15 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
-use quorate::v1::{self, value_condition::Condition};
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, Subcommand, value_parser};
+use quorate::{ReadOptions, ValueRange, v1};
 
-use super::coordination::PrefixArgs;
+use super::coordination::SessionArgs;
+use crate::edits::{changed_at, held_under};
 
 pub const VALUE_EXAMPLES: &str = "\
-A value has up to 1 MiB and stays until it is deleted, even if all machines lose power.
+A value has up to 1 MiB and stays until it is deleted or its lease ends, even if all machines lose power.
 
 Examples:
   quorate value put config/mode fast
@@ -28,6 +30,7 @@ Examples:
   quorate value put config/mode fast
   tar c site | quorate value put site --file -
   quorate value put counter 8 --if-revision 17
+  quorate value put alerts/muted yes --ttl 2h
   quorate lock db/migrate -- quorate value put db/schema 42 --fenced";
 
 pub const TXN_EXAMPLES: &str = "\
@@ -37,13 +40,40 @@ Examples:
   quorate value txn --put a=1 --put b=2 --delete c
   quorate value txn --if a=17 --if-absent b --put b=1 --put-file site=./site.tar";
 
+const DELETE_EXAMPLES: &str = "\
+All values of a prefix are deleted in one revision. The prefix is plain text: app also matches apple/x.
+
+Examples:
+  quorate value delete config/mode --if-revision 17
+  quorate value delete --prefix config/
+  quorate value delete --prefix log/ --end log/2026";
+
+const LEASE_EXAMPLES: &str = "\
+When a lease expires or is revoked, all its values are deleted in one revision. A lease survives restarts of all agents.
+
+Examples:
+  quorate value lease grant 10m
+  quorate value put workers/a up --lease $lease
+  quorate value lease renew $lease";
+
+const TRANSFER_EXAMPLES: &str = "\
+An export has the paths and bytes of values at one revision, as one JSON object a line. An import copies the file to TMPDIR \
+and checks all of it. Then it sets the values, in transactions of up to 128 values or 1 MiB, and deletes none. Revisions \
+and leases are not imported.
+
+Examples:
+  quorate value export config/ --file config.jsonl
+  quorate value import config.jsonl --dry-run
+  quorate value export | quorate value import - --endpoint 10.0.1.1:7401";
+
 pub const ONCE_EXAMPLES: &str = "\
 Set up a job of cron or of a systemd timer on several machines, so that the failure of one machine does not stop it. \
-The first machine to start in a period runs the command. The others exit with 0 at once. A tenth of the period, 1 min at \
-most, is left for clocks that differ.
+The first machine to start in a period runs the command. The others exit with 0 at once. Periods go by the clock in UTC: \
+1h begins at each full hour. For clocks that differ, a period begins a tenth early, 30 s at most.
 
-When the command fails, the job counts as done; with --retry the next machine runs it. `quorate value get once/NAME` says \
-which machine ran it last.
+When the command fails, the job counts as done. With --retry the other machines wait instead, and the next one runs the \
+command if it fails or its machine dies. Then it never runs twice at once: it holds a lock, and is stopped if no agent \
+answers within --ttl. `quorate value get once/NAME` says which machine ran it last.
 
 Examples:
   quorate once backup --every 1day -- ./backup.sh
@@ -65,28 +95,189 @@ pub enum ValueAction {
     Get {
         /// Path of the value
         path: String,
+        /// The state to read.
+        #[command(flatten)]
+        read: ReadArgs,
     },
     /// Set a value
     #[command(after_help = PUT_EXAMPLES)]
     Put(PutArgs),
-    /// Delete a value
-    #[command(after_help = "Examples:\n  quorate value delete config/mode")]
-    Delete {
-        /// Path of the value
-        path: String,
-        /// What must hold.
-        #[command(flatten)]
-        conditions: ConditionArgs,
-    },
+    /// Delete a value, or all values with a prefix
+    #[command(after_help = DELETE_EXAMPLES)]
+    Delete(DeleteArgs),
     /// List the values whose paths begin with a prefix
-    #[command(after_help = "Examples:\n  quorate value list\n  quorate value list config/")]
-    List(PrefixArgs),
+    #[command(after_help = "Examples:\n  quorate value list config/\n  quorate value list --paths-only --revision 17")]
+    List {
+        /// The values to list.
+        #[command(flatten)]
+        selection: SelectionArgs,
+        /// Print only the paths, one a line
+        #[arg(long)]
+        paths_only: bool,
+    },
+    /// Count the values whose paths begin with a prefix
+    #[command(after_help = "Examples:\n  quorate value count jobs/\n  quorate value count log/ --end log/2026")]
+    Count(SelectionArgs),
     /// Show the current values, then each change, until Ctrl-C
-    #[command(after_help = "Examples:\n  quorate value watch config/")]
-    Watch(PrefixArgs),
+    #[command(after_help = "Examples:\n  quorate value watch config/\n  quorate value watch config/mode --exact")]
+    Watch(WatchArgs),
     /// Set and delete several values at once, or none
     #[command(after_help = TXN_EXAMPLES)]
     Txn(TxnArgs),
+    /// Grant, renew, show and revoke leases, with which values expire
+    #[command(subcommand, after_help = LEASE_EXAMPLES)]
+    Lease(LeaseAction),
+    /// Write values to a file that `import` reads
+    #[command(after_help = TRANSFER_EXAMPLES)]
+    Export(ExportArgs),
+    /// Set the values of a file that `export` wrote
+    #[command(after_help = TRANSFER_EXAMPLES)]
+    Import(ImportArgs),
+}
+
+/// Commands for leases.
+#[derive(Debug, Subcommand)]
+pub enum LeaseAction {
+    /// Grant a lease, and print its id
+    Grant {
+        /// Time to live: 1s to 365days
+        #[arg(value_parser = time_to_live)]
+        ttl: Duration,
+    },
+    /// Start the time to live of a lease again
+    Renew {
+        /// Id of the lease
+        id: u64,
+    },
+    /// Show the remaining time of a lease
+    Show {
+        /// Id of the lease
+        id: u64,
+    },
+    /// End a lease, and delete its values
+    Revoke {
+        /// Id of the lease
+        id: u64,
+    },
+}
+
+/// Flags of all reads.
+#[derive(Debug, Args)]
+pub struct ReadArgs {
+    /// Read the state of this revision [default: the current one]
+    #[arg(long)]
+    revision: Option<u64>,
+    /// Read the agent's own copy, which may be out of date; works without quorum at a voter
+    #[arg(long)]
+    local: bool,
+}
+
+impl ReadArgs {
+    pub fn options(&self) -> ReadOptions {
+        ReadOptions::new().revision(self.revision.unwrap_or_default()).local(self.local)
+    }
+}
+
+/// Bounds of a range. An empty one is refused: an unset variable of a script must not widen a deletion.
+#[derive(Debug, Args)]
+pub struct BoundArgs {
+    /// Only this path and those after it, in the order of bytes
+    #[arg(long, value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
+    start: Option<String>,
+    /// Only the paths before this one
+    #[arg(long, value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
+    end: Option<String>,
+}
+
+impl BoundArgs {
+    pub fn narrow(&self, range: ValueRange) -> ValueRange {
+        range.start(self.start.clone().unwrap_or_default()).end(self.end.clone().unwrap_or_default())
+    }
+}
+
+/// Flags of `value list`, `count` and `export`.
+#[derive(Debug, Args)]
+pub struct SelectionArgs {
+    /// Prefix of the paths; empty for all
+    #[arg(default_value = "")]
+    prefix: String,
+    #[command(flatten)]
+    bounds: BoundArgs,
+    /// The state to read.
+    #[command(flatten)]
+    pub read: ReadArgs,
+}
+
+impl SelectionArgs {
+    pub fn range(&self) -> ValueRange {
+        self.bounds.narrow(ValueRange::prefix(&self.prefix))
+    }
+}
+
+/// Flags of `value watch`.
+#[derive(Debug, Args)]
+pub struct WatchArgs {
+    /// Prefix of the paths [default: all paths]
+    pub prefix: Option<String>,
+    /// Watch only the path that equals PREFIX
+    #[arg(long, requires = "prefix")]
+    pub exact: bool,
+    /// Resume after this cursor, which -o json prints
+    #[arg(long, allow_hyphen_values = true)]
+    pub cursor: Option<String>,
+    /// Start with the changes after this revision, instead of the current values
+    #[arg(long, value_name = "REVISION", conflicts_with = "cursor")]
+    pub after_revision: Option<u64>,
+    /// Show the value that each change replaced
+    #[arg(long)]
+    pub previous: bool,
+}
+
+/// Flags of `value export`.
+#[derive(Debug, Args)]
+pub struct ExportArgs {
+    /// The values to export.
+    #[command(flatten)]
+    pub selection: SelectionArgs,
+    /// File to write; - for standard output
+    #[arg(short, long, default_value = "-")]
+    pub file: PathBuf,
+    /// Overwrite the file if it exists
+    #[arg(long)]
+    pub force: bool,
+}
+
+/// Flags of `value import`.
+#[derive(Debug, Args)]
+pub struct ImportArgs {
+    /// File to read; - for standard input
+    pub file: PathBuf,
+    /// Only check the file; needs no agent
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+/// Flags of `value delete`.
+#[derive(Debug, Args)]
+pub struct DeleteArgs {
+    /// Path of the value
+    #[arg(required_unless_present = "all")]
+    pub path: Option<String>,
+    /// Delete all values whose paths begin with PATH
+    #[arg(long)]
+    pub prefix: bool,
+    /// Bounds for `prefix`.
+    #[command(flatten)]
+    pub bounds: BoundArgs,
+    /// Delete all values of the cluster
+    #[arg(long, conflicts_with_all = ["path", "prefix", "start", "end"])]
+    pub all: bool,
+    /// Only when the value was last changed at this revision
+    #[arg(long, value_name = "REVISION", conflicts_with_all = ["prefix", "all"])]
+    pub if_revision: Option<u64>,
+    /// Further conditions.
+    #[command(flatten)]
+    pub conditions: ConditionArgs,
 }
 
 /// Flags of `value put`.
@@ -106,6 +297,12 @@ pub struct PutArgs {
     /// Only when the value does not exist
     #[arg(long)]
     pub if_absent: bool,
+    /// Delete the value after this time: 1s to 365days
+    #[arg(long, value_name = "DURATION", value_parser = time_to_live, conflicts_with = "lease")]
+    pub ttl: Option<Duration>,
+    /// Delete the value when this lease ends
+    #[arg(long, value_name = "ID", value_parser = value_parser!(u64).range(1..))]
+    pub lease: Option<u64>,
     /// What else must hold.
     #[command(flatten)]
     pub conditions: ConditionArgs,
@@ -114,7 +311,7 @@ pub struct PutArgs {
 /// Names that must be held.
 #[derive(Debug, Args)]
 pub struct ConditionArgs {
-    /// Only while the lock or election around this command is held (QUORATE_LOCK or QUORATE_ELECTION, and QUORATE_TOKEN)
+    /// Only while all locks, elections and names around this command are held
     #[arg(long)]
     pub fenced: bool,
     /// Only while this lock, election or name is held under this token; may be repeated
@@ -141,6 +338,9 @@ pub struct TxnArgs {
     /// Only when the value does not exist; may be repeated
     #[arg(long, value_name = "PATH")]
     pub if_absent: Vec<String>,
+    /// Delete the values that are set when this lease ends
+    #[arg(long, value_name = "ID", value_parser = value_parser!(u64).range(1..))]
+    pub lease: Option<u64>,
     /// What else must hold.
     #[command(flatten)]
     pub conditions: ConditionArgs,
@@ -148,15 +348,19 @@ pub struct TxnArgs {
 
 /// Flags of `once`.
 #[derive(Debug, Args)]
+#[command(group(clap::ArgGroup::new("session").args(["ttl", "tied", "label"]).multiple(true).requires("retry")))]
 pub struct OnceArgs {
     /// Name of the job, the same on all machines
     pub name: String,
     /// The period in which it is run once, as in 1h or 1day
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub every: Duration,
-    /// When the command fails, let the next machine run it
+    /// Wait for the machine that runs the command, and take over if it fails or dies
     #[arg(long)]
     pub retry: bool,
+    /// The session of `retry`.
+    #[command(flatten)]
+    pub session: SessionArgs,
     /// Command to run, and its arguments
     #[arg(last = true, value_name = "COMMAND", required = true)]
     pub command: Vec<OsString>,
@@ -179,17 +383,8 @@ fn held(text: &str) -> Result<v1::ValueCondition, String> {
     held_under(path, token)
 }
 
-/// The condition that a value was last changed at a revision; 0 for a value that is not there.
-pub fn changed_at(path: &str, revision: u64) -> v1::ValueCondition {
-    v1::ValueCondition { path: path.to_owned(), condition: Some(Condition::ModifiedRevision(revision)) }
-}
-
-/// The condition that a name is held under a token, which is written EPOCH.COUNTER.
-pub fn held_under(path: &str, token: &str) -> Result<v1::ValueCondition, String> {
-    let read = || {
-        let (epoch, counter) = token.split_once('.')?;
-        Some(v1::Token { epoch: epoch.parse().ok()?, counter: counter.parse().ok()? })
-    };
-    let token = read().ok_or_else(|| format!("{token:?} is not a token such as 7.42"))?;
-    Ok(v1::ValueCondition { path: path.to_owned(), condition: Some(Condition::HeldUnder(token)) })
+fn time_to_live(text: &str) -> Result<Duration, String> {
+    let ttl = humantime::parse_duration(text).map_err(|why| why.to_string())?;
+    let allowed = Duration::from_secs(1)..=Duration::from_secs(365 * 24 * 3600);
+    if allowed.contains(&ttl) { Ok(ttl) } else { Err("allowed is 1s to 365days".to_owned()) }
 }

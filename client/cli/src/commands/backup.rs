@@ -1,179 +1,94 @@
-//! `quorate backup` and `restore`. Both pass a backup on in pieces, for it can have more bytes than the machine has memory.
+//! `quorate backup`. It writes and checks a backup in pieces, for that can have more bytes than the machine has memory.
 
-use std::fs::{File, Permissions};
-use std::future::pending;
-use std::io::{self, Read, SeekFrom};
-use std::os::unix::fs::{FileExt, PermissionsExt};
+use std::fs::File;
+use std::io::Seek;
 use std::path::Path;
-use std::sync::Arc;
 
-use futures_util::{Stream, stream};
-use quorate::{BackupReader, Client, Error, v1};
-use tempfile::{Builder, NamedTempFile};
-use tokio::io::{AsyncSeekExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio::task::spawn_blocking;
+use quorate::{BackupReader, Client, Error};
+use quorate_backup::{Decoder, Error as FormatError};
+use tokio::io::AsyncWriteExt;
 
 use crate::app::App;
-use crate::args::{BackupArgs, RestoreArgs};
-use crate::confirm::confirm;
+use crate::args::BackupArgs;
 use crate::failure::Failure;
-use crate::signals::Signals;
-use crate::{json, text};
+use crate::files::{self, unusable};
+use crate::json;
+use crate::output::Output;
+use crate::text::backup as text;
 
-/// Largest file that can be a backup.
-const MOST: u64 = 3 * 1024 * 1024 * 1024;
-/// Bytes of a backup that are sent at once.
-const PIECE: usize = 256 * 1024;
 /// How often a backup is begun before a lost connection is a failure.
 const MAX_STARTS: usize = 3;
 
-/// Writes the database into a file.
-pub async fn backup(mut app: App, args: BackupArgs) -> Result<(), Failure> {
-    if args.file == Path::new("-") {
-        return copy(app.client.read_backup().await?, &mut tokio::io::stdout()).await.map(drop);
+/// A backup that was written.
+struct Written {
+    bytes: u64,
+    is_stale: bool,
+}
+
+pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
+    if files::is_standard(&args.file) {
+        return copy(app.client.read_backup().await?, &files::private_stdout()?, &app.out).await.map(drop);
     }
-    if !args.force && args.file.exists() {
-        return Err(Failure::Usage(format!("{} exists: give --force to overwrite it", args.file.display())));
+    let written = files::create(&args.file, args.force, async |file| fetch(&app.client, file, &app.out).await).await?;
+    let done =
+        json::BackupFile { file: args.file.display().to_string(), bytes: written.bytes, stale: written.is_stale };
+    app.report(&done, &format!("{} bytes written to {}", done.bytes, done.file))
+}
+
+/// Checks a file without an agent.
+pub fn verify(mut out: Output, path: &Path) -> Result<(), Failure> {
+    let file = files::open(path).map_err(|why| unusable(path, why))?;
+    let summary = quorate_backup::verify(file).map_err(|why| unusable(path, why))?;
+    if summary.stale {
+        out.warn("stale_backup", text::STALE);
     }
-    // The unfinished file is removed when this program is interrupted.
-    let mut signals = Signals::take()?;
-    let bytes = tokio::select! {
-        written = write(&app.client, &args.file, args.force) => written?,
-        signal = signals.next() => return Err(Failure::Interrupted(signal)),
-    };
-    let done = json::BackupFile { file: args.file.display().to_string(), bytes };
-    Ok(app.out.show(&done, |_| format!("{} bytes written to {}\n", done.bytes, done.file))?)
+    if summary.value_count.is_none() {
+        out.warn("values_kept", text::VALUES_KEPT);
+    }
+    let verified = json::VerifiedBackup::from(summary);
+    Ok(out.show(&verified, |_| text::verified(&verified))?)
 }
 
-/// Writes a backup into a file, and returns how many bytes it has. The file is whole and durable under its name, or not there: an
-/// incomplete backup helps nobody.
-async fn write(client: &Client, path: &Path, overwrite: bool) -> Result<u64, Failure> {
-    let part = beside(path).map_err(|why| at(path, &why))?;
-    let bytes = match fetch(client, &part).await {
-        Err(Failure::Io(why)) => return Err(at(path, &why)),
-        fetched => fetched?,
-    };
-    // Without `overwrite`, a file that was made meanwhile stays.
-    let kept = if overwrite { part.persist(path) } else { part.persist_noclobber(path) };
-    kept.map_err(|failed| at(path, &failed.error))?;
-    Ok(bytes)
-}
-
-/// A new file in the folder of another one. It is removed when it is dropped.
-fn beside(path: &Path) -> io::Result<NamedTempFile> {
-    let name = path.file_name().ok_or_else(|| io::Error::other("this is not the name of a file"))?;
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut prefix = name.to_owned();
-    prefix.push(".");
-    // Others may read it as far as the umask allows, as any other file.
-    Builder::new().prefix(&prefix).suffix(".part").permissions(Permissions::from_mode(0o666)).tempfile_in(folder)
-}
-
-async fn fetch(client: &Client, part: &NamedTempFile) -> Result<u64, Failure> {
-    let mut file = tokio::fs::File::from_std(part.as_file().try_clone()?);
+async fn fetch(client: &Client, mut file: &File, out: &Output) -> Result<Written, Failure> {
     let mut starts = 1;
     loop {
-        match copy(client.read_backup().await?, &mut file).await {
+        match copy(client.read_backup().await?, file, out).await {
             Err(Failure::Call(Error::Unavailable { .. })) if starts < MAX_STARTS => {
                 starts += 1;
-                file.set_len(0).await?;
-                file.seek(SeekFrom::Start(0)).await?;
+                file.set_len(0)?;
+                file.rewind()?;
             }
-            copied => {
-                let bytes = copied?;
-                file.sync_all().await?;
-                return Ok(bytes);
-            }
+            written => return written,
         }
     }
 }
 
-/// Writes pieces as they arrive, and returns how many bytes they have.
-async fn copy(mut from: BackupReader, to: &mut (impl AsyncWrite + Unpin)) -> Result<u64, Failure> {
+/// Writes and checks pieces as they arrive.
+async fn copy(mut from: BackupReader, to: &File, out: &Output) -> Result<Written, Failure> {
+    // A slow pipe must not keep the connection from answering the agent's pings.
+    let mut to = tokio::fs::File::from_std(to.try_clone()?);
+    let mut decoder = Ok(Decoder::default());
     while let Some(piece) = from.next().await? {
         to.write_all(&piece).await?;
+        decoder = decoder.and_then(|decoder| check(decoder, &piece));
+        to.flush().await?;
     }
-    to.flush().await?;
-    Ok(from.total_bytes())
-}
-
-/// Brings back what a backup has.
-pub async fn restore(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
-    let file = open(&args.file).map_err(|why| at(&args.file, &why))?;
-    let mut answer = send(&app.client, &file, &args, true).await?;
-    if !args.dry_run {
-        let question = text::history::restore_question(&answer);
-        confirm(&question, args.yes)?;
-        answer = send(&app.client, &file, &args, false).await?;
-    }
-    Ok(app
-        .out
-        .show(&json::Restored::new(&answer, !args.dry_run), |_| text::history::restored(&answer, !args.dry_run))?)
-}
-
-/// Opens a backup that is read several times. What comes from a pipe is copied to a temporary file, which has no name.
-fn open(path: &Path) -> io::Result<Arc<File>> {
-    let source = if path == Path::new("-") { None } else { Some(File::open(path)?) };
-    let (file, bytes) = match source {
-        Some(file) if file.metadata()?.is_file() => {
-            let bytes = file.metadata()?.len();
-            (file, bytes)
+    let is_stale = match decoder.and_then(Decoder::finish) {
+        Ok(summary) => summary.stale,
+        Err(why @ FormatError::Newer { .. }) => {
+            out.warn("unverified", &format!("the backup was not verified: {why}"));
+            false
         }
-        source => {
-            let source: Box<dyn Read> = source.map_or_else(|| Box::new(io::stdin()) as _, |file| Box::new(file) as _);
-            let mut copy = tempfile::tempfile()?;
-            let bytes = io::copy(&mut source.take(MOST + 1), &mut copy)?;
-            (copy, bytes)
-        }
+        Err(why) => return Err(Failure::BadBackup(why)),
     };
-    if bytes > MOST {
-        return Err(io::Error::other(format!("the file has more than {MOST} bytes, so it is not a backup")));
+    if is_stale {
+        out.warn("stale_backup", text::STALE);
     }
-    Ok(Arc::new(file))
+    Ok(Written { bytes: from.total_bytes(), is_stale })
 }
 
-async fn send(
-    client: &Client,
-    file: &Arc<File>,
-    args: &RestoreArgs,
-    dry_run: bool,
-) -> Result<v1::RestoreResponse, Failure> {
-    let (unreadable, mut why) = unbounded_channel();
-    let pieces = || pieces(Arc::clone(file), unreadable.clone());
-    tokio::select! {
-        answer = client.restore_from(pieces, args.from_cluster.as_deref(), dry_run) => Ok(answer?),
-        Some(why) = why.recv() => Err(at(&args.file, &why)),
-    }
-}
-
-/// The file in pieces. After an error the stream does not end, for then a part of the file would be taken for the whole.
-fn pieces(file: Arc<File>, unreadable: UnboundedSender<io::Error>) -> impl Stream<Item = Vec<u8>> + Send + 'static {
-    stream::unfold((file, unreadable, 0), |(file, unreadable, from)| async move {
-        let source = Arc::clone(&file);
-        let read = spawn_blocking(move || piece(&source, from)).await.unwrap_or_else(|why| Err(io::Error::other(why)));
-        match read {
-            Ok(piece) if piece.is_empty() => None,
-            Ok(piece) => {
-                let next = from + piece.len() as u64;
-                Some((piece, (file, unreadable, next)))
-            }
-            Err(why) => {
-                let _ = unreadable.send(why);
-                pending().await
-            }
-        }
-    })
-}
-
-/// The next bytes from here on; none at the end of the file.
-fn piece(file: &File, from: u64) -> io::Result<Vec<u8>> {
-    let mut piece = vec![0; PIECE];
-    let length = file.read_at(&mut piece, from)?;
-    piece.truncate(length);
-    Ok(piece)
-}
-
-fn at(path: &Path, why: &io::Error) -> Failure {
-    Failure::Usage(format!("{}: {why}", path.display()))
+fn check(mut decoder: Decoder, piece: &[u8]) -> Result<Decoder, FormatError> {
+    decoder.push(piece);
+    while decoder.next_part()?.is_some() {}
+    Ok(decoder)
 }

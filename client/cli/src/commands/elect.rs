@@ -76,6 +76,12 @@ async fn lead(app: &mut App, held: &mut HeldSession, args: &ElectArgs) -> Result
     };
     let campaign = session.campaign(&args.name, args.value.as_bytes());
     let term = held.wait_for(&what, why, campaign).await?;
-    let grant = Grant { event: "leading", variable: "QUORATE_ELECTION", path: &args.name, token: term.token };
+    let grant = Grant {
+        event: "leading",
+        variable: "QUORATE_ELECTION",
+        path: &args.name,
+        token: term.token,
+        header: term.header,
+    };
     held.keep(app, &what, grant, &args.command).await
 }

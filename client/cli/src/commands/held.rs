@@ -12,9 +12,9 @@ use crate::app::App;
 use crate::args::SessionArgs;
 use crate::failure::Failure;
 use crate::job::Job;
-use crate::json;
 use crate::signals::Signals;
 use crate::text::coordination::token;
+use crate::{fences, json};
 
 /// How long it may take to close the session at the end; if it takes longer, the session's own time ends it.
 const CLOSING: Duration = Duration::from_secs(2);
@@ -39,13 +39,13 @@ pub struct HeldSession {
 
 /// Opens a session, does something with it, and closes it, whatever comes of that. `wait` is how long this program may wait for
 /// agents, and then for others.
-pub async fn with_session(
+pub async fn with_session<T>(
     client: Client,
     args: &SessionArgs,
     group: &str,
     wait: Option<Duration>,
-    body: impl AsyncFnOnce(&mut HeldSession) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    body: impl AsyncFnOnce(&mut HeldSession) -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let label = args.label.clone().unwrap_or_else(|| format!("quorate {}", std::process::id()));
     let process = if args.tied { std::process::id() } else { 0 };
     let options = SessionOptions::new().ttl(args.ttl).label(label).group(group).tied_to_process(process);
@@ -203,6 +203,7 @@ pub struct Grant<'a> {
     pub variable: &'static str,
     pub path: &'a str,
     pub token: Option<v1::Token>,
+    pub header: Option<v1::ResponseHeader>,
 }
 
 impl HeldSession {
@@ -214,7 +215,7 @@ impl HeldSession {
         grant: Grant<'_>,
         command: &[OsString],
     ) -> Result<(), Failure> {
-        let Grant { event, variable, path, token: granted } = grant;
+        let Grant { event, variable, path, token: granted, header } = grant;
         let granted = granted.unwrap_or_default();
         let number = token(Some(&granted));
         if command.is_empty() {
@@ -222,6 +223,7 @@ impl HeldSession {
             app.report_line(&told, &format!("{event}: {what}, token {number}, until Ctrl-C"))?;
         }
         let env = [
+            fences::extended(path, Some(&granted), header.as_ref()),
             (variable, path.to_owned()),
             (SESSION, self.session.id().to_owned()),
             ("QUORATE_TOKEN", number),

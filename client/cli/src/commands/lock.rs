@@ -29,7 +29,13 @@ async fn hold(app: &mut App, held: &mut HeldSession, args: &LockArgs) -> Result<
     let (session, client) = (held.session.clone(), app.client.clone());
     let why = async { client.lock(&args.name).await.ok().map(|lock| text::coordination::why_locked(&lock)) };
     let granted = held.wait_for(&what, why, session.acquire(claim(args))).await.map_err(refused)?;
-    let grant = Grant { event: "held", variable: "QUORATE_LOCK", path: &args.name, token: granted.token };
+    let grant = Grant {
+        event: "held",
+        variable: "QUORATE_LOCK",
+        path: &args.name,
+        token: granted.token,
+        header: granted.header,
+    };
     held.keep(app, &what, grant, &args.command).await
 }
 

@@ -34,7 +34,8 @@ async fn hold(app: &mut App, held: &mut HeldSession, args: &BindArgs) -> Result<
         ..<_>::default()
     };
     let bound = held.bind(&what, request).await?;
-    let grant = Grant { event: "bound", variable: "QUORATE_NAME", path: &args.name, token: bound.token };
+    let grant =
+        Grant { event: "bound", variable: "QUORATE_NAME", path: &args.name, token: bound.token, header: bound.header };
     held.keep(app, &what, grant, &args.command).await
 }
 

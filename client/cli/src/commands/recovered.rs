@@ -179,7 +179,17 @@ fn has_failed(one: &v1::ServiceInstance) -> bool {
 }
 
 /// Waits as the flags say; none when they do not.
-pub async fn follow(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
+pub async fn follow(app: &App, flags: FollowArgs, goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
+    let follows_change = goal.decided.is_some() || goal.unattended.is_some();
+    match wait(app, flags, goal).await {
+        Err(Failure::Call(error)) if follows_change => {
+            Err(Failure::Partial { done: "the change was made, but waiting for its effect failed".into(), error })
+        }
+        result => result,
+    }
+}
+
+async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
     let Some(limit) = flags.wait else { return Ok(None) };
     if goal.unattended.is_some() {
         let services = app.client.services().await?.services.into_iter().filter_map(|defined| defined.service);

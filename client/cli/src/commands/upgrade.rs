@@ -220,9 +220,19 @@ async fn despite<T>(reason: Reason, limit: Duration, change: impl AsyncFn() -> R
     let begun = Instant::now();
     loop {
         match change().await {
-            Err(why) if why.reason() == Some(&reason) && begun.elapsed() < limit => sleep(PAUSE).await,
+            Err(why) if may_be_for(&why, &reason) && begun.elapsed() < limit => sleep(PAUSE).await,
             result => return result,
         }
+    }
+}
+
+/// Whether an agent may have refused for this reason, which an unknown outcome of an earlier attempt replaces.
+fn may_be_for(error: &Error, reason: &Reason) -> bool {
+    match error {
+        Error::Unavailable { tried } | Error::Deadline { tried, .. } => {
+            tried.iter().any(|one| one.cause.reason() == Some(reason))
+        }
+        _ => error.reason().is_some_and(|given| given == reason || *given == Reason::OutcomeUnknown),
     }
 }
 

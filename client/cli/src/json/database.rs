@@ -1,5 +1,7 @@
 //! What the cluster database remembers, and what operators do to it.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use quorate::v1::{self, history_record::Kind};
 use serde::Serialize;
 
@@ -100,6 +102,40 @@ impl From<&v1::ListSettingsResponse> for Settings {
 pub struct BackupFile {
     pub file: String,
     pub bytes: u64,
+    pub stale: bool,
+}
+
+/// `backup --verify`.
+#[derive(Debug, Serialize)]
+pub struct VerifiedBackup {
+    pub cluster_id: String,
+    pub cluster_uid: String,
+    pub made_time: Option<String>,
+    pub age_seconds: f64,
+    pub program_version: String,
+    pub epoch: u64,
+    pub value_count: u64,
+    revision: Option<u64>,
+    values_kept: bool,
+    stale: bool,
+}
+
+impl From<quorate_backup::Summary> for VerifiedBackup {
+    fn from(summary: quorate_backup::Summary) -> Self {
+        let made = UNIX_EPOCH + Duration::from_millis(summary.made_unix_millis);
+        Self {
+            cluster_id: summary.cluster,
+            cluster_uid: uuid::Uuid::from_bytes(summary.cluster_uid).to_string(),
+            made_time: time(&made.into()),
+            age_seconds: made.elapsed().unwrap_or_default().as_secs_f64(),
+            program_version: summary.program_version,
+            epoch: summary.epoch,
+            value_count: summary.value_count.unwrap_or_default(),
+            revision: summary.revision,
+            values_kept: summary.value_count.is_none(),
+            stale: summary.stale,
+        }
+    }
 }
 
 /// `restore`.
@@ -113,6 +149,7 @@ pub struct Restored {
     epoch: u64,
     record_count: u32,
     value_count: u64,
+    values_kept: bool,
     program_version: String,
 }
 
@@ -126,6 +163,7 @@ impl Restored {
             epoch: answer.epoch,
             record_count: answer.record_count,
             value_count: answer.value_count,
+            values_kept: answer.values_kept,
             program_version: answer.program_version.clone(),
         }
     }

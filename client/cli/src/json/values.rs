@@ -6,7 +6,7 @@ use quorate::v1;
 use serde::Serialize;
 
 use super::common::{Header, list};
-use crate::words::time;
+use crate::words::{seconds, time};
 
 /// A value.
 #[derive(Debug, Serialize)]
@@ -18,6 +18,7 @@ pub struct Value {
     created_revision: u64,
     modified_revision: u64,
     modified_time: Option<String>,
+    lease_id: Option<u64>,
 }
 
 impl From<&v1::Value> for Value {
@@ -29,6 +30,7 @@ impl From<&v1::Value> for Value {
             created_revision: value.created_revision,
             modified_revision: value.modified_revision,
             modified_time: value.modified_time.as_ref().and_then(time),
+            lease_id: (value.lease_id != 0).then_some(value.lease_id),
         }
     }
 }
@@ -46,22 +48,73 @@ impl From<&v1::ListValuesResponse> for Values {
     }
 }
 
-/// `value put`, `value delete` and `value txn`.
+/// `value list --paths-only`.
 #[derive(Debug, Serialize)]
-pub struct ChangedValues {
+pub struct ValuePaths<'a> {
     header: Option<Header>,
-    revision: u64,
-    changed: u32,
+    paths: Vec<&'a str>,
 }
 
-impl From<&v1::ChangeValuesResponse> for ChangedValues {
-    fn from(made: &v1::ChangeValuesResponse) -> Self {
-        Self { header: made.header.as_ref().map(Header::from), revision: made.revision, changed: made.changed }
+impl<'a> From<&'a v1::ListValuesResponse> for ValuePaths<'a> {
+    fn from(answer: &'a v1::ListValuesResponse) -> Self {
+        let paths = answer.values.iter().map(|value| value.path.as_str()).collect();
+        Self { header: answer.header.as_ref().map(Header::from), paths }
     }
 }
 
-/// A line of `value watch`.
+/// `value count`.
 #[derive(Debug, Serialize)]
+pub struct ValueCount {
+    pub header: Option<Header>,
+    pub count: u64,
+}
+
+/// `value put`, `delete`, `txn` and `lease revoke`.
+#[derive(Debug, Serialize)]
+pub struct ChangedValues {
+    pub header: Option<Header>,
+    pub revision: u64,
+    pub changed: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lease_id: Option<u64>,
+}
+
+impl ChangedValues {
+    pub fn new(header: Option<v1::ResponseHeader>, revision: u64, changed: u32) -> Self {
+        Self { header: header.as_ref().map(Header::from), revision, changed, lease_id: None }
+    }
+}
+
+/// `value lease grant`, `renew` and `show`.
+#[derive(Debug, Serialize)]
+pub struct Lease {
+    header: Option<Header>,
+    lease_id: u64,
+    ttl_seconds: Option<f64>,
+    remaining_seconds: Option<f64>,
+}
+
+impl Lease {
+    pub fn new(header: Option<v1::ResponseHeader>, lease: &v1::ValueLease) -> Self {
+        Self {
+            header: header.as_ref().map(Header::from),
+            lease_id: lease.id,
+            ttl_seconds: lease.ttl.as_ref().and_then(seconds),
+            remaining_seconds: lease.remaining.as_ref().and_then(seconds),
+        }
+    }
+}
+
+/// `value export --file` and `value import`.
+#[derive(Debug, Default, Serialize)]
+pub struct Transferred {
+    pub value_count: usize,
+    /// Revision that was exported, or of the last transaction of an import.
+    pub revision: Option<u64>,
+}
+
+/// A line of `value watch`.
+#[derive(Debug, Default, Serialize)]
 pub struct ValueChange<'a> {
     /// "snapshot", "put" or "deleted".
     pub event: &'static str,
@@ -78,10 +131,9 @@ pub struct ValueChange<'a> {
     pub path: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
-}
-
-impl<'a> ValueChange<'a> {
-    pub fn new(event: &'static str, cursor: &'a str) -> Self {
-        Self { event, cursor, reason: None, values: None, value: None, path: None, revision: None }
-    }
+    /// Whether a snapshot begins with this line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub previous: Option<Value>,
 }

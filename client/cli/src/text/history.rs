@@ -76,7 +76,11 @@ pub fn restore_question(answer: &v1::RestoreResponse) -> String {
         answer.epoch,
         count(answer.record_count as usize, "record"),
         count(answer.value_count as usize, "value"),
-        if answer.value_count > 0 { " Its values replace all current values." } else { "" },
+        match answer.value_count {
+            _ if answer.values_kept => "",
+            0 => " All current values will be deleted.",
+            _ => " Its values replace all current values.",
+        },
     )
 }
 

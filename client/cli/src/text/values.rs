@@ -6,7 +6,7 @@ use quorate::v1;
 
 use super::coordination::{gap, value as shown};
 use crate::output::{Paint, Tone, lines};
-use crate::words::{clean, count, short_duration, system_time, time};
+use crate::words::{clean, count, short, short_duration, system_time, time};
 
 /// Values, one a row.
 pub fn values<'a>(values: impl IntoIterator<Item = &'a v1::Value>, paint: Paint) -> String {
@@ -26,29 +26,45 @@ pub fn values<'a>(values: impl IntoIterator<Item = &'a v1::Value>, paint: Paint)
 
 /// The values at the start of a watch, or after a gap in it.
 pub fn snapshot(snapshot: &v1::ValueSnapshot, paint: Paint) -> String {
-    let gap = gap(snapshot.reason, "values");
-    gap.into_iter().chain(snapshot.values.iter().map(|value| put(value, paint))).collect()
+    let gap = gap(snapshot.reason, "values").filter(|_| snapshot.first);
+    gap.into_iter().chain(snapshot.values.iter().map(|value| put(value, None, paint))).collect()
 }
 
 /// A value was set.
-pub fn put(value: &v1::Value, paint: Paint) -> String {
+pub fn put(value: &v1::Value, previous: Option<&v1::Value>, paint: Paint) -> String {
     let what = paint.text("set    ", Tone::Good);
     let (path, revision) = (paint.bold(clean(&value.path)), value.modified_revision);
-    format!("{what}  {path}  revision {revision}, value {}\n", shown(&value.value))
+    format!("{what}  {path}  revision {revision}, value {}{}\n", shown(&value.value), replaced(previous))
 }
 
 /// A value was deleted.
-pub fn deleted(deleted: &v1::ValueDeleted, paint: Paint) -> String {
+pub fn deleted(deleted: &v1::ValueDeleted, previous: Option<&v1::Value>, paint: Paint) -> String {
     let what = paint.text("deleted", Tone::Middling);
-    format!("{what}  {}  revision {}\n", paint.bold(clean(&deleted.path)), deleted.revision)
+    format!("{what}  {}  revision {}{}\n", paint.bold(clean(&deleted.path)), deleted.revision, replaced(previous))
 }
 
-/// What a change did.
-pub fn changed(made: &v1::ChangeValuesResponse) -> String {
-    match made.changed {
-        0 => "nothing had to be changed\n".to_owned(),
-        changed => format!("{} changed at revision {}\n", count(changed as usize, "value"), made.revision),
+fn replaced(previous: Option<&v1::Value>) -> String {
+    previous.map(|value| format!(", was {}", shown(&value.value))).unwrap_or_default()
+}
+
+/// Paths, one a line.
+pub fn paths(values: &[v1::Value]) -> String {
+    values.iter().map(|value| clean(&value.path) + "\n").collect()
+}
+
+/// The result of a change.
+pub fn changed(values: u32, revision: u64, lease_id: Option<u64>) -> String {
+    let lease = lease_id.map(|id| format!(", with lease {id}")).unwrap_or_default();
+    match values {
+        0 => "nothing had to be changed".to_owned(),
+        _ => format!("{} changed at revision {revision}{lease}", count(values as usize, "value")),
     }
+}
+
+/// A lease with its times.
+pub fn lease(lease: &v1::ValueLease) -> String {
+    let [remaining, ttl] = [lease.remaining, lease.ttl].map(|time| short(&time.unwrap_or_default()));
+    format!("lease {} expires in {remaining}; its time to live is {ttl}", lease.id)
 }
 
 /// Why a job is not run.

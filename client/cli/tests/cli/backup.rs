@@ -1,27 +1,40 @@
 //! `quorate backup` and `restore`, which pass files on in pieces.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Stdio;
 
 use quorate::v1;
+use quorate_backup::{VALUES_MARKER, encode_block, encode_head};
+use quorate_proto::store::v1::{Backup, BackupValues};
 use tonic::Status;
 
-use crate::runner::{Following, command, failure, json, stdout};
+use crate::runner::{Following, command, failure, json, run, stdout};
 use crate::support::{MockAgent, Step};
 
-/// A backup of two pieces, as an agent sends it.
-fn pieces(one: &str, other: &str) -> Vec<Step<v1::BackupResponse>> {
-    let total_bytes = (one.len() + other.len()) as u64;
-    let piece = |text: &str| {
-        Step::Send(v1::BackupResponse { chunk: text.as_bytes().to_vec(), total_bytes, ..Default::default() })
-    };
+/// A backup of this cluster, with no values. It is stale if that is the name of the cluster.
+fn file(cluster: &str) -> Vec<u8> {
+    let head = Backup { values: Some(BackupValues::default()), stale: cluster == "stale", ..head(cluster) };
+    [encode_head(&head), VALUES_MARKER.to_vec(), encode_block(&[])].concat()
+}
+
+fn head(cluster: &str) -> Backup {
+    Backup { cluster_id: cluster.to_owned(), cluster_uid: vec![7; 16], made_unix_millis: 1000, ..Backup::default() }
+}
+
+/// A file in two pieces, as an agent sends it.
+fn pieces(file: &[u8]) -> Vec<Step<v1::BackupResponse>> {
+    let total_bytes = file.len() as u64;
+    let piece =
+        |bytes: &[u8]| Step::Send(v1::BackupResponse { chunk: bytes.to_vec(), total_bytes, ..Default::default() });
+    let (one, other) = file.split_at(file.len() - 1);
     vec![piece(one), piece(other), Step::End]
 }
 
 /// The same, when the agent ends between the two.
-fn cut(one: &str, other: &str) -> Vec<Step<v1::BackupResponse>> {
-    let mut steps = pieces(one, other);
+fn cut() -> Vec<Step<v1::BackupResponse>> {
+    let mut steps = pieces(&file("longer than the others"));
     steps.truncate(1);
     steps.push(Step::Fail(Status::unavailable("the agent stops")));
     steps
@@ -40,24 +53,24 @@ async fn a_backup_is_whole_under_its_name_or_not_there() {
     let backup = format!("backup {}", path.display());
 
     // What the first attempt has written is not in the file.
-    agent.backup(cut("a longer beginning, ", "never sent"));
-    agent.backup(pieces("one, ", "two"));
+    agent.backup(cut());
+    agent.backup(pieces(&file("one")));
     let done = json(&endpoints, &backup).await;
-    assert_eq!((&done["file"], &done["bytes"]), (&path.to_str().unwrap().into(), &8.into()));
-    assert_eq!(fs::read_to_string(&path).unwrap(), "one, two");
+    assert_eq!((&done["file"], &done["bytes"]), (&path.to_str().unwrap().into(), &file("one").len().into()));
+    assert_eq!(fs::read(&path).unwrap(), file("one"));
 
     let (code, line) = failure(&endpoints, &backup).await;
     assert!(code == 2 && line.contains("--force"), "{line}");
-    (0..3).for_each(|_| agent.backup(cut("three, ", "four")));
+    (0..3).for_each(|_| agent.backup(cut()));
     let (code, line) = failure(&endpoints, &format!("{backup} --force")).await;
     assert!(code == 3 && line.contains("the agent stops"), "{line}");
-    assert_eq!(fs::read_to_string(&path).unwrap(), "one, two");
-    agent.backup(pieces("three, ", "four"));
+    assert_eq!(fs::read(&path).unwrap(), file("one"));
+    agent.backup(pieces(&file("three")));
     assert_eq!(
         stdout(&endpoints, &format!("{backup} --force")).await,
-        format!("11 bytes written to {}\n", path.display())
+        format!("{} bytes written to {}\n", file("three").len(), path.display())
     );
-    assert_eq!(fs::read_to_string(&path).unwrap(), "three, four");
+    assert_eq!(fs::read(&path).unwrap(), file("three"));
     assert_eq!(files(folder.path()), ["q.backup"]);
 }
 
@@ -65,13 +78,14 @@ async fn a_backup_is_whole_under_its_name_or_not_there() {
 async fn an_interrupted_backup_leaves_no_file() {
     let agent = MockAgent::start("n1").await;
     let folder = tempfile::tempdir().unwrap();
-    let mut steps = cut("one, ", "two");
+    let mut steps = cut();
     steps.pop();
     agent.backup(steps);
     let backup = format!("backup {}", folder.path().join("q.backup").display());
     let running = Following::start(&[&agent.address], &backup);
     agent.asked(1).await;
-    assert_eq!(files(folder.path()).len(), 1);
+    let unfinished = folder.path().join(&files(folder.path())[0]);
+    assert_eq!(unfinished.metadata().unwrap().mode() & 0o777, 0o600);
     assert_eq!(running.interrupt().await, Some(130));
     assert_eq!(files(folder.path()), [""; 0]);
 }
@@ -80,10 +94,10 @@ async fn an_interrupted_backup_leaves_no_file() {
 async fn backups_go_through_pipes() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    agent.backup(pieces("one, ", "two"));
-    assert_eq!(stdout(&endpoints, "backup -").await, "one, two");
+    agent.backup(pieces(&file("one")));
+    assert_eq!(run(&endpoints, "backup -").await.stdout, file("one"));
     // What has begun cannot be taken back.
-    agent.backup(cut("one, ", "two"));
+    agent.backup(cut());
     let (code, line) = failure(&endpoints, "backup -").await;
     assert!(code == 3 && line.contains("the agent stops"), "{line}");
 
@@ -108,4 +122,45 @@ async fn a_backup_needs_an_agent() {
     let path = folder.path().join("q.backup");
     let (code, _) = failure(&[&endpoint], &format!("backup {}", path.display())).await;
     assert_eq!((code, files(folder.path()).len()), (3, 0));
+}
+
+#[tokio::test]
+async fn d3_damaged_backup_is_not_kept_and_stale_one_warns() {
+    let agent = MockAgent::start("n1").await;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("q.backup").display().to_string();
+    agent.backup(pieces(file("one").split_last().unwrap().1));
+    let (code, line) = failure(&[&agent.address], &format!("backup {path}")).await;
+    assert!(code == 1 && line.contains("damaged") && files(folder.path()).is_empty(), "{line}");
+    agent.backup(pieces(&file("stale")));
+    for command in ["backup", "backup --verify", "restore --dry-run"] {
+        let output = run(&[&agent.address], &format!("{command} {path}")).await;
+        assert!(output.status.success() && output.stderr.starts_with(b"warning: the backup is stale"), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn d3_verify_needs_no_agent_and_rejects_cut_file() {
+    let endpoint = crate::support::refusing().await;
+    let saved = tempfile::NamedTempFile::new().unwrap();
+    let verify = format!("backup --verify {}", saved.path().display());
+    fs::write(&saved, file("shop")).unwrap();
+    let shown = json(&[&endpoint], &verify).await;
+    assert!(shown["cluster_id"] == "shop" && shown["made_time"] == "1970-01-01T00:00:01.000Z", "{shown}");
+    assert!(shown["values_kept"] == false && shown["age_seconds"].as_f64() > Some(1e9), "{shown}");
+    fs::write(&saved, file("shop").split_last_chunk::<16>().unwrap().0).unwrap();
+    let (code, line) = failure(&[&endpoint], &verify).await;
+    assert!(code == 2 && line.contains("unexpected end"), "{line}");
+}
+
+#[tokio::test]
+async fn d3_released_backup_without_values_warns_before_confirmation() {
+    let agent = MockAgent::start("n1").await;
+    let saved = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&saved, encode_head(&head("shop"))).unwrap();
+    for command in ["backup --verify", "restore"] {
+        let output = run(&[&agent.address], &format!("{command} {}", saved.path().display())).await;
+        assert!(String::from_utf8_lossy(&output.stderr).contains("cannot prove that it is whole"), "{output:?}");
+    }
+    assert!(agent.restored().iter().all(|request| request.dry_run));
 }

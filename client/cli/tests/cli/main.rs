@@ -4,6 +4,7 @@
 
 mod backup;
 mod commands;
+mod outcomes;
 mod runner;
 mod services;
 

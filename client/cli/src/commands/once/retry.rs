@@ -1,0 +1,147 @@
+//! `quorate once --retry`: the machines take turns until one of them succeeds.
+//!
+//! The first machine of a period writes the *claim*, `once/NAME`, together with the *marker*, `once/NAME/.pending`. All machines that
+//! see the marker queue for the lock of the same path. The holder runs the job if the marker is still that of its period, and
+//! deletes the marker after a success. A failure needs no write, so the death of a machine is handled like any other.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use quorate::{Client, Error, Reason, Session, new_period, v1};
+use tokio::time::sleep;
+
+use super::VARIABLE;
+use crate::args::values::OnceArgs;
+use crate::commands::held::{HeldSession, with_session};
+use crate::edits::{changed_at, delete, put};
+use crate::failure::Failure;
+use crate::fences;
+use crate::words::{clean, system_time};
+
+/// Pause between two calls while the values are not served.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// One machine's part in a job.
+struct Candidate<'a> {
+    client: &'a Client,
+    args: &'a OnceArgs,
+    who: &'a str,
+    claim_path: &'a str,
+    marker_path: String,
+}
+
+/// The values of a period in which the job has not succeeded yet.
+struct Pending {
+    claim: v1::Value,
+    marker: v1::Value,
+}
+
+/// Returns whether this machine ran the job.
+pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) -> Result<bool, Failure> {
+    let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}/.pending") };
+    // The content tells the markers of two periods apart.
+    let due = format!("due since {}", humantime::format_rfc3339_nanos(SystemTime::now()));
+    candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
+    let Some(Pending { marker, .. }) = candidate.pending().await? else { return Ok(false) };
+    with_session(client.clone(), &args.session, "", None, async |held| candidate.take_turn(held, &marker.value).await)
+        .await
+}
+
+impl Candidate<'_> {
+    async fn take_turn(&self, held: &mut HeldSession, due: &[u8]) -> Result<bool, Failure> {
+        let (what, session) = (format!("job '{}'", clean(&self.args.name)), held.session.clone());
+        let lock = v1::LockClaim {
+            path: self.marker_path.clone(),
+            mode: v1::NameMode::Exclusive.into(),
+            value: self.who.into(),
+            ..<_>::default()
+        };
+        let turn = async {
+            let grant = session.acquire(lock).await?;
+            Ok(while_live(&session, async || self.begin(due).await).await?.map(|revision| (grant, revision)))
+        };
+        let why = async { Some("another machine runs it".to_owned()) };
+        let Some((grant, revision)) = held.wait_for(&what, why, turn).await? else { return Ok(false) };
+        if !session.is_live() {
+            return Err(Failure::Lost(format!("{what} was lost before its command was started")));
+        }
+        let fence = fences::extended(&self.marker_path, grant.token.as_ref(), grant.header.as_ref());
+        held.hold(&what, &self.args.command, &[(VARIABLE, self.args.name.clone()), fence]).await?;
+        let finish =
+            async || self.change(changed_at(&self.marker_path, revision), vec![delete(&self.marker_path)]).await;
+        let why = async { Some("its success is not recorded yet".to_owned()) };
+        match held.wait_for(&what, why, while_live(&session, finish)).await {
+            Err(Failure::Call(error)) => Err(Failure::Partial {
+                done: format!("{what} succeeded, but another machine may repeat it").into(),
+                error,
+            }),
+            finished => finished.map(|_| true),
+        }
+    }
+
+    /// Returns the revision of the marker if the job is still due. A later period is left to the machines that started in it.
+    async fn begin(&self, due: &[u8]) -> Result<Option<u64>, Error> {
+        let pending = self.pending().await?.filter(|pending| pending.marker.value == due);
+        let Some(Pending { claim, marker }) = pending else { return Ok(None) };
+        let claimed = claim.modified_time.as_ref().and_then(system_time).unwrap_or(UNIX_EPOCH);
+        if claim.value != self.who.as_bytes() && can_rewrite_claim(claimed, SystemTime::now(), self.args.every) {
+            // The claim tells operators which machine ran the job.
+            return self.claim(changed_at(&self.marker_path, marker.modified_revision), due).await;
+        }
+        Ok(Some(marker.modified_revision))
+    }
+
+    async fn pending(&self) -> Result<Option<Pending>, Error> {
+        let claim = self.client.value(self.claim_path).await?;
+        let marker = self.client.value(&self.marker_path).await?;
+        let pending = claim.zip(marker).map(|(claim, marker)| Pending { claim, marker });
+        // A machine without --retry writes only the claim, and may leave the marker of an earlier period.
+        Ok(pending.filter(|it| it.marker.modified_revision >= it.claim.modified_revision))
+    }
+
+    async fn claim(&self, condition: v1::ValueCondition, due: &[u8]) -> Result<Option<u64>, Error> {
+        self.change(condition, vec![put(self.claim_path, self.who), put(&self.marker_path, due)]).await
+    }
+
+    /// Returns the revision of the change; none if the condition does not hold.
+    async fn change(&self, condition: v1::ValueCondition, edits: Vec<v1::ValueEdit>) -> Result<Option<u64>, Error> {
+        let request = v1::ChangeValuesRequest { conditions: vec![condition], edits, ..<_>::default() };
+        match self.client.change_values(request).await {
+            Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(None),
+            made => Ok(Some(made?.revision)),
+        }
+    }
+}
+
+/// Repeats a call for as long as the session lasts: the machine that died may have been the leader.
+async fn while_live<T>(session: &Session, call: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+    loop {
+        match call().await {
+            Err(Error::Unavailable { .. } | Error::Deadline { .. }) if session.is_live() => sleep(PAUSE).await,
+            result => return result,
+        }
+    }
+}
+
+/// Whether the period of a claim is far from its end. A later write to the claim would cancel the next period.
+fn can_rewrite_claim(claimed: SystemTime, now: SystemTime, period: Duration) -> bool {
+    let number = |time: SystemTime| {
+        time.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos().checked_div(period.as_nanos())
+    };
+    let early = (period / 10).min(Duration::from_secs(30));
+    number(claimed + early) == number(now + 5 * early)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claim_is_not_rewritten_near_or_in_next_period() {
+        let at = |seconds| UNIX_EPOCH + Duration::from_secs(seconds);
+        for (claimed, now, expected) in
+            [(3600, 5000, true), (3590, 3595, true), (3600, 7100, false), (3600, 7300, false)]
+        {
+            assert_eq!(can_rewrite_claim(at(claimed), at(now), Duration::from_secs(3600)), expected, "{now}");
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! `quorate value put`, `delete` and `txn`.
+
+use std::io::Read;
+use std::path::Path;
+
+use quorate::{ValueRange, v1};
+
+use crate::app::App;
+use crate::args::values::{ConditionArgs, DeleteArgs, PutArgs, TxnArgs};
+use crate::edits::{self, changed_at};
+use crate::export::MAX_VALUE_BYTES;
+use crate::failure::Failure;
+use crate::json::ChangedValues;
+use crate::text::values as text;
+use crate::{fences, files};
+
+pub async fn put(app: App, args: PutArgs) -> Result<(), Failure> {
+    let value = match &args.file {
+        Some(file) => read(file)?,
+        None => args.value.unwrap_or_default().into_bytes(),
+    };
+    let mut conditions = held(&app, args.conditions).await?;
+    let revision = if args.if_absent { Some(0) } else { args.if_revision };
+    conditions.extend(revision.map(|revision| changed_at(&args.path, revision)));
+    if args.ttl.is_none() && args.lease.is_none() {
+        return change(app, conditions, vec![edits::put(args.path, value)]).await;
+    }
+    let (ttl, lease_id) = (args.ttl.and_then(|ttl| ttl.try_into().ok()), args.lease.unwrap_or_default());
+    let request = v1::PutValueRequest { path: args.path, value, conditions, ttl, lease_id, ..<_>::default() };
+    let made = app.client.put_value_with(request).await?;
+    report(
+        app,
+        &ChangedValues { lease_id: Some(made.lease_id), ..ChangedValues::new(made.header, made.modified_revision, 1) },
+    )
+}
+
+pub async fn delete(app: App, args: DeleteArgs) -> Result<(), Failure> {
+    let path = args.path.unwrap_or_default();
+    let mut conditions = held(&app, args.conditions).await?;
+    let range = args.bounds.narrow(ValueRange::prefix(&path));
+    let is_bounded = range != ValueRange::prefix(&path);
+    if is_bounded && !args.prefix {
+        return Err(Failure::Usage("--start and --end need --prefix".to_owned()));
+    }
+    if args.prefix && path.is_empty() && !is_bounded {
+        return Err(Failure::Usage("the prefix is empty: use --all to delete all values".to_owned()));
+    }
+    if !args.prefix && !args.all {
+        conditions.extend(args.if_revision.map(|revision| changed_at(&path, revision)));
+        return change(app, conditions, vec![edits::delete(path)]).await;
+    }
+    let made = app.client.delete_values(&if args.all { ValueRange::all() } else { range }, conditions).await?;
+    report(app, &ChangedValues::new(made.header, made.revision, made.deleted))
+}
+
+pub async fn txn(app: App, args: TxnArgs) -> Result<(), Failure> {
+    let mut edits: Vec<_> = args.put.into_iter().map(|(path, value)| edits::put(path, value)).collect();
+    for (path, file) in args.put_file {
+        edits.push(edits::put(path, read(Path::new(&file))?));
+    }
+    edits.iter_mut().for_each(|edit| edit.lease_id = args.lease.unwrap_or_default());
+    edits.extend(args.delete.into_iter().map(edits::delete));
+    let mut conditions = held(&app, args.conditions).await?;
+    conditions.extend(args.unchanged);
+    conditions.extend(args.if_absent.iter().map(|path| changed_at(path, 0)));
+    change(app, conditions, edits).await
+}
+
+async fn change(app: App, conditions: Vec<v1::ValueCondition>, edits: Vec<v1::ValueEdit>) -> Result<(), Failure> {
+    let made = app.client.change_values(v1::ChangeValuesRequest { conditions, edits, ..<_>::default() }).await?;
+    report(app, &ChangedValues::new(made.header, made.revision, made.changed))
+}
+
+fn report(mut app: App, made: &ChangedValues) -> Result<(), Failure> {
+    app.report(made, &text::changed(made.changed, made.revision, made.lease_id))
+}
+
+/// Returns the conditions on names.
+async fn held(
+    app: &App,
+    ConditionArgs { fenced, mut held }: ConditionArgs,
+) -> Result<Vec<v1::ValueCondition>, Failure> {
+    if fenced {
+        held.extend(fences::conditions(&app.client).await?);
+    }
+    Ok(held)
+}
+
+/// Reads a file, or standard input.
+fn read(path: &Path) -> Result<Vec<u8>, Failure> {
+    let mut bytes = Vec::new();
+    let read = files::open(path).and_then(|source| source.take(MAX_VALUE_BYTES as u64 + 1).read_to_end(&mut bytes));
+    if read.map_err(|why| files::unusable(path, why))? > MAX_VALUE_BYTES {
+        return Err(Failure::Usage(format!("{} has more than 1 MiB, the limit for a value", path.display())));
+    }
+    Ok(bytes)
+}

@@ -1,0 +1,78 @@
+//! `quorate value get`, `list`, `count` and `watch`.
+
+use std::io::{self, Write};
+
+use futures_util::StreamExt;
+use quorate::v1::{self, watch_values_response::Message};
+use quorate::{ReadOptions, ValueWatchOptions};
+
+use crate::app::App;
+use crate::args::values::{SelectionArgs, WatchArgs};
+use crate::failure::Failure;
+use crate::json::{self, ValueChange};
+use crate::text::values as text;
+use crate::words::{clean, word};
+
+/// Writes the bytes as they are: they may be a file.
+pub async fn get(mut app: App, path: &str, options: ReadOptions) -> Result<(), Failure> {
+    let found = app.client.value_with(path, options).await?.value;
+    let found = found.ok_or_else(|| Failure::NotFound(format!("there is no value '{}'", clean(path))))?;
+    if app.out.is_json() {
+        app.out.json(&json::Value::from(&found))?;
+        return Ok(());
+    }
+    let mut out = io::stdout().lock();
+    out.write_all(&found.value)?;
+    if app.out.is_terminal() && !found.value.ends_with(b"\n") {
+        out.write_all(b"\n")?;
+    }
+    Ok(out.flush()?)
+}
+
+pub async fn list(mut app: App, args: &SelectionArgs, paths_only: bool) -> Result<(), Failure> {
+    let answer = app.client.values_in(&args.range(), args.read.options().paths_only(paths_only)).await?;
+    app.note_filtered(answer.header.as_ref());
+    if paths_only {
+        return Ok(app.out.show(&json::ValuePaths::from(&answer), |_| text::paths(&answer.values))?);
+    }
+    Ok(app.out.show(&json::Values::from(&answer), |paint| text::values(&answer.values, paint))?)
+}
+
+pub async fn count(mut app: App, args: &SelectionArgs) -> Result<(), Failure> {
+    let v1::CountValuesResponse { header, count } = app.client.count_values(&args.range(), args.read.options()).await?;
+    app.note_filtered(header.as_ref());
+    app.report(&json::ValueCount { header: header.as_ref().map(Into::into), count }, &count.to_string())
+}
+
+pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
+    let options = ValueWatchOptions::new(args.prefix.unwrap_or_default())
+        .exact(args.exact)
+        .with_previous(args.previous)
+        .after_revision(args.after_revision.unwrap_or_default())
+        .cursor(args.cursor.unwrap_or_default());
+    let mut watch = app.client.watch_values(options)?;
+    while let Some(answer) = watch.next().await {
+        let v1::WatchValuesResponse { cursor, message, previous, .. } = answer?;
+        let previous = previous.as_ref();
+        let line = |event| ValueChange { event, cursor: &cursor, previous: previous.map(Into::into), ..<_>::default() };
+        match message {
+            Some(Message::Snapshot(snapshot)) => {
+                let reason = Some(word::<v1::SnapshotReason>(snapshot.reason));
+                let values = Some(snapshot.values.iter().map(json::Value::from).collect());
+                let change = ValueChange { reason, values, first: Some(snapshot.first), ..line("snapshot") };
+                app.out.show_line(&change, |paint| text::snapshot(&snapshot, paint))?;
+            }
+            Some(Message::Put(value)) => {
+                let change = ValueChange { value: Some((&value).into()), ..line("put") };
+                app.out.show_line(&change, |paint| text::put(&value, previous, paint))?;
+            }
+            Some(Message::Deleted(deleted)) => {
+                let (path, revision) = (Some(deleted.path.clone()), Some(deleted.revision));
+                let change = ValueChange { path, revision, ..line("deleted") };
+                app.out.show_line(&change, |paint| text::deleted(&deleted, previous, paint))?;
+            }
+            Some(Message::Bookmark(_)) | None => {}
+        }
+    }
+    Ok(())
+}

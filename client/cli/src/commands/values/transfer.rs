@@ -1,0 +1,116 @@
+//! `quorate value export` and `import`. Neither keeps more than one page of values in memory.
+
+use std::fs::File;
+use std::io::{self, Seek};
+use std::path::Path;
+use std::pin::pin;
+
+use futures_util::TryStreamExt;
+use quorate::{Client, v1};
+use tokio::io::AsyncWriteExt;
+
+use crate::app::App;
+use crate::args::values::{ExportArgs, ImportArgs, SelectionArgs};
+use crate::export::{MAX_VALUE_BYTES, Reader, Record, copy_as_utf8};
+use crate::failure::Failure;
+use crate::json::Transferred;
+use crate::words::count;
+use crate::{edits, files};
+
+/// Most edits of a transaction.
+const MAX_EDITS: usize = 128;
+
+pub async fn export(mut app: App, args: ExportArgs) -> Result<(), Failure> {
+    if files::is_standard(&args.file) {
+        return write(&app, &args.selection, &files::private_stdout()?).await.map(drop);
+    }
+    let done = files::create(&args.file, args.force, async |file| write(&app, &args.selection, file).await).await?;
+    let (values, revision) = (count(done.value_count, "value"), done.revision.unwrap_or_default());
+    app.report(&done, &format!("{values} of revision {revision} written to {}", args.file.display()))
+}
+
+async fn write(app: &App, args: &SelectionArgs, file: &File) -> Result<Transferred, Failure> {
+    // A slow pipe must not keep the connection from answering the agent's pings.
+    let mut file = tokio::fs::File::from_std(file.try_clone()?);
+    let (range, mut out, mut done) = (args.range(), Vec::new(), Transferred::default());
+    let mut pages = pin!(app.client.value_pages(&range, args.read.options()));
+    while let Some(page) = pages.try_next().await? {
+        if done.revision.is_none() {
+            let header = page.header.unwrap_or_default();
+            if header.filtered {
+                app.out.warn("filtered", "the access rules hide some paths from you, and the export lacks them");
+            }
+            done.revision = Some(header.revision);
+            Record::first(header.revision).write(&mut out)?;
+        }
+        done.value_count += page.values.len();
+        page.values.into_iter().try_for_each(|value| Record::value(value).write(&mut out))?;
+        file.write_all(&out).await?;
+        out.clear();
+    }
+    Record::last(done.value_count).write(&mut out)?;
+    file.write_all(&out).await?;
+    file.flush().await?;
+    Ok(done)
+}
+
+pub async fn import(mut app: App, args: ImportArgs) -> Result<(), Failure> {
+    let file = private_copy(&args.file).map_err(|why| files::unusable(&args.file, why))?;
+    let (total, leased) = check(&file).map_err(|why| files::unusable(&args.file, why))?;
+    if leased > 0 {
+        app.out.warn("leases", &format!("leases are not imported: {} will no longer expire", count(leased, "value")));
+    }
+    let values = count(total, "value");
+    if args.dry_run {
+        let checked = Transferred { value_count: total, revision: None };
+        return app.report(&checked, &format!("{values} can be imported; nothing was changed"));
+    }
+    let mut done = Transferred::default();
+    match store(&app.client, &file, &mut done).await {
+        Ok(()) => app.report(&done, &format!("{values} imported")),
+        Err(Failure::Call(error)) if done.value_count > 0 => {
+            let done = format!("the import stopped after {} of {values}, and can be repeated", done.value_count);
+            Err(Failure::Partial { done: done.into(), error })
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+/// Copies the file, which may be a pipe, or change between its check and its use.
+fn private_copy(path: &Path) -> io::Result<File> {
+    let copy = tempfile::tempfile()?;
+    copy_as_utf8(files::open(path)?, &copy)?;
+    Ok(copy)
+}
+
+fn reader(mut file: &File) -> Result<Reader<&File>, String> {
+    file.rewind().map_err(|why| why.to_string())?;
+    Reader::new(file)
+}
+
+/// Returns the number of all values, and of those with a lease.
+fn check(file: &File) -> Result<(usize, usize), String> {
+    let (mut reader, mut total, mut leased) = (reader(file)?, 0, 0);
+    while let Some(value) = reader.next()? {
+        total += 1;
+        leased += usize::from(value.lease_id != 0);
+    }
+    Ok((total, leased))
+}
+
+async fn store(client: &Client, file: &File, done: &mut Transferred) -> Result<(), Failure> {
+    let mut reader = reader(file).map_err(io::Error::other)?;
+    let mut next = reader.next().map_err(io::Error::other)?;
+    while next.is_some() {
+        let (mut edits, mut room) = (Vec::new(), MAX_VALUE_BYTES);
+        while let Some(value) = next.take_if(|value| edits.len() < MAX_EDITS && value.value.len() <= room) {
+            room -= value.value.len();
+            edits.push(edits::put(value.path, value.value));
+            next = reader.next().map_err(io::Error::other)?;
+        }
+        let value_count = done.value_count + edits.len();
+        let made = client.change_values(v1::ChangeValuesRequest { edits, ..<_>::default() }).await?;
+        *done = Transferred { value_count, revision: Some(made.revision) };
+    }
+    Ok(())
+}

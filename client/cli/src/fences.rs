@@ -1,0 +1,61 @@
+//! The locks, elections and names that a command runs under, as its environment lists them.
+
+use quorate::{Client, v1};
+
+use crate::edits::held_under;
+use crate::failure::Failure;
+use crate::text::coordination::token;
+
+/// Variable with a line `TOKEN CLUSTER PATH` for each grant, the outermost first. Paths have no line breaks.
+const HELD: &str = "QUORATE_HELD";
+
+/// One line of [`HELD`].
+struct Fence<'a> {
+    token: &'a str,
+    cluster: &'a str,
+    path: &'a str,
+}
+
+impl<'a> Fence<'a> {
+    fn parse(line: &'a str) -> Result<Self, Failure> {
+        match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
+            [token, cluster, path] => Ok(Self { token, cluster, path }),
+            _ => Err(Failure::Usage(format!("{HELD} has {line:?}, which is not TOKEN CLUSTER PATH"))),
+        }
+    }
+}
+
+/// Returns the variable for a command that runs under one more grant than this program.
+pub fn extended(
+    path: &str,
+    granted: Option<&v1::Token>,
+    header: Option<&v1::ResponseHeader>,
+) -> (&'static str, String) {
+    let outer = variable(HELD).map(|outer| outer + "\n").unwrap_or_default();
+    let cluster = header.map_or("", |header| &header.cluster_id);
+    (HELD, format!("{outer}{} {cluster} {path}", token(granted)))
+}
+
+/// Returns the conditions of `--fenced`.
+pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Failure> {
+    let held = variable(HELD).unwrap_or_default();
+    let mut fences = held.lines().map(Fence::parse).collect::<Result<Vec<_>, _>>()?;
+    // Scripts and releases before 0.4.0 set only these variables.
+    let name = ["QUORATE_LOCK", "QUORATE_ELECTION", "QUORATE_NAME"].into_iter().find_map(variable);
+    let unlisted = name.zip(variable("QUORATE_TOKEN").filter(|token| fences.iter().all(|fence| fence.token != token)));
+    // A cluster can check only its own grants, and not those of a level above it.
+    if fences.iter().any(|fence| fence.cluster != fences[0].cluster) {
+        let cluster = client.quorum().await?.header.unwrap_or_default().cluster_id;
+        fences.retain(|fence| fence.cluster == cluster);
+    }
+    fences.extend(unlisted.iter().map(|(path, token)| Fence { token, cluster: "", path }));
+    if fences.is_empty() {
+        let text = "--fenced needs QUORATE_LOCK and QUORATE_TOKEN of this cluster, as `quorate lock NAME -- COMMAND` sets them";
+        return Err(Failure::Usage(text.to_owned()));
+    }
+    fences.iter().map(|fence| held_under(fence.path, fence.token).map_err(Failure::Usage)).collect()
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}

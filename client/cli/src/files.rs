@@ -1,0 +1,85 @@
+//! Files that commands read and write. The name `-` stands for standard input or output.
+
+use std::fmt::Display;
+use std::fs::{File, Permissions};
+use std::io;
+use std::os::fd::AsFd;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use tempfile::Builder;
+
+use crate::failure::Failure;
+use crate::signals::Signals;
+
+const OWNER_ONLY: u32 = 0o600;
+
+/// Whether a path stands for standard input or output.
+pub fn is_standard(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+/// Opens a file, or standard input.
+pub fn open(path: &Path) -> io::Result<File> {
+    if is_standard(path) { Ok(io::stdin().as_fd().try_clone_to_owned()?.into()) } else { File::open(path) }
+}
+
+/// Returns standard output. If that is a new file, only its owner can read it from now on.
+pub fn private_stdout() -> io::Result<File> {
+    let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    if file.metadata().is_ok_and(|it| it.is_file() && it.len() == 0) {
+        // The file may be that of another user, who has then chosen its mode.
+        let _ = file.set_permissions(Permissions::from_mode(OWNER_ONLY));
+    }
+    Ok(file)
+}
+
+/// Has `fill` write a file that only its owner can read. The file appears whole and durable, or not at all.
+pub async fn create<T>(
+    path: &Path,
+    overwrite: bool,
+    fill: impl AsyncFnOnce(&File) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    if !overwrite && path.exists() {
+        return Err(Failure::Usage(format!("{} exists: give --force to overwrite it", path.display())));
+    }
+    let mut signals = Signals::take()?;
+    let written = tokio::select! {
+        written = write_and_rename(path, overwrite, fill) => written,
+        signal = signals.next() => Err(Failure::Interrupted(signal)),
+    };
+    match written {
+        Err(Failure::Io(why)) => Err(unusable(path, why)),
+        written => written,
+    }
+}
+
+/// The unfinished file is removed after a failure, and when the future is dropped.
+async fn write_and_rename<T>(
+    path: &Path,
+    overwrite: bool,
+    fill: impl AsyncFnOnce(&File) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let mut prefix = path.file_name().ok_or_else(|| io::Error::other("this is not the name of a file"))?.to_owned();
+    prefix.push(".");
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let mode = Permissions::from_mode(OWNER_ONLY);
+    let part = Builder::new().prefix(&prefix).suffix(".part").permissions(mode).tempfile_in(folder)?;
+    let result = fill(part.as_file()).await?;
+    part.as_file().sync_all()?;
+    // Without `overwrite`, a file that was made meanwhile stays.
+    let renamed = if overwrite { part.persist(path) } else { part.persist_noclobber(path) };
+    renamed.map_err(|failed| failed.error)?;
+    // Some folders cannot be read, and some file systems cannot sync one.
+    match File::open(folder).and_then(|folder| folder.sync_all()) {
+        Err(why) if !matches!(why.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput) => {
+            Err(why.into())
+        }
+        _ => Ok(result),
+    }
+}
+
+/// Returns the failure for a file that cannot be used.
+pub fn unusable(path: &Path, why: impl Display) -> Failure {
+    Failure::Usage(format!("{}: {why}", path.display()))
+}

@@ -1,0 +1,22 @@
+//! Backup files.
+
+use std::time::Duration;
+
+use crate::json::VerifiedBackup;
+use crate::words::{clean, count};
+
+/// Warning about a backup of an agent that was cut off.
+pub const STALE: &str = "the backup is stale: its agent could not confirm with a quorum that it had the latest changes";
+/// Warning about a backup that does not say whether it has values.
+pub const VALUES_KEPT: &str = "this backup of a release before 0.4.0 has no values, and cannot prove that it is whole; \
+    a restore leaves the existing values alone";
+
+/// The result of `backup --verify`.
+pub fn verified(backup: &VerifiedBackup) -> String {
+    let made = backup.made_time.as_deref().unwrap_or("-");
+    let age = humantime::format_duration(Duration::from_secs(backup.age_seconds as u64));
+    let mut text = format!("Backup   made {made}, by quorated {}\nAge      {age}\n", clean(&backup.program_version));
+    text += &format!("Cluster  {} ({})\n", backup.cluster_uid, clean(&backup.cluster_id));
+    text += &format!("Content  {}, epochs up to {}\n", count(backup.value_count as usize, "value"), backup.epoch);
+    text + "All checksums match\n"
+}

@@ -1,0 +1,37 @@
+//! No error says that nothing was changed when something may have been (C1).
+
+use serde_json::Value;
+use tonic::{Code, Status};
+
+use crate::runner::failure;
+use crate::support::{Answer, MockAgent, refusal};
+
+fn refuse(code: Code, reason: &str) -> Answer {
+    Answer::Refuse(refusal(code, reason, "no; nothing was changed"))
+}
+
+#[tokio::test]
+async fn c1_refused_retry_exits_with_3_and_unknown_outcome() {
+    let agent = MockAgent::start("n1").await;
+    for (code, reason) in [
+        (Code::Unavailable, "QUORUM_LOST"),
+        (Code::Aborted, "CONFLICT"),
+        (Code::FailedPrecondition, "REQUEST_FORGOTTEN"),
+    ] {
+        agent.answer([Answer::Refuse(Status::unavailable("cut")), refuse(code, reason)]);
+        let (code, line) = failure(&[&agent.address], "value put a 1 -o json").await;
+        let report: Value = serde_json::from_str(&line).unwrap();
+        assert!(code == 3 && report["error"]["outcome_unknown"] == true && !line.contains("nothing"), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn c1_import_that_stops_says_how_far_it_came() {
+    let agent = MockAgent::start("n1").await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let values: String = (0..200).map(|path| format!(r#"{{"path":"{path}","value":""}}"#)).collect();
+    std::fs::write(&file, format!(r#"{{"quorate_values":1}}{values}{{"end":true}}"#)).unwrap();
+    agent.answer([Answer::Usual, refuse(Code::ResourceExhausted, "LIMIT_REACHED")]);
+    let (_, line) = failure(&[&agent.address], &format!("value import {}", file.path().display())).await;
+    assert!(line.contains("after 128 of 200 values") && !line.contains("nothing"), "{line}");
+}

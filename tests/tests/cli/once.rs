@@ -1,0 +1,59 @@
+//! `quorate once`.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use quorate_tests::{Cli, wait_until};
+
+use crate::{held::start, values::single};
+
+/// A job whose period does not end during a test.
+fn job(script: &str) -> [&str; 11] {
+    ["once", "job", "--every", "100years", "--retry", "--ttl", "5s", "--", "sh", "-c", script]
+}
+
+async fn wait_for_queue(cli: &Cli, waiting: u32) {
+    wait_until("one machine runs the job, and the others wait", async || {
+        let lock = cli.json(&["lock", "once/job/.pending", "--show"]).await;
+        lock["holder_count"] == 1 && lock["waiting"] == waiting
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn late_run_does_not_cancel_next_period() {
+    let (_cluster, cli) = single().await;
+    for (offset, expected) in [(3000, "ran\n"), (0, "ran\n"), (3000, "")] {
+        let now = u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
+        tokio::time::sleep(Duration::from_millis(8000 - (now - offset) % 8000)).await;
+        assert_eq!(cli.stdout(&["once", "job", "--every", "8s", "--", "echo", "ran"]).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn failed_job_is_repeated_by_one_waiting_machine() {
+    let (_cluster, cli) = single().await;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    let script = format!("cd {path}; if mkdir first; then until [ -e fail ]; do sleep 0.1; done; exit 7; fi; echo ran");
+    let machines = [(); 3].map(|()| start(&cli, &job(&script)));
+    wait_for_queue(&cli, 2).await;
+    std::fs::write(folder.path().join("fail"), "").unwrap();
+    let ends = futures_util::future::try_join_all(machines).await.unwrap();
+    let mut results: Vec<_> = ends.iter().map(|end| (end.code, end.stdout.as_str())).collect();
+    results.sort_unstable();
+    assert_eq!(results, [(0, ""), (0, "ran\n"), (7, "")], "{ends:?}");
+    assert_eq!(cli.stdout(&job(&script)).await, "", "a late machine finds it done");
+}
+
+#[tokio::test]
+async fn job_of_killed_machine_is_taken_over() {
+    let (_cluster, cli) = single().await;
+    let mut first = cli.start(&job("sleep 600"));
+    wait_for_queue(&cli, 0).await;
+    let claimed = cli.stdout(&["value", "get", "once/job"]).await;
+    let second = start(&cli, &job("echo ran"));
+    wait_for_queue(&cli, 1).await;
+    first.kill().await.unwrap();
+    assert_eq!(second.await.unwrap().stdout, "ran\n");
+    assert_ne!(cli.stdout(&["value", "get", "once/job"]).await, claimed, "the value names the second machine");
+}

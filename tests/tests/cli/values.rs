@@ -1,0 +1,109 @@
+//! `quorate value`: ranges, history, leases, watches, exports and fences.
+
+use std::fs;
+
+use quorate_tests::{Cli, Cluster, Plan, agent_program, wait_until};
+
+/// Starts a cluster of one node.
+pub async fn single() -> (Cluster, Cli) {
+    let cluster = Plan::new(1).quorate().form().await;
+    let cli = cluster.cli(&["n1"]);
+    wait_until("values are served", async || cli.run(&words("value count")).await.code == 0).await;
+    (cluster, cli)
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[tokio::test]
+async fn ranges_are_deleted_and_stay_readable_at_older_revision() {
+    let (_cluster, cli) = single().await;
+    let old = cli.json(&words("value txn --put a/1=x --put a/2=x --put a/3=x --put b=x")).await["revision"].take();
+    for (refused, code) in [("b --if-revision 99", 5), ("--prefix ", 2), ("--prefix a/ --end ", 2), ("b --end c", 2)] {
+        assert_eq!(cli.run(&words(&format!("value delete {refused}"))).await.code, code, "{refused}");
+    }
+    assert_eq!(cli.json(&words("value delete --prefix a/ --start a/2")).await["changed"], 2);
+    assert_eq!(cli.stdout(&words("value list --paths-only")).await, "a/1\nb\n");
+    assert_eq!(cli.stdout(&words(&format!("value count --end a/3 --revision {old}"))).await, "2\n");
+    assert_eq!(cli.stdout(&words(&format!("value get a/3 --revision {old}"))).await, "x");
+    assert_eq!(cli.json(&words(&format!("value delete b --if-revision {old}"))).await["changed"], 1);
+    assert_eq!(cli.json(&words("value delete --all")).await["changed"], 1);
+}
+
+#[tokio::test]
+async fn values_end_with_their_lease() {
+    let (_cluster, cli) = single().await;
+    let lease: u64 = cli.stdout(&words("value lease grant 10m")).await.trim().parse().unwrap();
+    cli.stdout(&words(&format!("value put a x --lease {lease}"))).await;
+    cli.stdout(&words(&format!("value txn --put b=x --lease {lease}"))).await;
+    cli.stdout(&words("value put c x --ttl 1s")).await;
+    assert_eq!(cli.json(&words(&format!("value lease renew {lease}"))).await["ttl_seconds"], 600.0);
+    assert_eq!(cli.json(&words(&format!("value lease revoke {lease}"))).await["changed"], 2);
+    assert_eq!(cli.run(&words(&format!("value lease show {lease}"))).await.code, 4);
+    wait_until("the value expires", async || cli.stdout(&words("value count")).await == "0\n").await;
+}
+
+#[tokio::test]
+async fn watch_of_one_path_starts_after_revision_or_cursor() {
+    let (_cluster, cli) = single().await;
+    let old = cli.json(&words("value put a 1")).await["revision"].take();
+    for change in ["value put ab 1", "value put a 2", "value delete a"] {
+        cli.stdout(&words(change)).await;
+    }
+    let put = cli.follow(&words(&format!("value watch a --exact --previous --after-revision {old}"))).next().await;
+    assert!(put["value"]["value"] == "2" && put["previous"]["value"] == "1", "{put}");
+    let next = cli.follow(&["value", "watch", "a", "--cursor", put["cursor"].as_str().unwrap()]).next().await;
+    assert_eq!(next["event"], "deleted");
+}
+
+#[tokio::test]
+async fn local_read_works_without_quorum() {
+    let mut cluster = Plan::new(3).quorate().form().await;
+    cluster.quorum_all().await;
+    let cli = cluster.cli(&["n1"]);
+    cli.stdout(&words("value put a 1")).await;
+    wait_until("n1 has it", async || cli.run(&words("value get a --local")).await.code == 0).await;
+    cluster.agent_mut("n2").kill_dash_nine();
+    cluster.agent_mut("n3").kill_dash_nine();
+    wait_until("quorum is lost", async || cli.run(&words("value get a --timeout 1s")).await.code != 0).await;
+    assert_eq!(cli.stdout(&words("value get a --local")).await, "1");
+}
+
+#[tokio::test]
+async fn import_restores_export_exactly_and_writes_nothing_of_cut_file() {
+    let (_cluster, cli) = single().await;
+    let folder = tempfile::tempdir().unwrap();
+    let [bytes, export, cut] = ["bytes", "export", "cut"].map(|name| folder.path().join(name).display().to_string());
+    let content: Vec<u8> = (0..=255).cycle().take(1 << 20).collect();
+    fs::write(&bytes, &content).unwrap();
+    for path in ["a", "b", "ü/c d"] {
+        cli.stdout(&["value", "put", path, "--file", &bytes]).await;
+    }
+    assert_eq!(cli.json(&["value", "export", "--file", &export]).await["value_count"], 3);
+    cli.stdout(&words("value delete --all")).await;
+    fs::write(&cut, fs::read_to_string(&export).unwrap().trim_end().rsplit_once('\n').unwrap().0).unwrap();
+    let refused = cli.run(&["value", "import", &cut]).await;
+    assert!(refused.code == 2 && refused.stderr.contains("cut short"), "{refused:?}");
+    assert_eq!(cli.stdout(&words("value count")).await, "0\n");
+    assert_eq!(cli.stdout(&["value", "import", &export]).await, "3 values imported\n");
+    assert!(cli.start(&["value", "get", "ü/c d"]).wait_with_output().await.unwrap().stdout == content);
+}
+
+#[tokio::test]
+async fn nested_command_is_fenced_by_each_grant() {
+    let (_cluster, cli) = single().await;
+    let program = agent_program().with_file_name("quorate").display().to_string();
+    let nested = async |script: &str| {
+        // With this time to live, no keep-alive tells a holder of its loss before the script ends.
+        let line = "lock outer --ttl 1h -- Q elect middle --ttl 1h -- Q bind inner x --ttl 1h -- sh -c";
+        let args = words(line).into_iter().chain([script, "Q"]).map(|word| if word == "Q" { &program } else { word });
+        cli.run(&args.collect::<Vec<_>>()).await
+    };
+    let held = nested("$0 value put a 1 --fenced").await;
+    assert_eq!(held.code, 0, "{held:?}");
+    for name in ["outer", "middle", "inner"] {
+        let lost = nested(&format!("$0 free {name} --release-now --yes && $0 value put a 2 --fenced")).await;
+        assert!(lost.stderr.contains("NAME_NOT_HELD"), "{name}: {lost:?}");
+    }
+}
