@@ -42,6 +42,15 @@ pub fn fits(expected: &Value, seen: &Value) -> bool {
     }
 }
 
+/// Whether the text and the reason of an error agree with its `outcome_unknown`. Released drivers do not report that.
+pub fn is_consistent(error: &Value) -> bool {
+    let text = error["text"].as_str().unwrap_or_default().to_lowercase();
+    error["outcome_unknown"] != true
+        || text.contains("the change may have been made")
+            && !text.contains("nothing was changed")
+            && matches!(error["reason"].as_str(), None | Some("OUTCOME_UNKNOWN" | "REQUEST_FORGOTTEN" | "INTERNAL"))
+}
+
 fn has(fields: &Map<String, Value>, seen: &Value) -> bool {
     fields.iter().all(|(name, wanted)| seen.get(name).is_some_and(|seen| fits(wanted, seen)))
 }

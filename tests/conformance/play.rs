@@ -14,9 +14,9 @@ use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
     access::Enforced,
-    expect::{Kept, filled, fits},
+    expect::{Kept, filled, fits, is_consistent},
     program::Program,
-    proxy::Proxy,
+    proxy::{Fault, Proxy},
     scenario::{Scenario, Step},
 };
 
@@ -122,13 +122,9 @@ impl Stage<'_> {
             self.proxies.insert(name.to_owned(), Proxy::start(&agent).await?);
             return Ok(());
         }
-        if let Some(proxy) = step.text("lose_answer") {
-            self.proxy(proxy)?.lose_answer(step.text("method").context("an answer of a method")?);
-            return Ok(());
-        }
-        if let Some(proxy) = step.text("newer") {
-            self.proxy(proxy)?.be_newer();
-            return Ok(());
+        let words = ["lose_answer", "hold_answer", "hold_stream", "holding", "disconnect", "newer"];
+        if let Some((word, proxy)) = words.into_iter().find_map(|word| Some((word, step.text(word)?))) {
+            return control(self.proxy(proxy)?, word, step).await;
         }
         let node = |word| step.0.get(word).and_then(Value::as_u64).and_then(|node| usize::try_from(node).ok());
         if let Some(node) = node("cut_off") {
@@ -207,6 +203,7 @@ impl Stage<'_> {
             (_, Some(error), Some(fails)) => {
                 let fails = filled(fails, &self.kept);
                 ensure!(fits(&fails, error), "it failed otherwise: {error}");
+                ensure!(is_consistent(error), "its text or reason contradicts its unknown outcome: {error}");
                 return Ok(());
             }
             (_, error, None) => bail!("it failed: {}", error.unwrap_or(&Value::Null)),
@@ -281,6 +278,19 @@ impl Stage<'_> {
         }
         Ok(())
     }
+}
+
+async fn control(proxy: &Proxy, word: &str, step: &Step) -> Result<()> {
+    let method = step.text("method").context("an answer of a method");
+    match word {
+        "lose_answer" => proxy.plan(method?, Fault::LoseAnswer),
+        "hold_answer" => proxy.plan(method?, Fault::HoldAnswer),
+        "hold_stream" => proxy.plan(method?, Fault::HoldStream),
+        "holding" => timeout(LIMIT, proxy.holding()).await.context("nothing is withheld")?,
+        "disconnect" => timeout(LIMIT, proxy.disconnect()).await.context("nothing is withheld")?,
+        _ => proxy.be_newer(),
+    }
+    Ok(())
 }
 
 async fn answer(receiver: oneshot::Receiver<Answer>) -> Result<Answer> {

@@ -4,23 +4,25 @@
 //!   program <-- HTTP/2 --> proxy <-- HTTP/2 --> agent
 //!                            |
 //!            an answer is lost: the agent has given it, then the program's connection is cut
+//!            it is withheld:    the same, but the scenario says when the connection is cut
 //!            a later version:   fields, enum values, kinds of messages and reasons that nobody knows yet
 //! ```
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     convert::Infallible,
     net::SocketAddr,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use anyhow::{Context, Result};
 use base64::{Engine, prelude::BASE64_STANDARD_NO_PAD};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use futures_util::StreamExt;
+use futures_util::{StreamExt, stream};
 use http::{HeaderMap, HeaderValue, Request, Response};
 use http_body_util::{BodyExt, BodyStream, StreamBody, combinators::UnsyncBoxBody};
 use hyper::{
@@ -36,7 +38,7 @@ use prost::Message;
 use quorate_proto::v1::StreamCallsResponse;
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::Notify,
+    sync::{Notify, watch},
     task::{JoinHandle, JoinSet},
 };
 use tonic_types::pb;
@@ -50,6 +52,8 @@ const KIND: &[u8] = &[0, 0, 0, 0, 3, 0xca, 0x3e, 0x00];
 const DETAILS: &str = "grpc-status-details-bin";
 /// What every reason becomes.
 const REASON: &str = "NEWER_REASON";
+/// Time for the last message before a break to reach the program. A correct SDK gives no sign of it.
+const DELIVERY: Duration = Duration::from_millis(300);
 
 type Body = UnsyncBoxBody<Bytes, hyper::Error>;
 
@@ -60,13 +64,44 @@ pub struct Proxy {
     serving: JoinHandle<()>,
 }
 
+/// A fault of the next answer of a method.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
+    /// The connection is cut once the agent has answered.
+    LoseAnswer,
+    /// The answer is withheld until [`Proxy::disconnect`].
+    HoldAnswer,
+    /// The same for all that follows a message without a cursor.
+    HoldStream,
+}
+
+/// The part of a message of any watch that the proxy reads.
+#[derive(Message)]
+struct Position {
+    #[prost(string, tag = "2")]
+    cursor: String,
+}
+
 /// Where to, and what is done with answers.
 struct Way {
     agent: String,
     client: Client<HttpConnector, Incoming>,
-    /// The methods whose next answer is lost.
-    lost: Mutex<BTreeSet<String>>,
+    /// The faults that are still to come, by method.
+    faults: Mutex<BTreeMap<String, Fault>>,
+    /// Cuts the connection on which something is withheld.
+    held: watch::Sender<Option<Arc<Notify>>>,
     newer: AtomicBool,
+}
+
+impl Way {
+    /// Lets nothing more pass.
+    async fn fail(&self, fault: Fault, cut: &Arc<Notify>) -> Response<Body> {
+        if fault == Fault::LoseAnswer {
+            return gone(cut).await;
+        }
+        self.held.send_replace(Some(Arc::clone(cut)));
+        std::future::pending().await
+    }
 }
 
 impl Proxy {
@@ -75,7 +110,13 @@ impl Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.context("the proxy's port")?;
         let address = listener.local_addr()?;
         let client = Client::builder(TokioExecutor::new()).http2_only(true).build_http();
-        let way = Way { agent: agent.to_owned(), client, lost: Mutex::default(), newer: AtomicBool::new(false) };
+        let way = Way {
+            agent: agent.to_owned(),
+            client,
+            faults: Mutex::default(),
+            held: watch::Sender::new(None),
+            newer: AtomicBool::new(false),
+        };
         let way = Arc::new(way);
         let serving = tokio::spawn(accept(listener, Arc::clone(&way)));
         Ok(Self { address, way, serving })
@@ -86,14 +127,25 @@ impl Proxy {
         self.address.to_string()
     }
 
-    /// Loses the next answer of a method, once the agent has given it.
-    pub fn lose_answer(&self, method: &str) {
-        locked(&self.way.lost).insert(method.to_owned());
+    /// Plans a fault for the next answer of a method.
+    pub fn plan(&self, method: &str, fault: Fault) {
+        locked(&self.way.faults).insert(method.to_owned(), fault);
+    }
+
+    /// Waits until something is withheld.
+    pub async fn holding(&self) {
+        let _ = self.way.held.subscribe().wait_for(Option::is_some).await;
+    }
+
+    /// Waits until something is withheld, and cuts its connection.
+    pub async fn disconnect(&self) {
+        self.holding().await;
+        self.way.held.send_replace(None).inspect(|cut| cut.notify_one());
     }
 
     /// The methods whose answers are still to be lost.
     pub fn to_be_lost(&self) -> Vec<String> {
-        locked(&self.way.lost).iter().cloned().collect()
+        locked(&self.way.faults).keys().cloned().collect()
     }
 
     /// From now on the agent is one of a later version.
@@ -143,14 +195,17 @@ async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notif
         Err(_) => None,
     };
     let Some(answer) = answer else { return gone(cut).await };
-    let is_lost = locked(&way.lost).remove(&method);
-    if is_lost {
+    let is_watch = matches!(method.as_str(), "WatchValues" | "WatchNames");
+    let fault = if is_watch { None } else { locked(&way.faults).remove(&method) };
+    if let Some(fault) = fault {
         // All of it has come, so it was done.
         let _ = answer.into_body().collect().await;
-        return gone(cut).await;
+        return way.fail(fault, cut).await;
     }
     let answer = if method == "StreamCalls" {
         answer.map(|body| lossy(body, Arc::clone(way), Arc::clone(cut)))
+    } else if is_watch {
+        answer.map(|body| breakable(body, method.clone(), Arc::clone(way), Arc::clone(cut)))
     } else {
         answer.map(BodyExt::boxed_unsync)
     };
@@ -177,15 +232,55 @@ async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notif
 fn lossy(body: Incoming, way: Arc<Way>, cut: Arc<Notify>) -> Body {
     let frames = BodyStream::new(body).then(move |frame| {
         let method = frame.as_ref().ok().and_then(Frame::data_ref).and_then(|data| answered(data));
-        let cut = method.filter(|method| locked(&way.lost).remove(method)).map(|_| Arc::clone(&cut));
+        let mut faults = locked(&way.faults);
+        // A refusal ends the stream, and does not name its method.
+        let is_refusal = frame.as_ref().ok().and_then(Frame::trailers_ref).is_some_and(|it| it.contains_key(DETAILS));
+        let held = faults
+            .iter()
+            .find(|(_, fault)| is_refusal && **fault == Fault::HoldAnswer)
+            .map(|(method, _)| method.clone());
+        let fault = method.or(held).and_then(|method| faults.remove(&method));
+        let (way, cut) = (Arc::clone(&way), Arc::clone(&cut));
         async move {
-            if let Some(cut) = cut {
-                gone(&cut).await;
+            if let Some(fault) = fault {
+                way.fail(fault, &cut).await;
             }
             frame
         }
     });
     StreamBody::new(frames).boxed_unsync()
+}
+
+/// The messages of a watch, up to one without a cursor while a fault is planned.
+fn breakable(body: Incoming, method: String, way: Arc<Way>, cut: Arc<Notify>) -> Body {
+    let mut rest = BytesMut::new();
+    let messages = BodyStream::new(body).flat_map(move |frame| {
+        let Some(data) = frame.as_ref().ok().and_then(Frame::data_ref) else { return stream::iter(vec![frame]) };
+        rest.extend_from_slice(data);
+        let whole = std::iter::from_fn(|| split_message(&mut rest));
+        stream::iter(whole.map(|message| Ok(Frame::data(message))).collect::<Vec<_>>())
+    });
+    let frames = stream::unfold((messages, None), move |(mut messages, fault)| {
+        let (method, way, cut) = (method.clone(), Arc::clone(&way), Arc::clone(&cut));
+        async move {
+            if let Some(fault) = fault {
+                tokio::time::sleep(DELIVERY).await;
+                way.fail(fault, &cut).await;
+            }
+            let frame = messages.next().await?;
+            let position =
+                frame.as_ref().ok().and_then(Frame::data_ref).and_then(|data| Position::decode(&data[5..]).ok());
+            let fault = position.filter(|it| it.cursor.is_empty()).and_then(|_| locked(&way.faults).remove(&method));
+            Some((frame, (messages, fault)))
+        }
+    });
+    StreamBody::new(frames).boxed_unsync()
+}
+
+/// Takes the first message if it has come whole: a flag, a length of four bytes, and the content.
+fn split_message(data: &mut BytesMut) -> Option<Bytes> {
+    let length = 5 + data.get(1..5)?.get_u32() as usize;
+    (data.len() >= length).then(|| data.split_to(length).freeze())
 }
 
 /// The method that a message of `StreamCalls` answers.
@@ -212,7 +307,7 @@ impl Messages {
         Self { method: method.to_owned(), is_first: true, rest: BytesMut::new() }
     }
 
-    /// Those that have come whole, as a later version would send them: a flag, a length of four bytes, and the message.
+    /// Those that have come whole, as a later version would send them.
     fn later(&mut self, data: &[u8]) -> Bytes {
         self.rest.extend_from_slice(data);
         let mut later = BytesMut::new();
@@ -220,10 +315,8 @@ impl Messages {
             later.extend_from_slice(KIND);
         }
         self.is_first = false;
-        while let Some(length) = self.rest.get(1..5).map(|mut length| length.get_u32() as usize)
-            && self.rest.len() >= 5 + length
-        {
-            let message = self.rest.split_to(5 + length);
+        while let Some(message) = split_message(&mut self.rest) {
+            let length = message.len() - 5;
             let more = if self.method == "GetView" { [FIELD, STATE].concat() } else { FIELD.to_vec() };
             later.put_u8(message[0]);
             later.put_u32(u32::try_from(length + more.len()).unwrap_or(u32::MAX));
@@ -251,6 +344,6 @@ fn renamed(details: &[u8]) -> Option<String> {
     Some(BASE64_STANDARD_NO_PAD.encode(status.encode_to_vec()))
 }
 
-fn locked(lost: &Mutex<BTreeSet<String>>) -> std::sync::MutexGuard<'_, BTreeSet<String>> {
-    lost.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

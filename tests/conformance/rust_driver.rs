@@ -1,6 +1,8 @@
 //! The driver of the Rust SDK. See `README.md` beside this file for what it is told and what it answers.
 
+mod rust_caches;
 mod rust_participation;
+mod rust_values;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +14,7 @@ use std::{
 use futures_util::{Stream, StreamExt};
 use quorate::{
     Client, ClientOptions, Error, EventWatchOptions, Loss, MembershipWatchOptions, NameWatchOptions, Session,
-    SessionOptions, ValueWatchOptions, v1,
+    SessionOptions, v1,
 };
 use serde_json::{Map, Value, json};
 use tokio::{
@@ -21,7 +23,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::rust_participation::Participations;
+use crate::{rust_caches::Caches, rust_participation::Participations};
 
 type Args = Map<String, Value>;
 type Key = (String, String);
@@ -53,6 +55,7 @@ struct Driver {
     watches: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<Messages>>>>,
     /// Whether each watch was stale when it was last read.
     stale: Mutex<BTreeMap<String, bool>>,
+    caches: Caches,
     participations: Participations,
 }
 
@@ -92,9 +95,17 @@ impl Driver {
             }
             "agent" | "view" | "nodes" | "sites" | "quorum" | "lock" | "leader" | "name" | "names" | "barrier"
             | "recovery" | "watch" => self.ask(args).await,
-            "put" | "delete" | "value" | "values" | "change" | "first" | "end_session" | "end_reservation" => {
-                self.keep(args).await
+            "put" | "delete" | "delete_prefix" | "change" | "first" => {
+                let held = locked(&self.held).get(&(text(args, "session"), text(args, "lock"))).copied();
+                rust_values::change(&self.client(args)?, args, held).await
             }
+            "value" | "values" | "count" => rust_values::read(&self.client(args)?, args).await,
+            "grant_lease" | "renew_lease" | "lease" | "revoke_lease" => {
+                rust_values::lease(&self.client(args)?, args).await
+            }
+            "open_cache" => self.caches.open(&self.client(args)?, args).await,
+            "cached" | "close_cache" => self.caches.step(args),
+            "end_session" | "end_reservation" => self.operate(args).await,
             "participate" => {
                 self.participations.begin(self.client(args)?, args);
                 Ok(json!({}))
@@ -208,58 +219,10 @@ impl Driver {
         })
     }
 
-    /// What is done with durable values, and by operators.
-    async fn keep(&self, args: &Args) -> Result<Value, Failure> {
+    /// Carries out a step of an operator.
+    async fn operate(&self, args: &Args) -> Result<Value, Failure> {
         let (client, path) = (self.client(args)?, text(args, "path"));
-        let modified = |path: &str, revision: u64| v1::ValueCondition {
-            path: path.to_owned(),
-            condition: Some(v1::value_condition::Condition::ModifiedRevision(revision)),
-        };
         Ok(match text(args, "op").as_str() {
-            "put" => {
-                let mut conditions: Vec<_> =
-                    number(args, "revision").map(|revision| modified(&path, revision)).into_iter().collect();
-                let lock = text(args, "lock");
-                if let Some(held) = locked(&self.held).get(&(text(args, "session"), lock.clone())) {
-                    let condition = Some(v1::value_condition::Condition::HeldUnder(*held));
-                    conditions.push(v1::ValueCondition { path: lock, condition });
-                }
-                json!({"revision": client.put_value_if(&path, value(args), conditions).await?.modified_revision})
-            }
-            "delete" => json!({"deleted": client.delete_value(&path).await?.deleted}),
-            "value" => match client.value(&path).await? {
-                Some(found) => value_shown(&found),
-                None => json!({"value": null}),
-            },
-            "values" => {
-                let values = client.values(&text(args, "prefix")).await?.values;
-                let path = |value: Option<&v1::Value>| value.map(|value| value.path.clone());
-                json!({"count": values.len(), "first": path(values.first()), "last": path(values.last())})
-            }
-            "change" => {
-                let map = |name| args.get(name).and_then(Value::as_object).into_iter().flatten();
-                let put = map("put").map(|(path, value)| v1::ValueEdit {
-                    path: path.clone(),
-                    edit: Some(v1::value_edit::Edit::Put(value.as_str().unwrap_or_default().into())),
-                });
-                let deleted = args.get("delete").and_then(Value::as_array).into_iter().flatten().map(|path| {
-                    let path = path.as_str().unwrap_or_default().to_owned();
-                    v1::ValueEdit { path, edit: Some(v1::value_edit::Edit::Delete(true)) }
-                });
-                let conditions =
-                    map("revisions").map(|(path, revision)| modified(path, revision.as_u64().unwrap_or(0)));
-                let request = v1::ChangeValuesRequest {
-                    conditions: conditions.collect(),
-                    edits: put.chain(deleted).collect(),
-                    ..<_>::default()
-                };
-                let changed = client.change_values(request).await?;
-                json!({"revision": changed.revision, "changed": changed.changed})
-            }
-            "first" => {
-                let period = seconds(args, "period").unwrap_or_default();
-                json!({"first": client.first_in_period(&path, period, &text(args, "who")).await?})
-            }
             "end_session" => {
                 let now = args.get("release_now").and_then(Value::as_bool).unwrap_or_default();
                 client.end_session(&text(args, "session_id"), now).await.map(|_| json!({}))?
@@ -396,8 +359,8 @@ fn watch(client: &Client, args: &Args) -> Result<Messages, Failure> {
         "names" => shown(client.watch_names(NameWatchOptions::new(path).cursor(cursor))?, |message| {
             (message.cursor.clone(), name_message(message.message.as_ref()))
         }),
-        "values" => shown(client.watch_values(ValueWatchOptions::new(path).cursor(cursor))?, |message| {
-            (message.cursor.clone(), value_message(message.message.as_ref()))
+        "values" => shown(client.watch_values(rust_values::watch_options(args))?, |message| {
+            (message.cursor.clone(), rust_values::message(message))
         }),
         "events" => shown(client.watch_events(EventWatchOptions::new().path_prefix(path).cursor(cursor))?, |message| {
             use v1::watch_events_response::Message;
@@ -460,6 +423,7 @@ fn name_message(message: Option<&v1::watch_names_response::Message>) -> Value {
             "reason": snapshot.reason().as_str_name(),
             "paths": snapshot.bindings.iter().map(|binding| binding.path.clone()).collect::<Vec<_>>(),
             "more": snapshot.more,
+            "first": snapshot.first,
         }),
         Some(Message::Bound(bound)) => {
             let mut shown = binding(bound);
@@ -471,33 +435,6 @@ fn name_message(message: Option<&v1::watch_names_response::Message>) -> Value {
             json!({"kind": "unbound", "path": path, "end": unbound.reason().as_str_name()})
         }
     }
-}
-
-fn value_message(message: Option<&v1::watch_values_response::Message>) -> Value {
-    use v1::watch_values_response::Message;
-    match message {
-        None => json!({"kind": null}),
-        Some(Message::Bookmark(_)) => json!({"kind": "bookmark"}),
-        Some(Message::Snapshot(snapshot)) => json!({
-            "kind": "snapshot",
-            "reason": snapshot.reason().as_str_name(),
-            "paths": snapshot.values.iter().map(|value| value.path.clone()).collect::<Vec<_>>(),
-            "more": snapshot.more,
-        }),
-        Some(Message::Put(put)) => {
-            let mut shown = value_shown(put);
-            shown["kind"] = "put".into();
-            shown
-        }
-        Some(Message::Deleted(deleted)) => {
-            json!({"kind": "deleted", "path": deleted.path, "revision": deleted.revision})
-        }
-    }
-}
-
-fn value_shown(value: &v1::Value) -> Value {
-    let text = (value.value.len() <= 256).then(|| String::from_utf8_lossy(&value.value).into_owned());
-    json!({"path": value.path, "value": text, "size": value.value.len(), "revision": value.modified_revision})
 }
 
 fn binding(binding: &v1::Binding) -> Value {
@@ -525,8 +462,8 @@ fn plan(args: &Args) -> v1::BarrierPlan {
 impl Failure {
     fn shown(&self) -> Value {
         match self {
-            Self::Late => json!({"kind": "deadline", "reason": null, "text": "not in time"}),
-            Self::Odd(text) => json!({"kind": "other", "reason": null, "text": text}),
+            Self::Late => json!({"kind": "deadline", "reason": null, "outcome_unknown": false, "text": "not in time"}),
+            Self::Odd(text) => json!({"kind": "other", "reason": null, "outcome_unknown": false, "text": text}),
             Self::Sdk(error) => {
                 let kind = match error {
                     Error::Options(_) => "options",
@@ -536,7 +473,8 @@ impl Failure {
                     Error::Lost(_) => "lost",
                     _ => "other",
                 };
-                json!({"kind": kind, "reason": error.reason().map(ToString::to_string), "text": error.to_string()})
+                let (reason, is_unknown) = (error.reason().map(ToString::to_string), error.outcome_unknown());
+                json!({"kind": kind, "reason": reason, "outcome_unknown": is_unknown, "text": error.to_string()})
             }
         }
     }
@@ -560,6 +498,10 @@ fn value(args: &Args) -> Vec<u8> {
         Some(size) => vec![b'x'; usize::try_from(size).unwrap_or(0)],
         None => text(args, "value").into_bytes(),
     }
+}
+
+fn flag(args: &Args, name: &str) -> bool {
+    args.get(name) == Some(&Value::Bool(true))
 }
 
 fn number(args: &Args, name: &str) -> Option<u64> {

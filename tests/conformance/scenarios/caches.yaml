@@ -1,0 +1,22 @@
+about: Caches of values and names follow changes, are stale while their agent is gone, and catch up afterwards
+steps:
+  - {on: a, do: connect, client: c, endpoints: [2]}
+  - {on: a, do: connect, client: one, endpoints: [1], rounds: 1}
+  - {on: a, do: put, client: c, path: cached/a, value: "1", save: {revision: revision}}
+  - {on: a, do: open_cache, client: one, cache: v, kind: values, prefix: cached/}
+  - {on: a, do: cached, cache: v, path: cached/a, expect: {paths: [cached/a], values: ["1"], revision: $revision, stale: false}}
+  - {on: a, do: open_cache, client: one, cache: names, kind: names, prefix: cached/}
+  - {on: a, do: open_session, client: c, session: s, ttl: 60}
+  - {on: a, do: open_session, client: c, session: t, ttl: 60}
+  - {on: a, do: bind, session: s, path: cached/web, value: s, shared: true}
+  - {on: a, do: bind, session: t, path: cached/web, value: t, shared: true}
+  - {on: a, do: cached, cache: names, path: cached/web, until: true, expect: {paths: [cached/web], values: [s, t]}}
+  - {kill: 1}
+  - {on: a, do: cached, cache: v, until: true, expect: {paths: [cached/a], stale: true}}
+  - {on: a, do: change, client: c, put: {cached/b: "2"}, delete: [cached/a], until: true, save: {revision: revision}}
+  - {on: a, do: unbind, session: s, path: cached/web, until: true}
+  - {start: 1}
+  - {on: a, do: cached, cache: v, path: cached/a, until: true, expect: {paths: [cached/b], values: [], revision: $revision, stale: false}}
+  - {on: a, do: cached, cache: names, path: cached/web, until: true, expect: {values: [t], stale: false}}
+  - {on: a, do: close_cache, cache: v}
+  - {on: a, do: cached, cache: v, expect: {paths: [cached/b], stale: true}}

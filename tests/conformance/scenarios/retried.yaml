@@ -1,0 +1,21 @@
+about: The response to a write is lost, and then its lock or condition changes; the retry gets the first response
+steps:
+  - {proxy: p, to: 1}
+  - {on: a, do: connect, client: c, endpoints: [2]}
+  - {on: a, do: connect, client: lossy, endpoints: [p], call_timeout: 40, attempt_timeout: 40}
+  - {on: a, do: open_session, client: c, session: s, ttl: 30}
+  - {on: a, do: acquire, session: s, path: retried/lock}
+  - {hold_answer: p, method: PutValue}
+  - {on: a, do: put, client: lossy, path: retried/a, value: "1", session: s, lock: retried/lock, begin: fenced}
+  - {holding: p}
+  - {on: a, do: value, client: c, path: retried/a, save: {revision: revision}}
+  - {on: a, do: release, session: s, path: retried/lock}
+  - {disconnect: p}
+  - {end: fenced, expect: {revision: $revision}}
+  - {hold_answer: p, method: PutValue}
+  - {on: a, do: put, client: lossy, path: retried/a, value: "2", revision: 0, begin: refused}
+  - {holding: p}
+  - {on: a, do: delete, client: c, path: retried/a}
+  - {disconnect: p}
+  - {end: refused, fails: {kind: refused, reason: VALUE_CHANGED, outcome_unknown: false}}
+  - {on: a, do: value, client: c, path: retried/a, expect: {value: null, revision: 0}}

@@ -1,0 +1,25 @@
+about: A stream breaks inside a snapshot and inside a transaction; the program gets each whole and once
+steps:
+  - {proxy: p, to: 1}
+  - {on: a, do: connect, client: c, endpoints: [1]}
+  - {on: a, do: connect, client: lossy, endpoints: [p]}
+  - {on: a, do: put, client: c, path: broken/large/1, size: 1048576}
+  - {on: a, do: put, client: c, path: broken/large/2, size: 1048576}
+  - {on: a, do: put, client: c, path: broken/large/3, size: 1048576}
+  - {on: a, do: put, client: c, path: broken/large/4, size: 1048576}
+  - {on: a, do: put, client: c, path: broken/small, value: x}
+  - {hold_stream: p, method: WatchValues}
+  - {on: a, do: watch, client: lossy, watch: w, kind: values, path: broken/}
+  - {on: a, do: next, watch: w, timeout: 40, begin: snapshot}
+  - {holding: p}
+  - {on: a, do: delete_prefix, client: c, prefix: broken/large/, expect: {deleted: 4}}
+  - {disconnect: p}
+  - {end: snapshot, expect: {kind: snapshot, paths: [broken/small], first: true, more: false}}
+  - {hold_stream: p, method: WatchValues}
+  - {on: a, do: next, watch: w, timeout: 40, begin: transaction}
+  - {on: a, do: change, client: c, put: {broken/a: "1", broken/b: "1", elsewhere: "1"}}
+  - {disconnect: p}
+  - {end: transaction, expect: {kind: put}, save: {one: path}}
+  - {on: a, do: next, watch: w, expect: {kind: put, path: {not: $one}}}
+  - {on: a, do: delete, client: c, path: broken/small}
+  - {on: a, do: next, watch: w, expect: {kind: deleted, path: broken/small}}
