@@ -126,11 +126,19 @@ func (c *Client) EndReservation(ctx context.Context, path string) error {
 
 // Call makes any call with the failover of a client, for methods that have no wrapper here. It takes
 // [Options.CallTimeout] at most, or less if the context ends before. Set repeat if the call is safe to repeat.
-// Otherwise it fails with [ErrConnectionLost] when the connection is lost during the call.
+// Otherwise it fails with [ErrConnectionLost] when the connection is lost during the call. Pass the context of
+// invoke to the stubs: without it, every attempt counts as sent.
 func Call[T any](
 	ctx context.Context, client *Client, repeat bool, invoke func(ctx context.Context, stubs *Stubs) (T, error),
 ) (T, error) {
-	return call(ctx, client.pool, client.pool.options.CallTimeout, kind{once: !repeat}, invoke)
+	checked := func(ctx context.Context, stubs *Stubs) (T, error) {
+		answer, err := invoke(ctx, stubs)
+		if delivery := deliveryOf(ctx); !delivery.observed.Load() {
+			delivery.changeSent.Store(true)
+		}
+		return answer, err
+	}
+	return call(ctx, client.pool, client.pool.options.CallTimeout, kind{once: !repeat}, checked)
 }
 
 // Consistency of a read.

@@ -44,7 +44,7 @@ func TestEveryReasonOfTheSchemaIsAnError(t *testing.T) {
 		ErrSessionRequired, ErrSessionUnknown, ErrSessionEnded, ErrSessionLost, ErrSessionTokenWrong, ErrNameHeld, ErrNameDelayed,
 		ErrNameNotHeld, ErrNameChanged, ErrNameMismatch, ErrBarrierMismatch, ErrBarrierNotThere, ErrBarrierBroken,
 		ErrRequestIDUsed, ErrServiceInvalid, ErrServiceNotFound, ErrCannotMove, ErrHostNotAllowed, ErrValueChanged, ErrAccessDenied, ErrBadKey,
-		ErrStale,
+		ErrStale, ErrRevisionCompacted, ErrLeaseNotFound, ErrRequestForgotten,
 	}
 	for number, name := range v1.ErrorReason_name {
 		reason := Reason(strings.TrimPrefix(name, "ERROR_REASON_"))
@@ -129,8 +129,9 @@ func TestAnAnswerThatAllWouldGiveEndsTheCall(t *testing.T) {
 
 func TestWhatMayHaveBeenCarriedOutIsNotRepeatedWhereThatIsNotSafe(t *testing.T) {
 	call := newPlan(checked(t, Options{Endpoints: []string{"n1:1"}}), 0, 5*time.Second, kind{once: true})
-	dial := status.Error(codes.Unavailable, `connection error: desc = "transport: Error while dialing: refused"`)
-	for _, harmless := range []failure{failed("n1:1", dial), later("n1:1")} {
+	unsent := failed("n1:1", status.Error(codes.Unavailable, "refused"))
+	unsent.isUnsent = true
+	for _, harmless := range []failure{unsent, later("n1:1")} {
 		if _, err := call.failed(harmless); err != nil {
 			t.Errorf("%v", err)
 		}

@@ -27,6 +27,8 @@ var (
 	// ErrSilent: no agent kept the session alive in time. Others may soon get what the session holds. If an agent
 	// answers before that, the session is valid again.
 	ErrSilent = errors.New("no agent could keep the session alive in time")
+	// ErrAgentTooOld: the agent ignored an option that it does not know. The text says what it did instead.
+	ErrAgentTooOld = errors.New("the agent is too old")
 )
 
 // Reason is a documented reason why an agent refuses a call. It is an error for [errors.Is].
@@ -57,8 +59,8 @@ const (
 	// ErrQuorumLost: the cluster database has no leader, or the leader no majority. Nothing was changed. Retry when
 	// there is quorum.
 	ErrQuorumLost Reason = "QUORUM_LOST"
-	// ErrOutcomeUnknown: the leader did not answer in time. The change may have been made, or may still be made. A
-	// retry is safe.
+	// ErrOutcomeUnknown: an attempt got no definite answer. The change may have been made, or may still be made.
+	// [OutcomeUnknown] recognizes all such errors, also those without this reason.
 	ErrOutcomeUnknown Reason = "OUTCOME_UNKNOWN"
 	// ErrClusterState: the state of the cluster does not allow the call; the metadata state names the state. Nothing
 	// was changed.
@@ -125,12 +127,22 @@ const (
 	// ErrStale: the agent is cut off or has not joined, and the call requires quorum. The client asks other agents. With
 	// [Options.RequireQuorum], the call then fails with [ErrUnavailable], and [ReasonOf] returns this reason.
 	ErrStale Reason = "STALE"
+	// ErrRevisionCompacted: the history of values no longer has the revision. The metadata oldest_revision has the oldest
+	// one that can be read.
+	ErrRevisionCompacted Reason = "REVISION_COMPACTED"
+	// ErrLeaseNotFound: the lease has expired, was revoked, never existed, or belongs to another account. Nothing was
+	// changed.
+	ErrLeaseNotFound Reason = "LEASE_NOT_FOUND"
+	// ErrRequestForgotten: a retry came too late for the cluster to recognize it. The change may have been made. Read the
+	// values.
+	ErrRequestForgotten Reason = "REQUEST_FORGOTTEN"
 )
 
 // Error returns the reason as it is documented.
 func (r Reason) Error() string { return string(r) }
 
-// ReasonOf returns the first documented reason that an agent gave; empty if no agent gave one.
+// ReasonOf returns the first documented reason that an agent gave; empty if no agent gave one. If the outcome is
+// unknown, [ErrOutcomeUnknown] replaces a reason that promises no change.
 func ReasonOf(err error) Reason {
 	var refused *RefusedError
 	if errors.As(err, &refused) {
@@ -154,8 +166,8 @@ func (e *OptionsError) Error() string { return e.Text }
 // Is tells whether the target is [ErrOptions].
 func (e *OptionsError) Is(target error) bool { return target == ErrOptions }
 
-// RefusedError is the response of an agent that refused a call. Nothing was changed, unless the documentation of the
-// method says otherwise. It matches its [Reason].
+// RefusedError is the response of an agent that refused a call. Nothing was changed, unless [OutcomeUnknown] or the
+// documentation of the method says otherwise. It matches its [Reason].
 type RefusedError struct {
 	// Endpoint is the endpoint that answered.
 	Endpoint string
@@ -167,6 +179,8 @@ type RefusedError struct {
 	Reason Reason
 	// Metadata has details of the reason, such as session_id for NAME_HELD.
 	Metadata map[string]string
+
+	outcome
 }
 
 func (e *RefusedError) Error() string {
@@ -175,9 +189,9 @@ func (e *RefusedError) Error() string {
 		text = e.Code.String()
 	}
 	if e.Reason != "" {
-		return fmt.Sprintf("%s (%s)", text, e.Reason)
+		text = fmt.Sprintf("%s (%s)", text, e.Reason)
 	}
-	return text
+	return e.callText(text)
 }
 
 // Is tells whether the target is the reason.
@@ -186,7 +200,7 @@ func (e *RefusedError) Is(target error) bool {
 	return ok && reason == e.Reason
 }
 
-// Tried is an endpoint that was tried, and what went wrong there.
+// Tried is an endpoint that was tried, and what went wrong in the last attempt there.
 type Tried struct {
 	// Endpoint is the endpoint, as host:port.
 	Endpoint string
@@ -223,33 +237,37 @@ func (l triedList) reason() Reason {
 	return ""
 }
 
-// UnavailableError says that no agent answered, or that no agent can serve the call now. If the call changes something
-// and a connection was lost during an attempt, the change may have been made. It matches [ErrUnavailable].
+// UnavailableError says that no agent answered, or that no agent can serve the call now. [OutcomeUnknown] tells
+// whether a change may have been made. It matches [ErrUnavailable].
 type UnavailableError struct {
 	// Tried has every endpoint that was tried, with its last error.
 	Tried []Tried
+
+	outcome
 }
 
 func (e *UnavailableError) Error() string {
-	return fmt.Sprintf("%v: %v", ErrUnavailable, triedList(e.Tried))
+	return e.callText(fmt.Sprintf("%v: %v", ErrUnavailable, triedList(e.Tried)))
 }
 func (e *UnavailableError) Unwrap() error  { return ErrUnavailable }
-func (e *UnavailableError) reason() Reason { return triedList(e.Tried).reason() }
+func (e *UnavailableError) reason() Reason { return e.callReason(triedList(e.Tried).reason()) }
 
-// DeadlineError says that the deadline passed. If the call changes something, the change may have been made. It matches
+// DeadlineError says that the deadline passed. [OutcomeUnknown] tells whether a change may have been made. It matches
 // [context.DeadlineExceeded].
 type DeadlineError struct {
 	// Limit is the maximum time of the call.
 	Limit time.Duration
 	// Tried has every endpoint that was tried, with its last error.
 	Tried []Tried
+
+	outcome
 }
 
 func (e *DeadlineError) Error() string {
-	return fmt.Sprintf("no answer within %v: %v", e.Limit.Round(time.Millisecond), triedList(e.Tried))
+	return e.callText(fmt.Sprintf("no answer within %v: %v", e.Limit.Round(time.Millisecond), triedList(e.Tried)))
 }
 func (e *DeadlineError) Unwrap() error  { return context.DeadlineExceeded }
-func (e *DeadlineError) reason() Reason { return triedList(e.Tried).reason() }
+func (e *DeadlineError) reason() Reason { return e.callReason(triedList(e.Tried).reason()) }
 
 // NotGrantedError says that the wait timed out because another session held the lock or led, or because participants
 // were missing at the barrier. It matches [ErrNotGranted] and [context.DeadlineExceeded], and wraps a [DeadlineError].

@@ -1,7 +1,6 @@
 package quorate
 
 import (
-	"slices"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -16,6 +15,8 @@ type failure struct {
 	RefusedError
 	// isLocal tells whether this process made the error: the function of a [Call], or the codec of gRPC.
 	isLocal bool
+	// isUnsent tells whether it is certain that the request never left this process.
+	isUnsent bool
 }
 
 func failed(endpoint string, err error) failure {
@@ -61,17 +62,7 @@ func (f *failure) isFinal() bool {
 }
 
 // wasSent tells whether an agent may have carried out the request.
-func (f *failure) wasSent() bool { return f.Reason == "" && f.hasReached() }
-
-// hasReached tells whether the request may have reached an agent. Without a connection, it has not.
-func (f *failure) hasReached() bool {
-	return !slices.ContainsFunc(notConnected, func(text string) bool { return strings.Contains(f.Message, text) })
-}
-
-// notConnected has the starts of the messages with which gRPC reports that there was no connection for a request.
-var notConnected = []string{
-	"connection error: desc", "latest balancer error", "while waiting for connections to become ready",
-}
+func (f *failure) wasSent() bool { return f.Reason == "" && !f.isUnsent }
 
 // refused returns the error for the caller if this attempt ends the call.
 func (f *failure) refused() error {

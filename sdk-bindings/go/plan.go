@@ -23,6 +23,8 @@ type plan struct {
 	waits  bool
 	repeat bool
 	tried  tries
+	// uncertainty is that of the failed attempts.
+	uncertainty uncertainty
 	// started and attemptLimit describe the last attempt. wasCut tells whether it lasted, and then lost its connection.
 	started      time.Time
 	attemptLimit time.Duration
@@ -72,9 +74,9 @@ func (p *plan) step() (attempt, error) {
 	// not the number of rounds.
 	if left <= 0 || next.rounds >= p.options.Rounds && !(p.waits && silent) {
 		if left <= 0 && (len(p.tried) == 0 || silent || p.wasCut) {
-			return attempt{}, &DeadlineError{p.limit, p.tried}
+			return attempt{}, &DeadlineError{Limit: p.limit, Tried: p.tried}
 		}
-		return attempt{}, &UnavailableError{p.tried}
+		return attempt{}, &UnavailableError{Tried: p.tried}
 	}
 	p.attemptLimit = left
 	if p.share > 0 {
@@ -152,7 +154,7 @@ func (r *resume) step() (turn, error) {
 	isMove := r.route.isMoving
 	next := r.route.step()
 	if !isMove && r.giveUpAfter > 0 && len(r.tried) > 0 && time.Since(r.cutOff)+next.pause >= r.giveUpAfter {
-		return next, &UnavailableError{r.tried}
+		return next, &UnavailableError{Tried: r.tried}
 	}
 	return next, nil
 }

@@ -142,7 +142,9 @@ func dialOptions(options *Options, transport credentials.TransportCredentials, k
 	if options.At != "" {
 		ours = append(ours, atLevel(options.At)...)
 	}
-	return append(ours, options.DialOptions...)
+	ours = append(ours, options.DialOptions...)
+	// The last interceptors see each request that reaches gRPC, also one that another interceptor repeats.
+	return append(ours, grpc.WithChainUnaryInterceptor(recordUnary), grpc.WithChainStreamInterceptor(recordStream))
 }
 
 // atLevel names the level in each call.
@@ -170,7 +172,6 @@ func atLevel(level string) []grpc.DialOption {
 func call[T any](
 	ctx context.Context, p *pool, limit time.Duration, what kind, invoke func(context.Context, *Stubs) (T, error),
 ) (T, error) {
-	var none T
 	if end, ok := ctx.Deadline(); ok {
 		left := max(time.Until(end), 1)
 		if limit == 0 || left < limit {
@@ -178,6 +179,16 @@ func call[T any](
 		}
 	}
 	plan := newPlan(&p.options, int(p.preferred.Load()), limit, what)
+	answer, err := runPlan(ctx, p, &plan, invoke)
+	if err != nil && plan.uncertainty.exists {
+		err = withUnknownOutcome(err)
+	}
+	return answer, err
+}
+
+// runPlan makes the attempts of a call.
+func runPlan[T any](ctx context.Context, p *pool, plan *plan, invoke func(context.Context, *Stubs) (T, error)) (T, error) {
+	var none T
 	for {
 		next, err := plan.step()
 		if err != nil {
@@ -186,9 +197,10 @@ func call[T any](
 		if err := p.pause(ctx, next.pause); err != nil {
 			return none, err
 		}
-		stubs := p.stubs[next.index]
-		answer, err := once(attemptContext(ctx, &plan.route), next.limit, func(ctx context.Context) (T, error) {
-			if what.waits {
+		stubs, started, delivery := p.stubs[next.index], now(), &delivery{before: plan.uncertainty}
+		attempt := withDelivery(attemptContext(ctx, &plan.route), delivery)
+		answer, err := once(attempt, next.limit, func(ctx context.Context) (T, error) {
+			if plan.waits {
 				return waitAt(ctx, p, next.index, plan.route.hasFallenBack, invoke)
 			}
 			return invoke(ctx, stubs)
@@ -198,22 +210,24 @@ func call[T any](
 			p.noteAnswer(next.index, answer)
 			return answer, nil
 		}
+		failure := failed(stubs.Endpoint, err)
+		failure.isUnsent = delivery.isUnsent()
+		plan.uncertainty.record(started, delivery, failure.Reason)
 		if err := p.over(ctx); err != nil {
 			return none, err
 		}
-		if err := p.failOver(ctx, &plan, next.index, err); err != nil {
+		if err := p.failOver(ctx, plan, next.index, err, failure); err != nil {
 			return none, err
 		}
 	}
 }
 
 // failOver prepares the next attempt after a failed one. It returns an error if the call must end.
-func (p *pool) failOver(ctx context.Context, plan *plan, index int, cause error) error {
+func (p *pool) failOver(ctx context.Context, plan *plan, index int, cause error, failure failure) error {
 	if to, ok := cause.(move); ok {
 		plan.route.searched(to.index)
 		return nil
 	}
-	failure := failed(p.stubs[index].Endpoint, cause)
 	if failure.isSilence() && ctx.Err() == nil {
 		p.avoid(index)
 	}

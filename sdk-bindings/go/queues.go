@@ -196,7 +196,8 @@ func (q *queues) outcome(ctx context.Context, one *entry, known <-chan struct{})
 		select {
 		case <-known:
 		case <-timer.C:
-			return ctx.Err()
+			// The release continues in the background.
+			return withUnknownOutcome(ctx.Err())
 		}
 	}
 	q.lock.Lock()

@@ -102,8 +102,7 @@ func (v *visit[T]) run(ctx context.Context) (answer T, err error) {
 func (v *visit[T]) call(ctx context.Context, reached *bool) (T, error) {
 	invoke := func(ctx context.Context, stubs *Stubs) (T, error) {
 		answer, err := v.ask(ctx, stubs)
-		failure := failed(stubs.Endpoint, err)
-		*reached = *reached || failure.hasReached()
+		*reached = *reached || !deliveryOf(ctx).isUnsent()
 		return answer, err
 	}
 	if v.try {
@@ -139,6 +138,10 @@ func (v *visit[T]) giveUp(ctx context.Context, waited time.Duration, err error) 
 	} else {
 		left, v.told = s.giveUp(ctx, v.entry, v.leave)
 	}
+	// A barrier that the session is not at may have been passed.
+	if left && (v.told == nil || errors.Is(v.told, ErrNameNotHeld)) {
+		err = withKnownOutcome(err)
+	}
 	var late *DeadlineError
 	switch {
 	case v.try || !errors.As(err, &late):
@@ -151,6 +154,7 @@ func (v *visit[T]) giveUp(ctx context.Context, waited time.Duration, err error) 
 }
 
 func (v *visit[T]) notGranted(waited time.Duration, late *DeadlineError) error {
+	late.unknown = false
 	return &NotGrantedError{Path: v.entry.at.path, Waited: waited, why: v.why, late: late}
 }
 

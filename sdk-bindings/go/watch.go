@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -35,6 +36,9 @@ type WatchOptions struct {
 // that changes are missing, and that the snapshot replaces them. ACCESS_CHANGED replaces the state, too: the client
 // may now see other paths. The watch returns all of these messages.
 //
+// A watch of values or names returns a snapshot or a transaction only when all its messages have arrived, and never
+// twice. The last of them has a cursor. The first message of a snapshot has First set.
+//
 // When its agent is cut off, the watch moves to a current one. If there is none, it stays, and [Watch.Stale] is true.
 //
 // The watch ends with an error only if every agent would answer the same, such as [ErrBadCursor], or with
@@ -43,6 +47,10 @@ type WatchOptions struct {
 type Watch[M any] struct {
 	pool *pool
 	open func(context.Context, *Stubs, string) (grpc.ServerStreamingClient[M], error)
+	// filter, if set, replaces each batch of messages.
+	filter func([]*M) []*M
+	// onDrop, if set, is called when the watch has lost or left its stream. It must not use the watch.
+	onDrop func()
 
 	// ctx is canceled when the watch or the client is closed.
 	ctx  context.Context
@@ -52,6 +60,9 @@ type Watch[M any] struct {
 	resume resume
 	reader *reader[M]
 	search *search
+	// ready has the messages of complete batches that the program has not read, and cursor the position before them.
+	ready  []*M
+	cursor string
 }
 
 // search is a search for a current agent. It outlives the context of [Watch.Next], so that short reads make progress.
@@ -67,6 +78,7 @@ type reader[M any] struct {
 	messages chan received[M]
 	stop     context.CancelFunc
 	reading  sync.WaitGroup
+	batcher  batcher[M]
 }
 
 type received[M any] struct {
@@ -79,7 +91,7 @@ func newWatch[M any](
 ) *Watch[M] {
 	ctx, stop := context.WithCancel(pool.ctx)
 	resume := newResume(len(pool.stubs), int(pool.preferred.Load()), pool.options.RequireQuorum, options)
-	return &Watch[M]{pool: pool, open: open, ctx: ctx, stop: stop, resume: resume}
+	return &Watch[M]{pool: pool, open: open, ctx: ctx, stop: stop, resume: resume, cursor: options.Cursor}
 }
 
 // Cursor returns the position after the last message. Another watch, also in another process, can resume there. Empty
@@ -87,7 +99,7 @@ func newWatch[M any](
 func (w *Watch[M]) Cursor() string {
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	return w.resume.cursor
+	return w.cursor
 }
 
 // Endpoint returns the endpoint that sends the messages; empty while the watch connects.
@@ -110,31 +122,61 @@ func (w *Watch[M]) Stale() bool {
 // Next returns the next message, and waits for it until the context ends. After that, no message is lost: the next call
 // returns it. After [Watch.Close] or [Client.Close], the error is [ErrClosed].
 func (w *Watch[M]) Next(ctx context.Context) (*M, error) {
+	var batch []*M
 	for {
-		if err := w.finishSearch(ctx); err != nil {
+		if message := w.dequeue(batch); message != nil {
+			return message, nil
+		}
+		var err error
+		if batch, err = w.receive(ctx); err != nil {
 			return nil, err
-		}
-		reader, err := w.current(ctx)
-		if err != nil {
-			return nil, err
-		}
-		var next received[M]
-		select {
-		case next = <-reader.messages:
-		default:
-			next = w.await(ctx, reader)
-		}
-		if ctx.Err() != nil && next.message == nil {
-			return nil, ctx.Err()
-		}
-		if err := w.take(reader, next); err != nil {
-			return nil, err
-		}
-		if next.message != nil {
-			w.pool.noteStaleness(reader.index, headerOf(next.message).GetStale())
-			return next.message, nil
 		}
 	}
+}
+
+// dequeue appends a batch to the unread messages, and removes the first one; nil if there is none to return.
+func (w *Watch[M]) dequeue(batch []*M) *M {
+	w.lock.Lock()
+	defer w.lock.Unlock()
+	w.ready = append(w.ready, batch...)
+	if len(w.ready) == 0 || w.ctx.Err() != nil {
+		return nil
+	}
+	message := w.ready[0]
+	w.ready[0], w.ready = nil, w.ready[1:]
+	w.cursor = cmp.Or(cursorOf(message), w.cursor)
+	return message
+}
+
+// receive waits for one message or for the end of a stream. It returns the batch that is complete with that, if any.
+func (w *Watch[M]) receive(ctx context.Context) ([]*M, error) {
+	if err := w.finishSearch(ctx); err != nil {
+		return nil, err
+	}
+	reader, err := w.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var next received[M]
+	select {
+	case next = <-reader.messages:
+	default:
+		next = w.await(ctx, reader)
+	}
+	if ctx.Err() != nil && next.message == nil {
+		return nil, ctx.Err()
+	}
+	if err := w.take(reader, next); err != nil || next.message == nil {
+		return nil, err
+	}
+	w.pool.noteStaleness(reader.index, headerOf(next.message).GetStale())
+	w.lock.Lock()
+	defer w.lock.Unlock()
+	batch := reader.batcher.add(next.message)
+	if w.filter != nil {
+		batch = w.filter(batch)
+	}
+	return batch, nil
 }
 
 // await waits for the next message or error of a stream.
@@ -302,6 +344,9 @@ func (w *Watch[M]) drop() {
 		w.reader.stop()
 		w.reader.reading.Wait()
 		w.reader = nil
+		if w.onDrop != nil {
+			w.onDrop()
+		}
 	}
 }
 

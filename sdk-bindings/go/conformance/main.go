@@ -47,6 +47,14 @@ type step struct {
 	StaysOpen                                                                    bool    `json:"stays_open"`
 	ReleaseNow                                                                   bool    `json:"release_now"`
 	RequireQuorum                                                                bool    `json:"require_quorum"`
+
+	Cache, Start  string
+	All, Exact    bool
+	Lease         uint64
+	EndBefore     string `json:"end_before"`
+	AtRevision    uint64 `json:"at_revision"`
+	AfterRevision uint64 `json:"after_revision"`
+	WithPrevious  bool   `json:"with_previous"`
 }
 
 type seconds float64
@@ -81,6 +89,7 @@ type driver struct {
 	elections map[at]*quorate.Election
 	barriers  map[at]barrier
 	watches   map[string]watch
+	caches    map[string]cache
 	programs  map[string]*participant
 }
 
@@ -100,6 +109,7 @@ func main() {
 		elections: map[at]*quorate.Election{},
 		barriers:  map[at]barrier{},
 		watches:   map[string]watch{},
+		caches:    map[string]cache{},
 		programs:  map[string]*participant{},
 	}
 	var writing sync.Mutex
@@ -115,7 +125,9 @@ func main() {
 			if err := json.Unmarshal(line, &told); err != nil {
 				answer["error"] = result{"kind": "other", "text": err.Error()}
 			} else if ok, err := d.do(told); err != nil {
-				answer["error"] = result{"kind": kindOf(err), "reason": reasonOf(err), "text": err.Error()}
+				answer["error"] = result{
+					"kind": kindOf(err), "reason": reasonOf(err), "outcome_unknown": quorate.OutcomeUnknown(err), "text": err.Error(),
+				}
 			} else {
 				answer["ok"] = ok
 			}
@@ -293,8 +305,18 @@ func (d *driver) do(s step) (result, error) {
 		return result{"bindings": bindings}, err
 	case "names":
 		return listed(client.Names.List(ctx, s.Prefix, quorate.Local))
-	case "put", "delete", "value", "values", "change", "first":
-		return d.keep(ctx, client, s)
+	case "put", "delete", "value", "values", "change", "first", "count", "delete_prefix",
+		"grant_lease", "renew_lease", "lease", "revoke_lease":
+		return d.doValues(ctx, client.Values, s)
+	case "open_cache":
+		made, err := openCache(ctx, client, s)
+		put(d, d.caches, s.Cache, made)
+		return result{}, err
+	case "cached":
+		return found(d, d.caches, s.Cache).show(s.Path), nil
+	case "close_cache":
+		found(d, d.caches, s.Cache).close()
+		return result{}, nil
 	case "end_session":
 		return result{}, client.EndSession(ctx, s.SessionID, s.ReleaseNow)
 	case "end_reservation":
@@ -335,48 +357,6 @@ func (d *driver) do(s step) (result, error) {
 		return result{"left": background()}, nil
 	}
 	return nil, fmt.Errorf("no such step: %s", s.Op)
-}
-
-// keep carries out the operations for durable values.
-func (d *driver) keep(ctx context.Context, client *quorate.Client, s step) (result, error) {
-	switch s.Op {
-	case "put":
-		conditions := []*v1.ValueCondition{}
-		if s.Revision != nil {
-			conditions = append(conditions, quorate.IfRevision(s.Path, *s.Revision))
-		}
-		if s.Lock != "" {
-			conditions = append(conditions, found(d, d.locks, at{s.Session, s.Lock}).Condition())
-		}
-		revision, err := client.Values.Put(ctx, s.Path, s.value(), conditions...)
-		return result{"revision": revision}, err
-	case "delete":
-		deleted, err := client.Values.Delete(ctx, s.Path)
-		return result{"deleted": deleted}, err
-	case "value":
-		value, err := client.Values.Get(ctx, s.Path, quorate.Latest)
-		if value == nil {
-			return result{"value": nil}, err
-		}
-		return shownAt(value), err
-	case "values":
-		return listed(client.Values.List(ctx, s.Prefix, quorate.Latest))
-	case "first":
-		first, err := client.Values.FirstInPeriod(ctx, s.Path, s.Period.span(), s.Who)
-		return result{"first": first}, err
-	}
-	edits, conditions := []*v1.ValueEdit{}, []*v1.ValueCondition{}
-	for path, value := range s.Put {
-		edits = append(edits, quorate.PutEdit(path, []byte(value)))
-	}
-	for _, path := range s.Delete {
-		edits = append(edits, quorate.DeleteEdit(path))
-	}
-	for path, revision := range s.Revisions {
-		conditions = append(conditions, quorate.IfRevision(path, revision))
-	}
-	changed, err := client.Values.Change(ctx, edits, conditions...)
-	return result{"revision": changed.GetRevision(), "changed": changed.GetChanged()}, err
 }
 
 func (d *driver) opened(s step) func(*quorate.Session, error) (result, error) {
@@ -431,7 +411,9 @@ func watchOf(client *quorate.Client, s step) (watch, error) {
 	case "names":
 		return anyWatch(client.Names.Watch(s.Path, options)), nil
 	case "values":
-		return anyWatch(client.Values.Watch(s.Path, options)), nil
+		return anyWatch(client.Values.WatchWith(s.Path, quorate.ValueWatchOptions{
+			WatchOptions: options, Exact: s.Exact, WithPrevious: s.WithPrevious, AfterRevision: s.AfterRevision,
+		})), nil
 	case "events":
 		return anyWatch(client.Events.Watch(quorate.EventFilter{PathPrefix: s.Path}, options)), nil
 	case "membership":
@@ -473,6 +455,9 @@ func next(from watch, s step) (result, error) {
 		if field.Name() != "bookmark" {
 			answer := messageShown(said.Get(field).Message().Interface())
 			answer["kind"], answer["cursor"] = field.Name(), from.cursor()
+			if change, ok := message.(*v1.WatchValuesResponse); ok {
+				answer["previous"] = valueShown(change.GetPrevious())["value"]
+			}
 			return answer, nil
 		}
 	}
@@ -499,6 +484,9 @@ func messageShown(message protoreflect.ProtoMessage) result {
 		if field := said.WhichOneof(said.Descriptor().Oneofs().ByName("kind")); field != nil {
 			answer["event"] = field.Name()
 		}
+	}
+	if with, ok := message.(interface{ GetFirst() bool }); ok {
+		answer["first"] = with.GetFirst()
 	}
 	if with, ok := message.(interface{ GetReason() v1.SnapshotReason }); ok {
 		answer["reason"] = with.GetReason().String()
