@@ -19,11 +19,9 @@ import io.quorate.QuorateException;
 import io.quorate.Session;
 import io.quorate.SessionOptions;
 import io.quorate.Token;
-import io.quorate.ValueChanges;
 import io.quorate.Watch;
 import io.quorate.WatchOptions;
 import io.quorate.v1.Binding;
-import io.quorate.v1.ChangeValuesResponse;
 import io.quorate.v1.DeparturePolicy;
 import io.quorate.v1.GetCallerResponse;
 import io.quorate.v1.GetLockResponse;
@@ -40,6 +38,7 @@ import io.quorate.v1.Value;
 import io.quorate.v1.ValueCondition;
 import io.quorate.v1.ValueDeleted;
 import io.quorate.v1.ValueSnapshot;
+import io.quorate.v1.WatchValuesResponse;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -69,6 +68,7 @@ final class Driver {
     private final Map<Place, Made<Election>> elections = new ConcurrentHashMap<>();
     private final Map<Place, Planned> barriers = new ConcurrentHashMap<>();
     private final Map<String, Watch<? extends Message>> watches = new ConcurrentHashMap<>();
+    private final Map<String, ValueSteps.OpenCache<?>> caches = new ConcurrentHashMap<>();
     private final Map<String, Program> programs = new ConcurrentHashMap<>();
 
     public static void main(String[] args) throws IOException {
@@ -122,20 +122,14 @@ final class Driver {
                                 .toList());
             case "names" ->
                 listed(client(args).names().list(text(args, "prefix")).map(Binding::getPath));
-            case "put" ->
-                Map.of("revision", client(args).values().put(text(args, "path"), value(args), conditions(args)));
-            case "delete" -> Map.of("deleted", client(args).values().delete(text(args, "path")));
-            case "value" ->
-                client(args).values().get(text(args, "path")).map(Driver::shown).orElse(nullable("value", null));
-            case "values" ->
-                listed(client(args).values().list(text(args, "prefix")).map(Value::getPath));
-            case "change" -> change(args);
-            case "first" ->
-                Map.of(
-                        "first",
-                        client(args)
-                                .values()
-                                .firstInPeriod(text(args, "path"), seconds(args.get("period")), text(args, "who")));
+            case "put" -> ValueSteps.put(client(args).values(), args, conditions(args));
+            case "delete", "delete_prefix", "value", "values", "count", "change", "first" ->
+                ValueSteps.onValues(client(args).values(), op, args);
+            case "grant_lease", "renew_lease", "lease", "revoke_lease" ->
+                ValueSteps.onLeases(client(args).values().leases(), op, args);
+            case "open_cache" -> done(() -> caches.put(text(args, "cache"), ValueSteps.openCache(client(args), args)));
+            case "cached" -> caches.get(text(args, "cache")).shown(args);
+            case "close_cache" -> done(caches.get(text(args, "cache")).cache()::close);
             case "end_session" ->
                 done(() -> client(args).endSession(text(args, "session_id"), is(args, "release_now")));
             case "end_reservation" -> endReservation(args);
@@ -282,21 +276,6 @@ final class Driver {
         return conditions.toArray(ValueCondition[]::new);
     }
 
-    private Map<String, Object> change(JsonObject args) {
-        ValueChanges.Builder changes = ValueChanges.builder();
-        given(args, "put").ifPresent(values -> values.getAsJsonObject()
-                .asMap()
-                .forEach((path, value) -> changes.put(path, ByteString.copyFromUtf8(value.getAsString()))));
-        given(args, "delete")
-                .ifPresent(paths -> paths.getAsJsonArray().forEach(path -> changes.delete(path.getAsString())));
-        given(args, "revisions").ifPresent(revisions -> revisions
-                .getAsJsonObject()
-                .asMap()
-                .forEach((path, revision) -> changes.onlyIf(Conditions.lastChangedAt(path, revision.getAsLong()))));
-        ChangeValuesResponse answer = client(args).values().change(changes.build());
-        return Map.of("revision", answer.getRevision(), "changed", answer.getChanged());
-    }
-
     private Map<String, Object> endReservation(JsonObject args) {
         Client client = client(args);
         given(args, "path")
@@ -306,7 +285,7 @@ final class Driver {
     }
 
     /** The answer for a listing. */
-    private static Map<String, Object> listed(Stream<String> listing) {
+    static Map<String, Object> listed(Stream<String> listing) {
         List<String> paths = listing.toList();
         Map<String, Object> answer = nullable("first", paths.isEmpty() ? null : paths.get(0));
         answer.put("last", paths.isEmpty() ? null : paths.get(paths.size() - 1));
@@ -328,7 +307,7 @@ final class Driver {
         Watch<? extends Message> watch =
                 switch (text(args, "kind")) {
                     case "names" -> client.names().watch(path, options);
-                    case "values" -> client.values().watch(path, options);
+                    case "values" -> client.values().watch(path, options, ValueSteps.watchOptions(args));
                     case "events" -> client.events().watch(List.of(), path, options);
                     case "membership" -> client.membership().watch(options);
                     case "leader" -> client.elections().observe(path);
@@ -353,6 +332,11 @@ final class Driver {
                 Map<String, Object> answer =
                         nullable("kind", kind.map(FieldDescriptor::getName).orElse(null));
                 answer.put("cursor", watch.cursor());
+                if (message instanceof WatchValuesResponse change) {
+                    answer.put(
+                            "previous",
+                            change.hasPrevious() ? shown(change.getPrevious()).get("value") : null);
+                }
                 kind.ifPresent(known -> answer.putAll(shown(known.getName(), (Message) message.getField(known))));
                 return answer;
             }
@@ -390,6 +374,7 @@ final class Driver {
             result.put(
                     "paths",
                     snapshot.getBindingsList().stream().map(Binding::getPath).toList());
+            result.put("first", snapshot.getFirst());
             result.put("more", snapshot.getMore());
         }
         if (message instanceof Value value) {
@@ -403,6 +388,7 @@ final class Driver {
             result.put(
                     "paths",
                     snapshot.getValuesList().stream().map(Value::getPath).toList());
+            result.put("first", snapshot.getFirst());
             result.put("more", snapshot.getMore());
         }
         return result;
@@ -420,7 +406,7 @@ final class Driver {
         return shown(binding.getPath(), binding.getValue(), binding.getModifiedRevision());
     }
 
-    private static Map<String, Object> shown(Value value) {
+    static Map<String, Object> shown(Value value) {
         return shown(value.getPath(), value.getValue(), value.getModifiedRevision());
     }
 
@@ -496,7 +482,7 @@ final class Driver {
         return is(args, "keep_place");
     }
 
-    private static boolean is(JsonObject args, String name) {
+    static boolean is(JsonObject args, String name) {
         return given(args, name).map(JsonElement::getAsBoolean).orElse(false);
     }
 
@@ -557,7 +543,7 @@ final class Driver {
         return options.build();
     }
 
-    private static ByteString value(JsonObject args) {
+    static ByteString value(JsonObject args) {
         if (args.has("size")) {
             return ByteString.copyFromUtf8("x".repeat(args.get("size").getAsInt()));
         }

@@ -45,6 +45,7 @@ final class Lines {
             told.put(
                     "reason",
                     error instanceof QuorateException known ? known.reason().orElse(null) : null);
+            told.put("outcome_unknown", error instanceof QuorateException known && known.isOutcomeUnknown());
             told.put("text", error.toString());
             answer.put("error", told);
         }

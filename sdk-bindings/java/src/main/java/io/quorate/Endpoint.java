@@ -36,6 +36,7 @@ record Endpoint(String name, ManagedChannel channel, Staleness staleness) {
         try {
             Staleness staleness = new Staleness(name);
             NettyChannelBuilder builder = builder(name, options, credentials)
+                    .intercept(Delivery.TRACER)
                     .intercept(staleness)
                     .intercept(inOrder(options.interceptors(), bearer))
                     .eventLoopGroup(loop)

@@ -8,14 +8,10 @@ import io.grpc.Status;
 import io.quorate.QuorateException.Answer;
 import io.quorate.QuorateException.Refused;
 import io.quorate.QuorateException.Tried;
-import java.net.ConnectException;
-import java.net.NoRouteToHostException;
-import java.net.UnknownHostException;
 import java.util.EnumSet;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import javax.net.ssl.SSLHandshakeException;
 
 /** The error of an attempt at one endpoint. */
 final class Failure {
@@ -45,6 +41,11 @@ final class Failure {
     private final boolean connected;
 
     Failure(String endpoint, Status status, Metadata trailers) {
+        this(endpoint, status, trailers, false);
+    }
+
+    /** With {@code unsent}, it is certain that the request never left this process. */
+    Failure(String endpoint, Status status, Metadata trailers, boolean unsent) {
         Optional<ErrorInfo> info = errorInfo(trailers);
         answer = new Answer(
                 endpoint,
@@ -52,7 +53,7 @@ final class Failure {
                 message(status),
                 info.map(ErrorInfo::getReason),
                 info.map(ErrorInfo::getMetadataMap).orElse(Map.of()));
-        connected = !failedToConnect(status.getCause());
+        connected = !unsent;
     }
 
     /** The failure of an agent that does not respond. */
@@ -125,20 +126,6 @@ final class Failure {
             return text;
         }
         return text.lines().findFirst().orElse("") + ": " + cause.getMessage();
-    }
-
-    private static boolean failedToConnect(Throwable cause) {
-        for (Throwable each = cause; each != null; each = each.getCause()) {
-            if (each instanceof ConnectException
-                    || each instanceof NoRouteToHostException
-                    || each instanceof UnknownHostException
-                    || each instanceof SSLHandshakeException
-                    // Netty's private class for other errors of connecting, such as a missing Unix socket.
-                    || each.getClass().getSimpleName().equals("AnnotatedSocketException")) {
-                return true;
-            }
-        }
-        return false;
     }
 
     private static Optional<ErrorInfo> errorInfo(Metadata trailers) {

@@ -39,17 +39,32 @@ final class Futures {
         default void unwanted(T result) {}
     }
 
+    /** The future of a call with failover. */
+    static final class OfCall<T> extends CompletableFuture<T> {
+        private final Uncertainty uncertainty;
+
+        OfCall(Uncertainty uncertainty) {
+            this.uncertainty = uncertainty;
+        }
+    }
+
     private static final class Outward<T> extends CompletableFuture<T> {
         /**
          * Whether a blocking method waits for the future. It then has no continuations, which would have to run in
          * {@link #USERS}.
          */
         private volatile boolean awaited;
+
+        private final CompletableFuture<?> inner;
+
+        Outward(CompletableFuture<?> inner) {
+            this.inner = inner;
+        }
     }
 
     /** Makes a future for users. Its continuations run in {@link #USERS}, and cancelling it cancels the call. */
     static <R, T> CompletableFuture<T> outward(CompletableFuture<R> inner, Outcome<R, T> outcome) {
-        Outward<T> outer = new Outward<>();
+        Outward<T> outer = new Outward<>(inner);
         inner.whenComplete((answer, error) -> {
             Executor teller = outer.awaited ? Runnable::run : USERS;
             teller.execute(() -> tell(outer, answer, error, outcome));
@@ -129,7 +144,10 @@ final class Futures {
             if (!cancelled) {
                 return now(future);
             }
-            throw new Interrupted(interrupted);
+            Interrupted error = new Interrupted(interrupted);
+            CompletableFuture<?> inner = future instanceof Outward<?> outward ? outward.inner : future;
+            inner.cancel(false);
+            throw inner instanceof OfCall<?> call ? call.uncertainty.judge(error) : error;
         } catch (ExecutionException failed) {
             throw raised(failed.getCause());
         }
@@ -152,7 +170,7 @@ final class Futures {
         }
         settle(future, PATIENCE);
         if (!future.isDone()) {
-            throw new Interrupted(new InterruptedException());
+            throw new Interrupted(new InterruptedException()).withUnknownOutcome();
         }
         return now(future);
     }

@@ -8,6 +8,7 @@ import io.quorate.v1.ListNamesResponse;
 import io.quorate.v1.NameServiceGrpc;
 import io.quorate.v1.WatchNamesRequest;
 import io.quorate.v1.WatchNamesResponse;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -125,6 +126,40 @@ public final class Names {
                                 .build(),
                         WatchNamesResponse::getCursor,
                         message -> message.getHeader()),
-                options);
+                options,
+                Batcher::ofNames);
+    }
+
+    /**
+     * As {@link #cache(String, Duration)}, with the timeout of calls.
+     *
+     * @param prefix prefix of the paths; empty for all
+     * @return the cache
+     */
+    public Cache<List<Binding>> cache(String prefix) {
+        return cache(prefix, pool.options().callTimeout());
+    }
+
+    /**
+     * Returns a local copy of the names with a prefix, which keeps itself current.
+     *
+     * @param prefix prefix of the paths; empty for all
+     * @param timeout maximum time to wait for the first snapshot
+     * @return the cache
+     * @throws QuorateException.DeadlineExceeded the first snapshot did not arrive in time
+     */
+    public Cache<List<Binding>> cache(String prefix, Duration timeout) {
+        return Futures.await(cacheAsync(prefix, timeout));
+    }
+
+    /**
+     * As {@link #cache(String, Duration)}, without blocking.
+     *
+     * @param prefix prefix of the paths; empty for all
+     * @param timeout maximum time to wait for the first snapshot
+     * @return completes with the cache
+     */
+    public CompletableFuture<Cache<List<Binding>>> cacheAsync(String prefix, Duration timeout) {
+        return Cache.open(pool, watch(prefix), new CacheTable.OfNames(), timeout);
     }
 }

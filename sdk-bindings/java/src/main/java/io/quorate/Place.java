@@ -136,7 +136,7 @@ final class Place {
             if (pool.execute(() -> queues.departure(key).whenComplete((done, error) -> left.complete(null)))) {
                 Futures.settle(left, GRACE);
             }
-            throw interrupted;
+            throw left.isDone() && isEmpty() ? interrupted : interrupted.withUnknownOutcome();
         }
     }
 
@@ -470,8 +470,11 @@ final class Place {
                 return notGranted(List.of());
             }
             if (manner.queues && why instanceof DeadlineExceeded late && !(why instanceof NotGranted)) {
-                boolean waited = had || late.heard();
-                return waited ? notGranted(late.tried()) : new DeadlineExceeded(manner.timeout, late.tried());
+                if (had || late.heard()) {
+                    return notGranted(late.tried());
+                }
+                DeadlineExceeded error = new DeadlineExceeded(manner.timeout, late.tried());
+                return late.isOutcomeUnknown() ? error.withUnknownOutcome() : error;
             }
             return why;
         }

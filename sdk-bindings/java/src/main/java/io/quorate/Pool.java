@@ -1,8 +1,10 @@
 package io.quorate;
 
 import com.google.common.util.concurrent.ListenableFuture;
+import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
 import io.grpc.ClientInterceptor;
+import io.grpc.ClientInterceptors;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
 import io.quorate.QuorateException.BadOptions;
@@ -234,7 +236,8 @@ final class Pool {
         private final Plan plan;
         private final Function<Stubs, ListenableFuture<T>> invoke;
         private final boolean waits;
-        private final CompletableFuture<T> result = new CompletableFuture<>();
+        private final Uncertainty uncertainty = new Uncertainty();
+        private final CompletableFuture<T> result = new Futures.OfCall<>(uncertainty);
         private Future<?> pending;
         private Future<?> look = CompletableFuture.completedFuture(null);
         private Future<?> search = CompletableFuture.completedFuture(null);
@@ -255,7 +258,11 @@ final class Pool {
 
         @Override
         public void stop() {
-            result.completeExceptionally(new Closed());
+            fail(new Closed());
+        }
+
+        private void fail(QuorateException error) {
+            result.completeExceptionally(uncertainty.judge(error));
         }
 
         private void end() {
@@ -279,20 +286,27 @@ final class Pool {
                     attempt(attempt);
                 }
             } catch (QuorateException failed) {
-                result.completeExceptionally(failed);
+                fail(failed);
             }
         }
 
         private void attempt(Plan.Attempt attempt) {
-            if (result.isDone()) {
-                return;
+            // A thread that cancels the call and then judges its outcome sees the whole attempt, or prevents it.
+            synchronized (uncertainty) {
+                if (!result.isDone()) {
+                    send(attempt, uncertainty.begin());
+                }
             }
+        }
+
+        private void send(Plan.Attempt attempt, Delivery delivery) {
             Endpoint endpoint = pool.endpoint(attempt.index());
             try {
-                ListenableFuture<T> asked = invoke.apply(
-                        new Stubs(endpoint.name(), endpoint.ready(attempt.requireQuorum()), attempt.timeout()));
+                Channel channel = ClientInterceptors.intercept(endpoint.ready(attempt.requireQuorum()), delivery);
+                ListenableFuture<T> asked =
+                        invoke.apply(new Stubs(endpoint.name(), channel, attempt.timeout(), uncertainty.age()));
                 pending = asked;
-                asked.addListener(() -> answered(attempt.index(), asked), pool.loop);
+                asked.addListener(() -> answered(attempt.index(), asked, delivery), pool.loop);
                 if (waits) {
                     look(attempt.index(), asked, Math.min(AgentProbes.PACE, attempt.timeout() / 2));
                 }
@@ -314,7 +328,7 @@ final class Pool {
                         boolean answers = state != AgentProbes.State.SILENT;
                         plan.heard(answers);
                         if (state == AgentProbes.State.STALE) {
-                            leaveStale(asked);
+                            leaveStale(index, asked);
                         }
                         if (answers) {
                             look(index, asked, AgentProbes.PACE);
@@ -328,20 +342,21 @@ final class Pool {
         }
 
         /** Moves a call that has fallen back, if another agent is current. */
-        private void leaveStale(Future<T> asked) {
+        private void leaveStale(int index, Future<T> asked) {
             if (search.isDone() && plan.route().sawStale(System.nanoTime())) {
                 search = pool.search(plan.route(), Route.SEARCH, found -> {
                     if (found) {
                         pending = null;
                         asked.cancel(true);
                         look.cancel(false);
+                        uncertainty.failed(Failure.silence(pool.endpoint(index).name()));
                         step();
                     }
                 });
             }
         }
 
-        private void answered(int index, ListenableFuture<T> asked) {
+        private void answered(int index, ListenableFuture<T> asked, Delivery delivery) {
             if (pending != asked) {
                 return;
             }
@@ -352,13 +367,15 @@ final class Pool {
                 pool.prefer(index);
                 result.complete(answer);
             } catch (StatusRuntimeException error) {
-                failed(index, new Failure(pool.endpoint(index).name(), error.getStatus(), error.getTrailers()));
+                String endpoint = pool.endpoint(index).name();
+                failed(index, new Failure(endpoint, error.getStatus(), error.getTrailers(), delivery.isUnsent()));
             } catch (RuntimeException error) {
                 result.completeExceptionally(error);
             }
         }
 
         private void failed(int index, Failure failure) {
+            uncertainty.failed(failure);
             search.cancel(false);
             if (failure.isSilence() && !plan.isHeard()) {
                 pool.avoid(index);
@@ -373,9 +390,9 @@ final class Pool {
                 }
             } catch (Refused answer) {
                 pool.prefer(index);
-                result.completeExceptionally(answer);
+                fail(answer);
             } catch (QuorateException known) {
-                result.completeExceptionally(known);
+                fail(known);
             }
         }
     }

@@ -16,6 +16,11 @@ import java.util.stream.Collectors;
  */
 @SuppressWarnings("serial")
 public class QuorateException extends RuntimeException {
+    private static final String MAY_HAVE_BEEN_MADE = "the change may have been made";
+
+    /** Whether an attempt of the call may have made its change. */
+    private volatile boolean outcomeUnknown;
+
     QuorateException(String text) {
         super(text);
     }
@@ -27,6 +32,39 @@ public class QuorateException extends RuntimeException {
     /** {@return the documented reason that an agent gave, such as {@code "NAME_HELD"}; empty if no agent gave one} */
     public Optional<String> reason() {
         return Optional.empty();
+    }
+
+    /**
+     * Returns whether the call may have made its change, or may still make it. This is so when any attempt was sent and
+     * got no definite answer. Read the state before you repeat such a call.
+     *
+     * @return whether the outcome of the call is unknown
+     */
+    public boolean isOutcomeUnknown() {
+        return outcomeUnknown;
+    }
+
+    @Override
+    public String getMessage() {
+        if (!outcomeUnknown) {
+            return super.getMessage();
+        }
+        // These words of an agent hold only for one attempt.
+        String text = super.getMessage().replaceAll("(?i)[;:,.]? *nothing was changed", "");
+        return text.contains(MAY_HAVE_BEEN_MADE) ? text : text + "; " + MAY_HAVE_BEEN_MADE;
+    }
+
+    /** Marks this error, or returns a marked one in its place. */
+    QuorateException withUnknownOutcome() {
+        outcomeUnknown = true;
+        return this;
+    }
+
+    /** The agent ignored an option that it does not know. The text says what it did instead. */
+    public static final class AgentTooOld extends QuorateException {
+        AgentTooOld(String text) {
+            super("the agent is too old: " + text);
+        }
     }
 
     /**
@@ -81,7 +119,7 @@ public class QuorateException extends RuntimeException {
         }
     }
 
-    /** Base class of the errors of calls that failed at every endpoint. */
+    /** Base class of the errors of calls that failed at every endpoint. Check {@link #isOutcomeUnknown}. */
     public abstract static class NotDone extends QuorateException {
         /** Every endpoint that was tried. */
         private final List<Tried> tried;
@@ -102,17 +140,22 @@ public class QuorateException extends RuntimeException {
             return tried;
         }
 
-        /** {@return the first documented reason that an agent gave; empty if no agent gave one} */
+        /**
+         * {@return the first documented reason that an agent gave; empty if no agent gave one} If the outcome is
+         * unknown, {@code OUTCOME_UNKNOWN} replaces a reason that promises no change.
+         */
         @Override
         public Optional<String> reason() {
-            return tried.stream().flatMap(one -> one.reason().stream()).findFirst();
+            Optional<String> first =
+                    tried.stream().flatMap(one -> one.reason().stream()).findFirst();
+            return isOutcomeUnknown() && Uncertainty.promisesNoChange(first) ? Optional.of("OUTCOME_UNKNOWN") : first;
         }
     }
 
     /**
      * No agent answered, or no agent can serve the call now. Retry later.
      *
-     * <p>If the call changes something and a connection was lost during an attempt, the change may have been made.
+     * <p>{@link #isOutcomeUnknown} tells whether a change may have been made.
      */
     public static final class Unavailable extends NotDone {
         Unavailable(List<Tried> tried) {
@@ -188,7 +231,8 @@ public class QuorateException extends RuntimeException {
     }
 
     /**
-     * An agent refused the call. Nothing was changed, unless the documentation of the method says otherwise.
+     * An agent refused the call. Nothing was changed, unless {@link #isOutcomeUnknown} or the documentation of the
+     * method says otherwise.
      *
      * <p>The subclasses are the documented reasons. This class itself is thrown for reasons that this version does not
      * know.
@@ -232,7 +276,10 @@ public class QuorateException extends RuntimeException {
                 Map.entry("VALUE_CHANGED", ValueChanged::new),
                 Map.entry("ACCESS_DENIED", AccessDenied::new),
                 Map.entry("BAD_KEY", BadKey::new),
-                Map.entry("STALE", Stale::new));
+                Map.entry("STALE", Stale::new),
+                Map.entry("REVISION_COMPACTED", RevisionCompacted::new),
+                Map.entry("LEASE_NOT_FOUND", LeaseNotFound::new),
+                Map.entry("REQUEST_FORGOTTEN", RequestForgotten::new));
 
         /** The response of the agent. */
         private final Answer answer;
@@ -245,6 +292,16 @@ public class QuorateException extends RuntimeException {
         static Refused of(Answer answer) {
             return REASONS.getOrDefault(answer.reason().orElse(""), Refused::new)
                     .apply(answer);
+        }
+
+        @Override
+        QuorateException withUnknownOutcome() {
+            if (!Uncertainty.promisesNoChange(reason())) {
+                return super.withUnknownOutcome();
+            }
+            String text = "a retry was refused: " + answer.text();
+            return of(new Answer(endpoint(), code(), text, Optional.of("OUTCOME_UNKNOWN"), metadata()))
+                    .withUnknownOutcome();
         }
 
         /** A refusal that the SDK makes itself, as if an agent had sent it. */
@@ -369,7 +426,7 @@ public class QuorateException extends RuntimeException {
         }
     }
 
-    /** The leader did not answer in time. The change may have been made, or may still be made. A retry is safe. */
+    /** An attempt got no definite answer. The change may have been made, or may still be made. */
     public static final class OutcomeUnknown extends Refused {
         private OutcomeUnknown(Answer answer) {
             super(answer);
@@ -567,6 +624,27 @@ public class QuorateException extends RuntimeException {
      */
     public static final class ValueChanged extends Refused {
         private ValueChanged(Answer answer) {
+            super(answer);
+        }
+    }
+
+    /** The history of values no longer has the revision. The metadata {@code oldest_revision} has its oldest one. */
+    public static final class RevisionCompacted extends Refused {
+        private RevisionCompacted(Answer answer) {
+            super(answer);
+        }
+    }
+
+    /** The lease has expired, was revoked, never existed, or belongs to another account. Nothing was changed. */
+    public static final class LeaseNotFound extends Refused {
+        private LeaseNotFound(Answer answer) {
+            super(answer);
+        }
+    }
+
+    /** A retry came too late for the cluster to recognize it. The change may have been made. Read the values. */
+    public static final class RequestForgotten extends Refused {
+        private RequestForgotten(Answer answer) {
             super(answer);
         }
     }

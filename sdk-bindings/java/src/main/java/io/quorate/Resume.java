@@ -39,9 +39,14 @@ final class Resume {
     Route.Step step() {
         Route.Step step = route.step();
         if (!step.isMove() && !tried.isEmpty() && System.nanoTime() - cutOff + step.pause() >= giveUpAfter) {
-            throw new Unavailable(List.copyOf(tried.values()));
+            throw new Unavailable(tried());
         }
         return step;
+    }
+
+    /** The endpoints that have failed since the last message. */
+    List<Tried> tried() {
+        return List.copyOf(tried.values());
     }
 
     /** Records that a stream is being opened. */

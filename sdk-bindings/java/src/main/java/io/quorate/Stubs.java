@@ -1,5 +1,6 @@
 package io.quorate;
 
+import com.google.protobuf.Duration;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
@@ -33,6 +34,7 @@ import io.quorate.v1.SessionServiceGrpc;
 import io.quorate.v1.SessionServiceGrpc.SessionServiceFutureStub;
 import io.quorate.v1.ValueServiceGrpc;
 import io.quorate.v1.ValueServiceGrpc.ValueServiceFutureStub;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -42,12 +44,23 @@ import java.util.concurrent.TimeUnit;
 public final class Stubs {
     private final String endpoint;
     private final Channel channel;
+    private final Optional<Duration> requestAge;
 
     Stubs(String endpoint, Channel channel, long timeout) {
+        this(endpoint, channel, timeout, Optional.empty());
+    }
+
+    Stubs(String endpoint, Channel channel, long timeout, Optional<Duration> requestAge) {
+        this.requestAge = requestAge;
         this.endpoint = endpoint;
         this.channel = timeout == Plan.ENDLESS
                 ? channel
                 : ClientInterceptors.intercept(channel, new Limit(Deadline.after(timeout, TimeUnit.NANOSECONDS)));
+    }
+
+    /** The time since the first uncertain attempt of the call; empty if there is none. */
+    Optional<Duration> requestAge() {
+        return requestAge;
     }
 
     /** {@return the endpoint, as {@code host:port}} */

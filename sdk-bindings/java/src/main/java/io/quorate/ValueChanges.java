@@ -49,6 +49,23 @@ public record ValueChanges(List<ValueEdit> edits, List<ValueCondition> condition
         }
 
         /**
+         * Sets a value that belongs to a lease. Agents before 0.4.0 ignore the lease.
+         *
+         * @param path the path of the value
+         * @param value the value: at most 1 MiB
+         * @param lease the id of the lease; 0 for none
+         * @return this builder
+         */
+        public Builder put(String path, ByteString value, long lease) {
+            edits.add(ValueEdit.newBuilder()
+                    .setPath(path)
+                    .setPut(value)
+                    .setLeaseId(lease)
+                    .build());
+            return this;
+        }
+
+        /**
          * Deletes a value. A value that does not exist is no error.
          *
          * @param path the path of the value

@@ -9,8 +9,11 @@ import io.grpc.Status;
 import io.quorate.QuorateException.Closed;
 import io.quorate.QuorateException.DeadlineExceeded;
 import io.quorate.QuorateException.Interrupted;
+import io.quorate.QuorateException.Tried;
 import io.quorate.v1.ResponseHeader;
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.Iterator;
 import java.util.List;
 import java.util.NoSuchElementException;
@@ -23,6 +26,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * A stream of messages that continues at any agent: a snapshot first, then changes, and bookmarks while nothing
@@ -32,6 +36,9 @@ import java.util.function.Function;
  * agent then sends a snapshot with a {@code reason}: {@code RESUMED} means that there is no gap. {@code LAGGED} and
  * {@code HISTORY_DROPPED} mean that changes are missing, and that the snapshot replaces them. {@code ACCESS_CHANGED}
  * replaces the state, too: the client may now see other paths. The watch returns all of these messages.
+ *
+ * <p>A watch of values or names returns a snapshot or a transaction only when all its messages have arrived, and never
+ * twice. The last of them has a cursor. The first message of a snapshot has {@code first}.
  *
  * <p>A watch leaves an agent that is cut off when another one is current. Otherwise it stays, and {@link #isStale} is
  * true. Watches of membership and quorum always stay, because they report the loss.
@@ -66,6 +73,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
 
     private final Pool pool;
     private final Source<?, M> source;
+    private final Supplier<Function<M, List<M>>> batchers;
     private final Route route;
     private final Resume resume;
     private final Pool.Part part = () -> end(new Closed());
@@ -76,7 +84,8 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
 
     // Used only in the client's thread.
     private Reader<M> reader;
-    private M kept;
+    private final Deque<M> ready = new ArrayDeque<>();
+    private Runnable onDrop = () -> {};
     private boolean handing;
     private boolean opening;
     private Failure failure;
@@ -85,6 +94,12 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     private Future<?> search = CompletableFuture.completedFuture(null);
 
     Watch(Pool pool, Source<?, M> source, WatchOptions options) {
+        this(pool, source, options, () -> List::of);
+    }
+
+    /** A watch whose streams each get a {@link Batcher}. */
+    Watch(Pool pool, Source<?, M> source, WatchOptions options, Supplier<Function<M, List<M>>> batchers) {
+        this.batchers = batchers;
         this.pool = pool;
         this.source = source;
         this.cursor = options.cursor();
@@ -193,7 +208,21 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         pool.execute(() -> end(new NoSuchElementException("the watch is closed")));
     }
 
-    private CompletableFuture<M> read(Executor executor) {
+    Source<?, M> source() {
+        return source;
+    }
+
+    /** Sets the task that runs when the watch has lost or left its stream. Used only in the client's thread. */
+    void onDrop(Runnable task) {
+        onDrop = task;
+    }
+
+    /** The endpoints that have failed since the last message. Used only in the client's thread. */
+    List<Tried> tried() {
+        return resume.tried();
+    }
+
+    CompletableFuture<M> read(Executor executor) {
         Reader<M> asked = new Reader<>(new CompletableFuture<>(), executor);
         if (!pool.execute(() -> begin(asked))) {
             asked.future.completeExceptionally(new Closed());
@@ -221,10 +250,8 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         if (handing || opening) {
             return;
         }
-        if (kept != null) {
-            M message = kept;
-            kept = null;
-            hand(message);
+        if (!ready.isEmpty()) {
+            hand(ready.remove());
         } else if (failure != null) {
             Failure noticed = failure;
             failure = null;
@@ -289,7 +316,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         }
     }
 
-    /** Continues after a search. Without a reader, the next read does that. */
+    /** Continues for the reader. Without one, the next read does that. */
     private void proceed() {
         if (isRead()) {
             goOn();
@@ -298,17 +325,15 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
 
     private void lost(Failure noticed) {
         drop();
-        if (isRead()) {
-            recover(noticed);
-        } else {
-            failure = noticed;
-        }
+        failure = noticed;
+        proceed();
     }
 
     private void drop() {
         timer.cancel(false);
         search.cancel(false);
         endpoint = null;
+        onDrop.run();
         if (stream != null) {
             if (stream.call != null) {
                 stream.call.cancel("not needed any more", null);
@@ -357,10 +382,12 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
      */
     private void handed(M returned) {
         handing = false;
-        kept = returned;
+        if (returned != null) {
+            ready.addFirst(returned);
+        }
         if (isRead()) {
             goOn();
-        } else if (kept == null && stream != null) {
+        } else if (ready.isEmpty() && stream != null) {
             stream.request();
         }
     }
@@ -375,6 +402,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     /** The stream to one agent. */
     private final class Stream extends ClientCall.Listener<M> {
         private final int index;
+        private final Function<M, List<M>> batcher = batchers.get();
         private ClientCall<?, M> call;
         private boolean asked;
         private long readSince;
@@ -434,10 +462,10 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
                 pool.prefer(index);
             }
             resume.received(source.cursor.apply(message));
-            if (isRead()) {
-                hand(message);
+            if (ready.addAll(batcher.apply(message))) {
+                proceed();
             } else {
-                kept = message;
+                ask();
             }
         }
 

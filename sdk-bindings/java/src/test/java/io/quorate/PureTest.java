@@ -26,7 +26,6 @@ import io.quorate.v1.NameMode;
 import io.quorate.v1.ValueCondition;
 import io.quorate.v1.ValueEdit;
 import java.io.IOException;
-import java.net.ConnectException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -134,7 +133,7 @@ final class PureTest {
     void whatMayHaveBeenCarriedOutIsNotRepeatedWhereThatIsNotSafe() {
         Plan call = new Plan(options("n1:1"), 0, FIVE, true, false);
         Status closed = Status.UNAVAILABLE.withDescription("io exception");
-        call.failed(new Failure("n1:1", closed.withCause(new ConnectException("Connection refused")), null));
+        call.failed(new Failure("n1:1", closed, null, true));
         call.failed(later("n1:1"));
         assertThrows(ConnectionLost.class, () -> call.failed(new Failure("n1:1", closed, null)));
     }

@@ -11,7 +11,6 @@ import io.grpc.Status.Code;
 import io.quorate.QuorateException.Refused;
 import io.quorate.QuorateException.Unavailable;
 import io.quorate.v1.GetViewRequest;
-import java.net.ConnectException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -288,7 +287,7 @@ final class StaleTest {
                         5,
                         Failure.of("a:1", MockAgent.refusal("NOT_SERVED")),
                         3,
-                        new Failure("a:1", Status.UNAVAILABLE.withCause(new ConnectException()), null),
+                        new Failure("a:1", Status.UNAVAILABLE, null, true),
                         3,
                         cut(Code.INTERNAL),
                         0)

@@ -1,0 +1,49 @@
+package io.quorate;
+
+import io.quorate.QuorateException.AgentTooOld;
+import io.quorate.v1.PutValueRequest;
+import io.quorate.v1.PutValueResponse;
+import java.time.Duration;
+
+/** When a durable value is deleted: after a time to live, or with a lease. */
+public final class Expiry {
+    static final Expiry NEVER = new Expiry(PutValueRequest.newBuilder());
+
+    private final PutValueRequest fields;
+
+    private Expiry(PutValueRequest.Builder fields) {
+        this.fields = fields.build();
+    }
+
+    /**
+     * Gives the value a new lease.
+     *
+     * @param ttl the time to live: 1 s to 365 days
+     * @return the expiry
+     */
+    public static Expiry after(Duration ttl) {
+        return new Expiry(PutValueRequest.newBuilder().setTtl(Spans.toProto(ttl)));
+    }
+
+    /**
+     * Lets the value belong to a lease; see {@link Leases}.
+     *
+     * @param lease the id of the lease; 0 for none
+     * @return the expiry
+     */
+    public static Expiry withLease(long lease) {
+        return new Expiry(PutValueRequest.newBuilder().setLeaseId(lease));
+    }
+
+    PutValueRequest.Builder newRequest() {
+        return fields.toBuilder();
+    }
+
+    /** Checks that the agent has applied the expiry. */
+    PutValueResponse confirm(PutValueResponse answer) {
+        if ((fields.hasTtl() || fields.getLeaseId() != 0) && answer.getLeaseId() == 0) {
+            throw new AgentTooOld("the value was stored without expiry");
+        }
+        return answer;
+    }
+}
