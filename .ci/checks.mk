@@ -35,10 +35,10 @@ MAKEFLAGS += --always-make --no-builtin-rules
 # A new JVM needs half a second of processor time within the timeout of its first call. So package-java runs beside the compiler,
 # which has a low priority, and not beside other clusters.
 sources: programs clippy rustdoc bare-core doc-tests format version mutant-patches fuzz-lock licences shell workflows api stubs \
-  protoc scripts $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
+  protoc scripts histories-model $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
 rust: tests simulation
 clusters: pages $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
-slow: slow-tests upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
+slow: slow-tests histories upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
 released: $(SDKS:%=released-%) stored interface
 tools: buf venv node-modules
 
@@ -189,6 +189,13 @@ sdk-go:
 	go tool -modfile=tools/go.mod staticcheck . ./benchmark ./conformance ./examples/... ./tests
 	go test .
 
+histories-model:
+	needs go
+	cd tests/histories
+	diff <(gofmt -l .) /dev/null
+	go vet .
+	go test .
+
 sdk-typescript: build-typescript
 	needs node
 	cd sdk-bindings/typescript
@@ -273,6 +280,11 @@ interface: programs
 slow-tests: programs
 	needs cargo-nextest root
 	$(NEXTEST) $(CRATES) --profile slow --run-ignored only $(ARGS)
+
+histories: programs $(SDKS:%=build-%)
+	needs python node go java
+	go -C tests/histories build -buildvcs=false -o $(BIN)/quorate-histories .
+	$(BIN)/quorate-histories -programs $(BIN) -results "$$RESULTS" $(ARGS)
 
 upgrade: programs
 	needs cargo-nextest history root
