@@ -16,8 +16,8 @@ sys.path.insert(0, str(Path(__file__).parent))
 from aio_lines import Told, serve, within
 
 from quorate import ClientOptions, ParticipantOptions, v1
-from quorate._core.messages import Token
-from quorate.aio import Barrier, Client, Election, Lock, Participant, Participation, Session, Watch
+from quorate._core.messages import Token, seconds
+from quorate.aio import Barrier, Cache, Client, Election, Lock, Participant, Participation, Session, Watch
 from quorate.errors import OptionsError
 from quorate.notices import Failed, Isolated, Notice
 
@@ -35,6 +35,7 @@ class Driver:
         self.elections: dict[tuple[str, str], Election] = {}
         self.barriers: dict[tuple[str, str], tuple[Args, Barrier]] = {}
         self.watches: dict[str, Watch[Any]] = {}
+        self.caches: dict[str, Cache[Any]] = {}
         self.programs: dict[str, tuple[Program, Participation | OptionsError]] = {}
 
     async def do(self, op: str, args: Args) -> Result:
@@ -156,21 +157,31 @@ class Driver:
     async def do_put(self, args: Args) -> Result:
         value = b"x" * args["size"] if "size" in args else args["value"].encode()
         conditions = [self.locks[args["session"], args["lock"]].condition()] if "lock" in args else []
-        revision = await self.client(args).values.put(
-            args["path"], value, expected_revision=args.get("revision"), conditions=conditions
+        values, expiry = self.client(args).values, {name: args[name] for name in ("ttl", "lease") if name in args}
+        revision = await values.put(
+            args["path"], value, expected_revision=args.get("revision"), conditions=conditions, **expiry
         )
-        return {"revision": revision}
+        stored = await values.get(args["path"], revision=revision) if expiry else None
+        return {"revision": revision, "lease": stored.lease_id if stored else 0}
 
     async def do_delete(self, args: Args) -> Result:
         return {"deleted": await self.client(args).values.delete(args["path"])}
 
+    async def do_delete_prefix(self, args: Args) -> Result:
+        answer = await self.client(args).values.delete_prefix(**path_range(args), all=args.get("all", False))
+        return {"revision": answer.revision, "deleted": answer.deleted}
+
     async def do_value(self, args: Args) -> Result:
-        found = await self.client(args).values.get(args["path"])
-        return item_shown(found) if found else {"value": None}
+        found = await self.client(args).values.get(args["path"], revision=args.get("at_revision", 0))
+        return {**item_shown(found), "lease": found.lease_id} if found else {"value": None, "revision": 0, "lease": 0}
 
     async def do_values(self, args: Args) -> Result:
-        paths = [value.path async for value in self.client(args).values.list(args["prefix"])]
+        listing = self.client(args).values.list(**path_range(args), revision=args.get("at_revision", 0))
+        paths = [value.path async for value in listing]
         return {"count": len(paths), "first": paths[0] if paths else None, "last": paths[-1] if paths else None}
+
+    async def do_count(self, args: Args) -> Result:
+        return {"count": await self.client(args).values.count(**path_range(args), revision=args.get("at_revision", 0))}
 
     async def do_change(self, args: Args) -> Result:
         revisions = args.get("revisions", {}).items()
@@ -178,8 +189,22 @@ class Driver:
             put={path: value.encode() for path, value in args.get("put", {}).items()},
             delete=args.get("delete", ()),
             conditions=[v1.ValueCondition(path=path, modified_revision=revision) for path, revision in revisions],
+            lease=args.get("lease", 0),
         )
         return {"revision": answer.revision, "changed": answer.changed}
+
+    async def do_grant_lease(self, args: Args) -> Result:
+        return lease_shown(await self.client(args).values.grant_lease(args["ttl"]))
+
+    async def do_renew_lease(self, args: Args) -> Result:
+        return lease_shown(await self.client(args).values.renew_lease(args["lease"]))
+
+    async def do_lease(self, args: Args) -> Result:
+        return lease_shown(await self.client(args).values.get_lease(args["lease"]))
+
+    async def do_revoke_lease(self, args: Args) -> Result:
+        answer = await self.client(args).values.revoke_lease(args["lease"])
+        return {"deleted": answer.deleted}
 
     async def do_first(self, args: Args) -> Result:
         return {"first": await self.client(args).values.first_in_period(args["path"], args["period"], args["who"])}
@@ -211,7 +236,8 @@ class Driver:
             case "names":
                 watch: Watch[Any] = client.names.watch(args.get("path", ""), cursor=cursor)
             case "values":
-                watch = client.values.watch(args.get("path", ""), cursor=cursor)
+                options = {name: args[name] for name in ("exact", "with_previous", "after_revision") if name in args}
+                watch = client.values.watch(args.get("path", ""), cursor=cursor, **options)
             case "events":
                 watch = client.events.watch(path_prefix=args.get("path", ""), cursor=cursor)
             case "membership":
@@ -231,13 +257,32 @@ class Driver:
             message = await within(args.get("timeout", 10.0), watch.__anext__)
             kind = message.WhichOneof("message")
             if kind != "bookmark":
-                return {"cursor": watch.cursor, **message_shown(kind, getattr(message, kind) if kind else None)}
+                result = {"cursor": watch.cursor, **message_shown(kind, getattr(message, kind) if kind else None)}
+                if kind in ("put", "deleted"):
+                    result["previous"] = item_shown(message.previous)["value"] if message.HasField("previous") else None
+                return result
 
     async def do_stale(self, args: Args) -> Result:
         return {"stale": self.watches[args["watch"]].stale}
 
     async def do_close_watch(self, args: Args) -> Result:
         await self.watches.pop(args["watch"]).close()
+        return {}
+
+    async def do_open_cache(self, args: Args) -> Result:
+        client = self.client(args)
+        service = client.names if args["kind"] == "names" else client.values
+        self.caches[args["cache"]] = await service.cache(args["prefix"])
+        return {}
+
+    async def do_cached(self, args: Args) -> Result:
+        cache = self.caches[args["cache"]]
+        entry = cache.get(args.get("path", "")) or ()
+        values = sorted(item.value.decode() for item in (entry if isinstance(entry, tuple) else [entry]))
+        return {"paths": sorted(cache.entries()), "revision": cache.revision, "stale": cache.stale, "values": values}
+
+    async def do_close_cache(self, args: Args) -> Result:
+        await self.caches[args["cache"]].close()
         return {}
 
     async def do_recovery(self, args: Args) -> Result:
@@ -359,6 +404,16 @@ def patience(args: Args) -> Args:
     return {name: args[name] for name in ("timeout", "keep_place") if name in args}
 
 
+def path_range(args: Args) -> Args:
+    """The arguments for a range of values."""
+    return {"prefix": args.get("prefix", ""), "start": args.get("start", ""), "end": args.get("end_before", "")}
+
+
+def lease_shown(lease: v1.ValueLease) -> Result:
+    """A lease with its times in seconds."""
+    return {"lease": lease.id, "ttl": seconds(lease.ttl), "remaining": seconds(lease.remaining)}
+
+
 def shown(token: Token | None) -> list[int] | None:
     """A token as a list. Lists of tokens compare like the tokens."""
     return [token.epoch, token.counter] if token else None
@@ -391,7 +446,7 @@ def message_shown(kind: str | None, message: Any) -> Result:
         result |= {"path": message.binding.path, "end": enum_shown(v1.EndReason, message.reason)}
     items = getattr(message, "bindings", getattr(message, "values", None))
     if kind == "snapshot" and items is not None:
-        result |= {"paths": [item.path for item in items], "more": message.more}
+        result |= {"paths": [item.path for item in items], "more": message.more, "first": message.first}
     return result
 
 

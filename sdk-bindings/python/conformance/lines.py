@@ -35,8 +35,9 @@ def failed(number: int, error: Exception) -> None:
     """Reports that a step has failed."""
     kind = next((kind for known, kind in KINDS.items() if isinstance(error, known)), "other")
     reason = error.reason if isinstance(error, QuorateError) else None
+    unknown = isinstance(error, QuorateError) and error.outcome_unknown
     text = f"{type(error).__name__}: {error}"
-    _write({"id": number, "error": {"kind": kind, "reason": reason, "text": text}})
+    _write({"id": number, "error": {"kind": kind, "reason": reason, "outcome_unknown": unknown, "text": text}})
 
 
 def _write(message: dict[str, Any]) -> None:

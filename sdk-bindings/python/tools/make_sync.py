@@ -51,14 +51,8 @@ def made() -> dict[Path, str]:
     targets = {path: TARGET / path.name for path in sorted(SOURCE.glob("*.py")) if path.name not in OWN}
     tests, drivers = ROOT / "tests" / "cluster", ROOT / "conformance"
     targets[tests / "test_aio.py"] = tests / "test_sync.py"
-    targets[tests / "test_queues_aio.py"] = tests / "test_queues_sync.py"
-    targets[tests / "test_silent_aio.py"] = tests / "test_silent_sync.py"
-    units = ROOT / "tests" / "unit"
-    targets[units / "test_participation_aio.py"] = units / "test_participation_sync.py"
-    targets[units / "test_access_aio.py"] = units / "test_access_sync.py"
-    targets[units / "test_silence_aio.py"] = units / "test_silence_sync.py"
-    targets[units / "test_stale_aio.py"] = units / "test_stale_sync.py"
-    targets[units / "test_local_queue_aio.py"] = units / "test_local_queue_sync.py"
+    for path in sorted(ROOT.glob("tests/*/test_*_aio.py")):
+        targets[path] = path.with_name(path.name.replace("_aio", "_sync"))
     targets[drivers / "aio_driver.py"] = drivers / "sync_driver.py"
     ways = ROOT / "benchmark"
     targets[ways / "aio_ways.py"] = ways / "sync_ways.py"

@@ -11,6 +11,7 @@ from quorate import errors, notices, v1
 from quorate._core.messages import Loss, Token
 from quorate._core.span import Span
 from quorate._sync.barrier import Barrier
+from quorate._sync.cache import Cache
 from quorate._sync.client import (
     Barriers,
     Client,
@@ -23,7 +24,6 @@ from quorate._sync.client import (
     Recovery,
     Sessions,
     Sites,
-    Values,
 )
 from quorate._sync.election import Election
 from quorate._sync.lock import Lock
@@ -31,12 +31,14 @@ from quorate._sync.participant import Participant
 from quorate._sync.participation import Participation
 from quorate._sync.pool import Stubs
 from quorate._sync.session import Session
+from quorate._sync.values import Values
 from quorate._sync.watch import Watch
 from quorate.options import ClientOptions, ParticipantOptions, TlsOptions
 
 __all__ = [
     "Barrier",
     "Barriers",
+    "Cache",
     "Client",
     "ClientOptions",
     "Election",

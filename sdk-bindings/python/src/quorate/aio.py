@@ -1,6 +1,7 @@
 """The client for asyncio. It has the classes of :mod:`quorate`, with ``await`` before each call."""
 
 from quorate._aio.barrier import Barrier
+from quorate._aio.cache import Cache
 from quorate._aio.client import (
     Barriers,
     Client,
@@ -13,7 +14,6 @@ from quorate._aio.client import (
     Recovery,
     Sessions,
     Sites,
-    Values,
 )
 from quorate._aio.election import Election
 from quorate._aio.lock import Lock
@@ -21,11 +21,13 @@ from quorate._aio.participant import Participant
 from quorate._aio.participation import Participation
 from quorate._aio.pool import Stubs
 from quorate._aio.session import Session
+from quorate._aio.values import Values
 from quorate._aio.watch import Watch
 
 __all__ = [
     "Barrier",
     "Barriers",
+    "Cache",
     "Client",
     "Election",
     "Elections",

@@ -6,14 +6,33 @@ each documented reason. Catch the class, such as :class:`NameHeld`, and do not c
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Self
 
 import grpc
+
+_UNKNOWN = "the change may have been made"
+_NO_CHANGE = re.compile(r"[;:,.]? *nothing was changed", re.IGNORECASE)
 
 
 class QuorateError(Exception):
     """Base class of all errors of this package."""
+
+    _unknown = False
+
+    @property
+    def outcome_unknown(self) -> bool:
+        """Whether the call may have made its change, or may still make it. Read the state before you repeat the call."""
+        return self._unknown
+
+    def _mark_unknown(self) -> Self:
+        """Sets :attr:`outcome_unknown`, and removes from the text what agents have promised about single attempts."""
+        text = _NO_CHANGE.sub("", str(self))
+        self.args = (text if _UNKNOWN in text else f"{text}; {_UNKNOWN}",)
+        self._unknown = True
+        return self
 
     @property
     def reason(self) -> str | None:
@@ -23,6 +42,18 @@ class QuorateError(Exception):
 
 class OptionsError(QuorateError, ValueError):
     """An option has a value that is not allowed. Nothing was sent. Do not retry: correct the option."""
+
+
+class Forked(QuorateError):
+    """A child process used an object that belongs to its parent. Nothing was sent. Make a new object in the child."""
+
+
+class AgentTooOld(QuorateError):
+    """An agent before 0.4.0 carried out the call, but ignored an argument. The text names the effect. Upgrade the agent."""
+
+
+class CacheClosed(QuorateError):
+    """The cache was closed before or during the wait."""
 
 
 @dataclass(frozen=True)
@@ -54,14 +85,18 @@ class _TriedError(QuorateError):
 
     @property
     def reason(self) -> str | None:
-        """The first documented reason that an agent gave; ``None`` if no agent gave one."""
-        return next((one.reason for one in self.tried if one.reason), None)
+        """The first documented reason that an agent gave; ``None`` if no agent gave one.
+
+        With :attr:`outcome_unknown`, ``OUTCOME_UNKNOWN`` takes the place of that reason.
+        """
+        first = next((one.reason for one in self.tried if one.reason), None)
+        return "OUTCOME_UNKNOWN" if first and self._unknown else first
 
 
 class Unavailable(_TriedError):
     """No agent answered, or no agent can serve the call now. Retry later.
 
-    If the call changes something and a connection was lost during an attempt, the change may have been made.
+    :attr:`outcome_unknown` tells whether the change may have been made.
     """
 
     def __init__(self, tried: tuple[Tried, ...]) -> None:
@@ -69,7 +104,7 @@ class Unavailable(_TriedError):
 
 
 class DeadlineExceeded(_TriedError, TimeoutError):
-    """The deadline passed. If the call changes something, the change may have been made."""
+    """The deadline passed. :attr:`outcome_unknown` tells whether the change may have been made."""
 
     def __init__(self, limit: float, tried: tuple[Tried, ...]) -> None:
         super().__init__(f"no answer within {limit:g} s", tried)
@@ -120,7 +155,7 @@ class Answer:
 
 
 class Refused(QuorateError):
-    """An agent refused the call. Nothing was changed, unless the documentation of the method says otherwise.
+    """An agent refused the call. Nothing was changed, unless :attr:`outcome_unknown` or the method says otherwise.
 
     The subclasses are the documented reasons. This class itself is raised for reasons that this version does not know.
     """
@@ -192,7 +227,7 @@ class QuorumLost(Refused):
 
 
 class OutcomeUnknown(Refused):
-    """The leader did not answer in time. The change may have been made, or may still be made. A retry is safe."""
+    """An attempt got no answer, and no retry found out its result. The change may have been made, or may still be made."""
 
 
 class ClusterState(Refused):
@@ -317,6 +352,18 @@ class Stale(Refused):
     """
 
 
+class RevisionCompacted(Refused):
+    """The history of values no longer has this revision; the metadata ``oldest_revision`` has the oldest one."""
+
+
+class LeaseNotFound(Refused):
+    """The lease has expired, was revoked, never existed, or belongs to another account. Nothing was changed."""
+
+
+class RequestForgotten(Refused):
+    """A retry came too late for the cluster to tell whether the change was made. Do not retry: read the values."""
+
+
 REASONS: Mapping[str, type[Refused]] = {
     "BAD_REQUEST": BadRequest,
     "NODE_NOT_FOUND": NodeNotFound,
@@ -356,5 +403,8 @@ REASONS: Mapping[str, type[Refused]] = {
     "ACCESS_DENIED": AccessDenied,
     "BAD_KEY": BadKey,
     "STALE": Stale,
+    "REVISION_COMPACTED": RevisionCompacted,
+    "LEASE_NOT_FOUND": LeaseNotFound,
+    "REQUEST_FORGOTTEN": RequestForgotten,
 }
 """The class for each documented reason."""

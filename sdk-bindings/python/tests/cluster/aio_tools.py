@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
@@ -21,6 +22,14 @@ def run(scenario: Callable[[list[str]], Coroutine[Any, Any, None]], endpoints: l
         assert not [task for task in left if task.get_name().startswith("quorate ")], "no task is left"
 
     asyncio.run(whole())
+
+
+async def until(condition: Callable[[], object]) -> None:
+    """Waits until a condition holds."""
+    end = time.monotonic() + 20
+    while not condition():
+        assert time.monotonic() < end
+        await sleep(0.01)
 
 
 def beside(call: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Task[T]:

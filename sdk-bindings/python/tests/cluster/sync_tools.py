@@ -18,6 +18,14 @@ def run(scenario: Callable[[list[str]], None], endpoints: list[str]) -> None:
     _threads.submit(scenario, endpoints).result(LIMIT)
 
 
+def until(condition: Callable[[], object]) -> None:
+    """Waits until a condition holds."""
+    end = time.monotonic() + 20
+    while not condition():
+        assert time.monotonic() < end
+        sleep(0.01)
+
+
 def beside(call: Callable[[], T]) -> Future[T]:
     """Starts a call in the background."""
     return _threads.submit(call)

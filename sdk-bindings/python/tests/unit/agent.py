@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import queue
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -180,6 +181,47 @@ class Voter(Mute):
             time.sleep(0.02)
 
 
+Refusal: TypeAlias = tuple[grpc.StatusCode, str]
+"""A code and a reason. Without a reason, it is the error of a proxy."""
+CUT: Refusal = (grpc.StatusCode.UNAVAILABLE, "")
+
+
+class Scripted(Mute):
+    """An agent whose calls take their responses from a queue, and wait while it is empty. Probes are always answered."""
+
+    def __init__(self, *steps: Message | Refusal) -> None:
+        super().__init__(GetQuorum=lambda *_: v1.GetQuorumResponse())
+        self.requests: list[bytes] = []
+        self._steps: queue.SimpleQueue[Message | Refusal] = queue.SimpleQueue()
+        self.send(*steps)
+
+    def send(self, *steps: Message | Refusal) -> None:
+        """Adds responses."""
+        for step in steps:
+            self._steps.put(step)
+
+    def service(self, handler_call_details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[Any, Any]:
+        method = str(handler_call_details.method).rpartition("/")[2]
+        if method in self._answers:
+            return super().service(handler_call_details)
+        return grpc.unary_stream_rpc_method_handler(partial(self._serve, method))
+
+    def _serve(self, method: str, request: bytes, context: grpc.ServicerContext) -> Iterator[bytes]:
+        self.requests.append(request)
+        while context.is_active():
+            try:
+                step = self._steps.get(timeout=0.02)
+            except queue.Empty:
+                continue
+            if isinstance(step, tuple):
+                if not step[1]:
+                    context.abort(step[0], "the proxy failed to connect again")
+                refuse(context, *step, "refused; nothing was changed")
+            yield step.SerializeToString()
+            if not method.startswith("Watch"):
+                return
+
+
 def hang(context: grpc.ServicerContext) -> Iterator[bytes]:
     """Sends nothing until the caller gives up."""
     over = threading.Event()
@@ -188,10 +230,10 @@ def hang(context: grpc.ServicerContext) -> Iterator[bytes]:
     yield from ()
 
 
-def refuse(context: grpc.ServicerContext, code: grpc.StatusCode, reason: str) -> NoReturn:
+def refuse(context: grpc.ServicerContext, code: grpc.StatusCode, reason: str, text: str = "") -> NoReturn:
     """Refuses a call as an agent does."""
     detail = any_pb2.Any()
     detail.Pack(error_details_pb2.ErrorInfo(reason=reason, domain="quorate.v1"))
     status = status_pb2.Status(code=code.value[0], details=[detail])
     context.set_trailing_metadata((("grpc-status-details-bin", status.SerializeToString()),))
-    context.abort(code, reason)
+    context.abort(code, text or reason)

@@ -14,7 +14,7 @@ from quorate._aio.session import Session
 from quorate.aio import Client, Watch
 from quorate.errors import Unavailable
 
-from ..cluster.aio_tools import ahead, beside, run, sleep
+from ..cluster.aio_tools import ahead, beside, run, until
 from .agent import Mute, Voter
 
 CUTS = (StatusCode.INTERNAL, StatusCode.UNKNOWN, StatusCode.CANCELLED, StatusCode.DEADLINE_EXCEEDED, StatusCode.UNAVAILABLE)
@@ -26,13 +26,6 @@ def connect(*agents: Mute, **options: Any) -> Client:
 
 def opened(client: Client, ttl: float = 600) -> Session:
     return Session(client._pool, "1-2.3", "1-2", ttl, time.monotonic() + ttl)
-
-
-async def until(condition: Callable[[], object]) -> None:
-    end = time.monotonic() + 20
-    while not condition():
-        assert time.monotonic() < end
-        await sleep(0.01)
 
 
 async def read_until(watch: Watch[Any], condition: Callable[[], object]) -> None:

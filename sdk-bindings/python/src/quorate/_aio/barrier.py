@@ -154,7 +154,7 @@ class Barrier:
         try:
             yield
         except BaseException as error:
-            if not keeps or isinstance(error, Refused):
+            if not keeps or (isinstance(error, Refused) and not error.outcome_unknown):
                 self._ids[what] = request_id()
             raise
         self._ids[what] = request_id()
@@ -164,7 +164,7 @@ class Barrier:
         return self
 
     async def __aexit__(self, error: object, *_: object) -> None:
-        if self._plan.is_double:
+        if self._plan.is_double and not self._session._origin.is_forked:
             if error is None:
                 await self.leave()
             else:

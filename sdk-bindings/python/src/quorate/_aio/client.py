@@ -2,26 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Protocol, TypeVar
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from typing import TypeVar
 
 from quorate import v1
 from quorate._aio import io
+from quorate._aio.cache import Cache, open_cache
 from quorate._aio.participant import Participant
 from quorate._aio.participation import Participation
 from quorate._aio.pool import Pool, Stubs
+from quorate._aio.service import PAGE, Service, consistency
 from quorate._aio.session import Session
+from quorate._aio.values import Values
 from quorate._aio.watch import Watch
-from quorate._core.checks import a_number, a_text, some_bytes
+from quorate._core.batch import Batcher
+from quorate._core.checks import a_number, a_text
 from quorate._core.clock import now
-from quorate._core.messages import age_in_period, duration, edits, request_id, seconds, some_conditions, value_conditions
+from quorate._core.messages import duration, request_id, seconds
 from quorate._core.span import Span, in_seconds
-from quorate.errors import ValueChanged
+from quorate._core.table import NameTable
 from quorate.options import ClientOptions, ParticipantOptions
 
 T = TypeVar("T")
-
-_PAGE = 1000
 
 
 class Client:
@@ -220,30 +222,7 @@ async def _renew(stubs: Stubs, token: str, timeout: float | None) -> v1.KeepAliv
     return await method(v1.KeepAliveRequest(session=token), timeout=timeout)
 
 
-class _Page(Protocol):
-    @property
-    def next_page_token(self) -> str: ...
-
-
-P = TypeVar("P", bound=_Page)
-
-
-class _Part:
-    def __init__(self, pool: Pool) -> None:
-        self._pool = pool
-
-    async def _pages(self, ask: Callable[[str], Awaitable[P]]) -> AsyncIterator[P]:
-        """The pages of a listing. Each page is fetched when it is needed."""
-        token = ""
-        while True:
-            page = await ask(token)
-            yield page
-            token = page.next_page_token
-            if not token:
-                return
-
-
-class Membership(_Part):
+class Membership(Service):
     """The members of the cluster."""
 
     async def view(self) -> v1.GetViewResponse:
@@ -265,7 +244,7 @@ class Membership(_Part):
         """All nodes that the answering node knows, members first. Each page is fetched when it is needed."""
 
         def ask(token: str) -> Awaitable[v1.ListNodesResponse]:
-            request = v1.ListNodesRequest(page_size=_PAGE, page_token=token)
+            request = v1.ListNodesRequest(page_size=PAGE, page_token=token)
             return self._pool.ask(lambda stubs, timeout: stubs.membership.ListNodes(request, timeout=timeout))
 
         async for page in self._pages(ask):
@@ -290,7 +269,7 @@ class Membership(_Part):
         return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after)
 
 
-class Quorum(_Part):
+class Quorum(Service):
     """Whether this part of the cluster has quorum, and its fencing epoch."""
 
     async def get(self) -> v1.GetQuorumResponse:
@@ -316,7 +295,7 @@ class Quorum(_Part):
         return Watch(self._pool, start, give_up_after=give_up_after)
 
 
-class Names(_Part):
+class Names(Service):
     """The bindings of paths. :meth:`Session.bind` binds a path."""
 
     async def get(self, path: str, *, latest: bool = True) -> Sequence[v1.Binding]:
@@ -327,7 +306,7 @@ class Names(_Part):
             latest: Whether the response must include every change that any agent has confirmed. Otherwise the answering
                 agent returns its own state, which may be slightly older; this also works without quorum.
         """
-        request = v1.GetNameRequest(path=a_text("path", path), consistency=_consistency(latest))
+        request = v1.GetNameRequest(path=a_text("path", path), consistency=consistency(latest))
         answer = await self._pool.ask(lambda stubs, timeout: stubs.names.GetName(request, timeout=timeout))
         return answer.bindings
 
@@ -340,7 +319,7 @@ class Names(_Part):
 
         def ask(token: str) -> Awaitable[v1.ListNamesResponse]:
             request = v1.ListNamesRequest(
-                prefix=a_text("prefix", prefix), consistency=_consistency(latest), page_size=_PAGE, page_token=token
+                prefix=a_text("prefix", prefix), consistency=consistency(latest), page_size=PAGE, page_token=token
             )
             return self._pool.ask(lambda stubs, timeout: stubs.names.ListNames(request, timeout=timeout))
 
@@ -357,188 +336,33 @@ class Names(_Part):
         def start(stubs: Stubs, after: str) -> object:
             return stubs.names.WatchNames(v1.WatchNamesRequest(prefix=prefix, cursor=after))
 
-        return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after)
+        return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after, batcher=Batcher())
 
-
-class Values(_Part):
-    """Durable values. A value belongs to no session, and stays until it is deleted.
-
-    Values and names have separate paths. A value has at most 1 MiB. A cluster stores at most 1,000,000 values with 2 GiB in
-    total.
-
-    A change returns when it is durable at a majority of the voters. If an attempt is repeated, the change is still made
-    once. Changes and the latest values need quorum: without it, calls raise :class:`~quorate.errors.Unavailable` with the
-    reason ``QUORUM_LOST``.
-    """
-
-    async def get(self, path: str, *, latest: bool = True) -> v1.Value | None:
-        """Returns one value; ``None`` if it does not exist.
+    async def cache(self, prefix: str = "", *, timeout: Span | None = None) -> Cache[tuple[v1.Binding, ...]]:
+        """Returns a local copy of the bindings of all paths with a given prefix, which keeps itself current.
 
         Args:
-            path: The path.
-            latest: Whether the response must include every change that any agent has confirmed. Otherwise the answering
-                agent returns its own state, which may be slightly older.
+            prefix: The prefix; all names without it.
+            timeout: Maximum time to wait for the first snapshot. Default: the client's ``call_timeout``.
         """
-        request = v1.GetValueRequest(path=a_text("path", path), consistency=_consistency(latest))
-        answer = await self._pool.ask(lambda stubs, timeout: stubs.values.GetValue(request, timeout=timeout))
-        return answer.value if answer.HasField("value") else None
-
-    async def put(
-        self,
-        path: str,
-        value: bytes,
-        *,
-        expected_revision: int | None = None,
-        older_than: Span | None = None,
-        conditions: Iterable[v1.ValueCondition] = (),
-    ) -> int:
-        """Sets a value. Returns the revision of the change, which is the ``modified_revision`` of the value.
-
-        Args:
-            path: The path.
-            value: The value: at most 1 MiB.
-            expected_revision: Sets the value only if it was last changed at this revision. 0: only if it does not exist.
-            older_than: Sets the value only if it was last changed at least this long ago, or does not exist.
-            conditions: Up to 128 further conditions. With :meth:`Lock.condition`, nothing is changed after the lock was
-                lost.
-
-        Raises:
-            ValueChanged: A condition on a value does not hold.
-            NameNotHeld: The lock or election is not held with the token of the condition.
-            LimitReached: There are too many values.
-        """
-        request = v1.PutValueRequest(
-            path=a_text("path", path),
-            value=some_bytes("value", value),
-            conditions=value_conditions(path, expected_revision, older_than, conditions),
-            request_id=request_id(),
-        )
-        answer = await self._pool.ask(lambda stubs, timeout: stubs.values.PutValue(request, timeout=timeout))
-        return answer.modified_revision
-
-    async def delete(
-        self, path: str, *, expected_revision: int | None = None, conditions: Iterable[v1.ValueCondition] = ()
-    ) -> bool:
-        """Deletes a value. Returns whether it existed.
-
-        Args:
-            path: The path.
-            expected_revision: Deletes the value only if it was last changed at this revision.
-            conditions: As for :meth:`put`.
-
-        Raises:
-            ValueChanged: A condition on a value does not hold.
-            NameNotHeld: The lock or election is not held with the token of the condition.
-        """
-        request = v1.DeleteValueRequest(
-            path=a_text("path", path),
-            conditions=value_conditions(path, expected_revision, None, conditions),
-            request_id=request_id(),
-        )
-        answer = await self._pool.ask(lambda stubs, timeout: stubs.values.DeleteValue(request, timeout=timeout))
-        return answer.deleted
-
-    async def change(
-        self,
-        *,
-        put: Mapping[str, bytes] | None = None,
-        delete: Iterable[str] = (),
-        conditions: Iterable[v1.ValueCondition] = (),
-    ) -> v1.ChangeValuesResponse:
-        """Sets and deletes several values. Makes all changes if all conditions hold, and otherwise none.
-
-        Args:
-            put: The values to set, by path. ``put`` and ``delete`` together have at most 128 paths and 2 MiB.
-            delete: The paths of the values to delete.
-            conditions: Up to 128 conditions: :meth:`Lock.condition`, or for any value ``v1.ValueCondition(path="a",
-                modified_revision=7)``, with 0 if the value must not exist.
-
-        Raises:
-            ValueChanged: A condition on a value does not hold.
-            NameNotHeld: The lock or election is not held with the token of the condition.
-            LimitReached: There are too many values.
-        """
-        request = v1.ChangeValuesRequest(
-            conditions=some_conditions(conditions), edits=edits(put or {}, delete), request_id=request_id()
-        )
-        return await self._pool.ask(lambda stubs, timeout: stubs.values.ChangeValues(request, timeout=timeout))
-
-    async def list(self, prefix: str = "", *, paths_only: bool = False, latest: bool = True) -> AsyncIterator[v1.Value]:
-        """The values of all paths with a given prefix, sorted by path. Each page is fetched when it is needed.
-
-        Each page shows the state at the time of its request. Use :meth:`watch` for one consistent state and all later
-        changes.
-
-        Args:
-            prefix: The prefix; all values without it.
-            paths_only: Leaves out the bytes of the values.
-            latest: As for :meth:`get`.
-        """
-
-        def ask(token: str) -> Awaitable[v1.ListValuesResponse]:
-            request = v1.ListValuesRequest(
-                prefix=a_text("prefix", prefix),
-                consistency=_consistency(latest),
-                paths_only=paths_only,
-                page_size=_PAGE,
-                page_token=token,
-            )
-            return self._pool.ask(lambda stubs, timeout: stubs.values.ListValues(request, timeout=timeout))
-
-        async for page in self._pages(ask):
-            for value in page.values:
-                yield value
-
-    def watch(
-        self, prefix: str = "", *, cursor: str = "", give_up_after: Span | None = None
-    ) -> Watch[v1.WatchValuesResponse]:
-        """Watches the values of all paths with a given prefix, without gaps.
-
-        Args:
-            prefix: The prefix; all values without it.
-            cursor: Resumes after this cursor, which may come from any agent of the cluster.
-            give_up_after: Raises :class:`~quorate.errors.Unavailable` when no agent has answered for this long.
-        """
-        prefix = a_text("prefix", prefix)
-
-        def start(stubs: Stubs, after: str) -> object:
-            return stubs.values.WatchValues(v1.WatchValuesRequest(prefix=prefix, cursor=after))
-
-        return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after)
-
-    async def first_in_period(self, path: str, period: Span, who: str) -> bool:
-        """Returns whether this caller is the first in a period, among all callers with the same path.
-
-        This is for a job that several machines could do, once an hour or once a day. If the job fails, :meth:`delete` the
-        value, so that another caller can do the job.
-
-        Args:
-            path: The path of the value that marks the period.
-            period: How long other callers get ``False``, less a tenth (at most 1 min) to allow for clock differences.
-            who: Human-readable name of the caller. The value gets it if the caller is the first.
-        """
-        try:
-            await self.put(path, a_text("who", who).encode(), older_than=age_in_period(period))
-        except ValueChanged:
-            return False
-        return True
+        return await open_cache(self._pool, self.watch(prefix), NameTable(), timeout)
 
 
-class Locks(_Part):
+class Locks(Service):
     """The holders of locks."""
 
     async def get(self, path: str, *, latest: bool = True) -> v1.GetLockResponse:
         """Returns the holders of a lock, and the sessions in its queue."""
-        request = v1.GetLockRequest(path=a_text("path", path), consistency=_consistency(latest))
+        request = v1.GetLockRequest(path=a_text("path", path), consistency=consistency(latest))
         return await self._pool.ask(lambda stubs, timeout: stubs.locks.GetLock(request, timeout=timeout))
 
 
-class Elections(_Part):
+class Elections(Service):
     """The leaders of elections."""
 
     async def leader(self, path: str, *, latest: bool = True) -> v1.Binding | None:
         """Returns the binding of the leader; ``None`` if there is no leader."""
-        request = v1.GetLeaderRequest(path=a_text("path", path), consistency=_consistency(latest))
+        request = v1.GetLeaderRequest(path=a_text("path", path), consistency=consistency(latest))
         answer = await self._pool.ask(lambda stubs, timeout: stubs.elections.GetLeader(request, timeout=timeout))
         return answer.leader if answer.HasField("leader") else None
 
@@ -552,7 +376,7 @@ class Elections(_Part):
         return Watch(self._pool, start, give_up_after=give_up_after)
 
 
-class Barriers(_Part):
+class Barriers(Service):
     """The state of barriers."""
 
     async def get(self, path: str) -> v1.Barrier:
@@ -569,7 +393,7 @@ class Barriers(_Part):
         """The barriers whose paths have a given prefix, sorted by path. Each page is fetched when it is needed."""
 
         def ask(token: str) -> Awaitable[v1.ListBarriersResponse]:
-            request = v1.ListBarriersRequest(prefix=a_text("prefix", prefix), page_size=_PAGE, page_token=token)
+            request = v1.ListBarriersRequest(prefix=a_text("prefix", prefix), page_size=PAGE, page_token=token)
             return self._pool.ask(lambda stubs, timeout: stubs.barriers.ListBarriers(request, timeout=timeout))
 
         async for page in self._pages(ask):
@@ -586,7 +410,7 @@ class Barriers(_Part):
         return Watch(self._pool, start, give_up_after=give_up_after)
 
 
-class Sessions(_Part):
+class Sessions(Service):
     """The sessions of the cluster."""
 
     async def get(self, session_id: str) -> v1.Session:
@@ -604,7 +428,7 @@ class Sessions(_Part):
         """The sessions, in the order in which they were opened. Each page is fetched when it is needed."""
 
         def ask(token: str) -> Awaitable[v1.ListSessionsResponse]:
-            request = v1.ListSessionsRequest(page_size=_PAGE, page_token=token)
+            request = v1.ListSessionsRequest(page_size=PAGE, page_token=token)
             return self._pool.ask(lambda stubs, timeout: stubs.sessions.ListSessions(request, timeout=timeout))
 
         async for page in self._pages(ask):
@@ -612,7 +436,7 @@ class Sessions(_Part):
                 yield session
 
 
-class Events(_Part):
+class Events(Service):
     """Events of the cluster, in one order and without gaps."""
 
     def watch(
@@ -639,7 +463,7 @@ class Events(_Part):
         return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after)
 
 
-class Recovery(_Part):
+class Recovery(Service):
     """The recovery of services and participants after a change of the cluster."""
 
     async def get(self) -> v1.Recovery:
@@ -666,7 +490,7 @@ class Recovery(_Part):
         return Watch(self._pool, start, give_up_after=give_up_after)
 
 
-class Sites(_Part):
+class Sites(Service):
     """The sites of a cluster of clusters. Listing them needs :attr:`~quorate.ClientOptions.at`."""
 
     async def levels(self) -> Sequence[str]:
@@ -692,7 +516,3 @@ class Sites(_Part):
             return stubs.hierarchy.WatchSites(v1.WatchSitesRequest())
 
         return Watch(self._pool, start, give_up_after=give_up_after)
-
-
-def _consistency(latest: bool) -> v1.Consistency.ValueType:
-    return v1.CONSISTENCY_LATEST if latest else v1.CONSISTENCY_LOCAL

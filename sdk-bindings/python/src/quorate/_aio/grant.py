@@ -60,6 +60,8 @@ class Grant:
     @property
     def token(self) -> Token | None:
         """The fencing token of the grant; ``None`` if this object holds none."""
+        if self._session._origin.is_forked:
+            return None
         return next((hold.token for hold in self._holds() if hold.user is self and hold.token), None)
 
     def condition(self) -> v1.ValueCondition:
@@ -70,6 +72,7 @@ class Grant:
         Raises:
             NameNotHeld: This object holds no grant.
         """
+        self._session._origin.check()
         token = self.token
         if token is None:
             raise refusal(NameNotHeld, f"this {self._kind} object does not hold {self._path!r}")
@@ -215,7 +218,7 @@ class Grant:
         limit = self._session._pool.options.call_timeout
         if not await given_up.wait(limit):
             self._given_up = given_up
-            raise DeadlineExceeded(limit, ())
+            raise DeadlineExceeded(limit, ())._mark_unknown()
         if isinstance(given_up.refused, SessionError | AccessDenied | BadKey):
             raise given_up.refused
 
@@ -228,6 +231,8 @@ class Grant:
         return self
 
     async def __aexit__(self, error: object, *_: object) -> None:
+        if self._session._origin.is_forked:
+            return
         if error is None:
             await self._leave_scope()
         else:

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from typing import Any, Generic, TypeVar
+from weakref import WeakSet
 
 import grpc
 import grpc.aio
 
 from quorate._core.clock import now
-from quorate._core.transport import Metadata, add_metadata, channel_arguments, credentials, is_socket, target
+from quorate._core.transport import Metadata, channel_arguments, is_socket, target, wrap_methods
+from quorate.errors import Forked
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest
 
@@ -30,18 +33,24 @@ Raised = Exception
 """The exceptions of a program that are caught. The others end tasks, or the event loop."""
 Abandoned = (Exception, asyncio.CancelledError)
 """The exceptions that end a call early: errors, and the cancellation of the task."""
+_CHANNELS: dict[int, WeakSet[Channel]] = {}
+"""The channels by process id. While one exists, all of `grpc.aio` depends on a thread that no fork survives."""
 
 
-def open_channel(endpoint: str, options: ClientOptions, metadata: Metadata = ()) -> Channel:
+def open_channel(
+    endpoint: str, options: ClientOptions, metadata: Metadata = (), tls: grpc.ChannelCredentials | None = None
+) -> Channel:
     """Makes the channel to an endpoint, which connects when it is first used."""
+    if any(channels and pid != os.getpid() for pid, channels in _CHANNELS.copy().items()):
+        raise Forked("gRPC for asyncio does not survive a fork: make no asyncio client before it, or spawn the process")
     arguments = channel_arguments(endpoint, options)
     interceptors = options.interceptors
-    if options.tls is None or is_socket(endpoint):
+    if tls is None or is_socket(endpoint):
         channel = grpc.aio.insecure_channel(target(endpoint), arguments, interceptors=interceptors)
     else:
-        channel = grpc.aio.secure_channel(endpoint, credentials(options.tls), arguments, interceptors=interceptors)
-    if metadata:
-        add_metadata(channel, metadata)
+        channel = grpc.aio.secure_channel(endpoint, tls, arguments, interceptors=interceptors)
+    wrap_methods(channel, metadata)
+    _CHANNELS.setdefault(os.getpid(), WeakSet()).add(channel)
     return channel
 
 

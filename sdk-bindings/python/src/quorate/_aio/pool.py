@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
@@ -10,10 +11,12 @@ import grpc
 from quorate import v1
 from quorate._aio import io
 from quorate._core.failure import Failure
+from quorate._core.fork import warn_of_inherited_streams
 from quorate._core.log import LOG
+from quorate._core.outcome import Outcome
 from quorate._core.plan import Plan
-from quorate._core.transport import Fallback, call_metadata
-from quorate.errors import ClientClosed, DeadlineExceeded
+from quorate._core.transport import Fallback, call_metadata, credentials
+from quorate.errors import ClientClosed, DeadlineExceeded, QuorateError
 from quorate.options import ClientOptions
 from quorate.v1 import access_pb2_grpc as access
 from quorate.v1 import admin_pb2_grpc as admin
@@ -90,11 +93,27 @@ class Pool:
         """The endpoint that answered last."""
         self.closed = False
         """Whether the client is closed."""
-        self._stale: set[int] = set()
-        """The endpoints whose last data was stale."""
-        self._guard = io.Guard()
-        metadata = call_metadata(options)
-        self.stubs = [Stubs(endpoint, io.open_channel(endpoint, options, metadata)) for endpoint in options.endpoints]
+        self._stale: dict[int, object] = {}
+        """The endpoints whose last data was stale, each with a marker of the call that noticed it."""
+        self._metadata = call_metadata(options)
+        self._tls = credentials(options)
+        self._stubs = {os.getpid(): self._connect()}
+        """The stubs by process id. A child keeps those of its parent, because dropping them would close the channels."""
+
+    @property
+    def stubs(self) -> list[Stubs]:
+        """The stubs of all endpoints. After a fork, the child gets its own connections."""
+        pid = os.getpid()
+        if pid not in self._stubs:
+            if self.closed:
+                raise ClientClosed
+            self._stubs.setdefault(pid, self._connect())
+        return self._stubs[pid]
+
+    def _connect(self) -> list[Stubs]:
+        warn_of_inherited_streams()
+        options = self.options
+        return [Stubs(one, io.open_channel(one, options, self._metadata, self._tls)) for one in options.endpoints]
 
     async def call(
         self,
@@ -107,6 +126,15 @@ class Pool:
         return await self._run(Plan(self.options, self.preferred, limit=limit, repeat=repeat), invoke)
 
     async def _run(self, plan: Plan, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
+        outcome = Outcome()
+        try:
+            return await self._follow(plan, outcome, invoke)
+        except QuorateError as error:
+            if not outcome.is_unknown:
+                raise
+            raise outcome.error(error) from None
+
+    async def _follow(self, plan: Plan, outcome: Outcome, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
         while True:
             attempt = plan.step()
             if attempt.pause:
@@ -115,17 +143,21 @@ class Pool:
                 raise ClientClosed
             stubs = self.stubs[attempt.index]
             try:
-                with Fallback(plan.route.has_fallen_back):
+                with Fallback(plan.route.has_fallen_back), outcome:
                     answer = await invoke(stubs, attempt.timeout)
             except grpc.RpcError as error:
                 failure = Failure(stubs.endpoint, error)
+                if failure.is_uncertain:
+                    outcome.mark_uncertain()
                 must_search = plan.failed(failure)
                 LOG.debug("trying the next agent: %s", failure.tried())
                 if must_search:
                     plan.route.searched(await self._find_current(attempt.index, plan.search_time))
             except _Move as move:
+                outcome.mark_uncertain()
                 plan.route.searched(move.index)
             except io.Silence:
+                outcome.mark_uncertain()
                 plan.silent(stubs.endpoint)
                 LOG.info("%s does not respond while a call waits there, trying the next agent", stubs.endpoint)
             else:
@@ -152,10 +184,11 @@ class Pool:
 
     def note_staleness(self, index: int, stale: bool) -> None:
         """Records whether the data of an endpoint was stale. Warns when that begins."""
-        with self._guard:
-            begins = stale and index not in self._stale
-            (self._stale.add if stale else self._stale.discard)(index)
-        if begins:
+        # `setdefault` is atomic. A mutex could stay locked after a fork.
+        marker = object()
+        if not stale:
+            self._stale.pop(index, None)
+        elif self._stale.setdefault(index, marker) is marker:
             LOG.warning("%s is cut off or has not joined: its data may be stale", self.stubs[index].endpoint)
 
     def prefer(self, index: int) -> None:
@@ -212,7 +245,7 @@ class Pool:
     async def close(self) -> None:
         """Closes all connections, and ends all calls."""
         self.closed = True
-        for stubs in self.stubs:
+        for stubs in self._stubs.get(os.getpid(), ()):
             await stubs.channel.close()
 
 

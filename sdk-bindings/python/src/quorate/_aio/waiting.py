@@ -50,6 +50,7 @@ class Withdrawal:
 
     async def wait(self, timeout: float) -> bool:
         """Waits up to ``timeout`` seconds; returns whether the withdrawal has ended."""
+        self._session._origin.check()
         await self._worker.wait(timeout)
         return self._worker.is_over
 
@@ -152,4 +153,7 @@ async def wait_for_others(
         if not isinstance(error, DeadlineExceeded):
             raise
         limit = timeout or 0.0
-        raise (NotGranted(*hold.key, limit) if others_have_it else DeadlineExceeded(limit, error.tried)) from None
+        if others_have_it:
+            raise NotGranted(*hold.key, limit) from None
+        late = DeadlineExceeded(limit, error.tried)
+        raise (late._mark_unknown() if error.outcome_unknown else late) from None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import AsyncIterator, Callable
 from typing import Any, Generic, Protocol, TypeVar
 
@@ -9,8 +10,10 @@ import grpc
 
 from quorate._aio import io
 from quorate._aio.pool import Pool, Search, Stubs
+from quorate._core.batch import Batcher
 from quorate._core.checks import a_text
 from quorate._core.failure import Failure
+from quorate._core.fork import Origin
 from quorate._core.plan import Resume
 from quorate._core.route import SEARCH_TIME
 from quorate._core.span import Span, timeout_of
@@ -36,6 +39,9 @@ class Watch(AsyncIterator[M], Generic[M]):
     that changes are missing, and that the snapshot replaces them. ``ACCESS_CHANGED`` replaces the state, too: the client
     may now see other paths. The watch returns all of these messages.
 
+    Watches of values and names return a snapshot or a transaction only after all its messages have arrived, and only once.
+    The last of them has a ``cursor``. A snapshot begins with the message that has ``first``.
+
     When its agent is cut off, the watch moves to a current one. If there is none, it stays, and :attr:`stale` is true.
 
     The watch raises an error only if every agent would answer the same, such as :class:`~quorate.errors.BadCursor`, or
@@ -51,7 +57,9 @@ class Watch(AsyncIterator[M], Generic[M]):
         cursor: str = "",
         idle_timeout: float = 15.0,
         give_up_after: Span | None = None,
+        batcher: Batcher | None = None,
     ) -> None:
+        self._origin = Origin("watch")
         self._pool = pool
         self._open_stream = open_stream
         self._idle = idle_timeout
@@ -62,11 +70,16 @@ class Watch(AsyncIterator[M], Generic[M]):
         self._reader: io.Reader[M] | None = None
         self._index = 0
         self._closed = False
+        self._closing = io.Signal()
+        self._batcher = batcher
+        self._ready: deque[M] = deque()
+        self._cursor = self._resume.cursor
+        """The position of the program, which is behind that of the stream while messages are ready."""
 
     @property
     def cursor(self) -> str:
         """The position after the last message. Another watch, also in another process, can resume there. Empty at first."""
-        return self._resume.cursor
+        return self._cursor
 
     @property
     def endpoint(self) -> str | None:
@@ -76,34 +89,56 @@ class Watch(AsyncIterator[M], Generic[M]):
     @property
     def stale(self) -> bool:
         """Whether the last message, which may be a bookmark, came from an agent that is cut off or has not joined."""
-        return self._resume.stale
+        return self._resume.stale or self._origin.is_forked
 
     def __aiter__(self) -> Watch[M]:
         return self
 
     async def __anext__(self) -> M:
+        self._origin.check()
         while not self._closed:
-            if search := self._search:
-                await self._finish(search)
-                continue
-            reader = self._reader or await self._open()
-            endpoint = self._pool.options.endpoints[self._index]
-            try:
-                message = await reader.read()
-            except grpc.RpcError as error:
-                await self._drop()
-                if not self._closed and self._resume.failed(Failure(endpoint, error)):
-                    self._search = self._pool.search(self._index, SEARCH_TIME)
-            except io.Silence:
-                await self._drop()
-                self._resume.ended(Tried(endpoint, "silent", silent=True))
-            else:
-                if message is not None:
-                    self._received(message)
-                    return message
-                await self._drop()
-                self._resume.ended(Tried(endpoint, "the stream was ended"))
+            if self._ready:
+                message = self._ready.popleft()
+                self._cursor = getattr(message, "cursor", "") or self._cursor
+                return message
+            self._ready.extend(await self._step())
         raise StopAsyncIteration
+
+    async def _step(self) -> list[M]:
+        """Finishes a search, opens a stream, or reads from it. Returns the messages that the program may see now."""
+        self._origin.check()
+        if search := self._search:
+            await self._finish(search)
+        elif not (reader := self._reader):
+            await self._open()
+        elif (message := await self._read(reader)) is not None:
+            self._received(message)
+            return self._batcher.add(message) if self._batcher else [message]
+        return []
+
+    async def _read(self, reader: io.Reader[M]) -> M | None:
+        """Returns the next message of the stream; ``None`` when the stream has ended."""
+        endpoint = self._pool.options.endpoints[self._index]
+        try:
+            message = await reader.read()
+        except grpc.RpcError as error:
+            await self._drop()
+            if not self._closed and self._resume.failed(Failure(endpoint, error)):
+                self._search = self._pool.search(self._index, SEARCH_TIME)
+        except io.Silence:
+            await self._drop()
+            self._resume.ended(Tried(endpoint, "silent", silent=True))
+        else:
+            if message is not None:
+                return message
+            await self._drop()
+            self._resume.ended(Tried(endpoint, "the stream was ended"))
+        return None
+
+    def _tried(self) -> tuple[Tried, ...]:
+        """The endpoints that have not delivered the next message, for an error."""
+        endpoint = self._pool.options.endpoints[self._index]
+        return self._resume.tried or (Tried(endpoint, "silent", silent=True),)
 
     def _received(self, message: Any) -> None:
         stale = message.header.stale
@@ -123,16 +158,22 @@ class Watch(AsyncIterator[M], Generic[M]):
         self._search = None
         self._resume.searched(found)
 
-    async def _open(self) -> io.Reader[M]:
+    async def _open(self) -> None:
         attempt = self._resume.step()
         if attempt.pause:
-            await io.sleep(attempt.pause)
+            await self._closing.wait(0, attempt.pause)
+        if self._closed:
+            return
+        if self._batcher:
+            self._batcher.discard()
         self._index = attempt.index
         with Fallback(self._resume.route.has_fallen_back):
             call = self._open_stream(self._pool.stubs[attempt.index], self._resume.cursor)
         self._resume.opened()
         self._reader = io.Reader(call, self._idle)
-        return self._reader
+        if self._closed:
+            # Another thread has closed the watch, and may have missed this stream.
+            await self._drop()
 
     async def _drop(self) -> None:
         reader, self._reader = self._reader, None
@@ -141,7 +182,10 @@ class Watch(AsyncIterator[M], Generic[M]):
 
     async def close(self) -> None:
         """Ends the watch."""
+        if self._origin.is_forked:
+            return
         self._closed = True
+        self._closing.notify()
         if search := self._search:
             await search.close()
         await self._drop()

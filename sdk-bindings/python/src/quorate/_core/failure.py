@@ -32,6 +32,13 @@ _SILENCE = frozenset({grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELL
 _CUT = _SILENCE | {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.INTERNAL, grpc.StatusCode.UNKNOWN}
 _CODEC = ("Exception serializing request", "Exception deserializing response")
 """The starts of the messages of errors that gRPC makes in this process. Another attempt would fail in the same way."""
+_UNCONNECTED = ("failed to connect to all addresses", "errors resolving ", "DNS resolution failed for ")
+"""The starts of the messages for a call that gRPC could assign to no connection. It has no typed error for that.
+
+A call under way cannot get them: the retries of gRPC are off, so it is never assigned again.
+"""
+UNCERTAIN = frozenset({"OUTCOME_UNKNOWN", "INTERNAL", "REQUEST_FORGOTTEN"})
+"""The reasons that leave open whether an attempt made its change."""
 
 
 class Failure:
@@ -74,8 +81,14 @@ class Failure:
 
     @property
     def was_sent(self) -> bool:
+        """Whether the request may have left this process, and no agent has answered it."""
+        unconnected = self.answer.code is grpc.StatusCode.UNAVAILABLE and self.answer.message.startswith(_UNCONNECTED)
+        return self.answer.reason is None and not unconnected
+
+    @property
+    def is_uncertain(self) -> bool:
         """Whether an agent may have carried out the request."""
-        return self.answer.reason is None and "failed to connect" not in self.answer.message
+        return self.was_sent or self.answer.reason in UNCERTAIN
 
     def refused(self) -> Refused:
         """The error to raise if this attempt ends the call."""

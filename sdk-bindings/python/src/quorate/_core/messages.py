@@ -181,11 +181,14 @@ def some_conditions(given: object) -> list[v1.ValueCondition]:
     return listed
 
 
-def edits(put: object, delete: object) -> list[v1.ValueEdit]:
+def edits(put: object, delete: object, lease: int = 0) -> list[v1.ValueEdit]:
     """Makes the edits for a change of several values."""
     if not isinstance(put, Mapping):
         raise TypeError(f"put is of type {type(put).__name__}: expected a mapping of paths to bytes")
-    sets = [v1.ValueEdit(path=a_text("a path of put", path), put=some_bytes(f"put[{path!r}]", put[path])) for path in put]
+    sets = [
+        v1.ValueEdit(path=a_text("a path of put", path), put=some_bytes(f"put[{path!r}]", put[path]), lease_id=lease)
+        for path in put
+    ]
     return sets + [v1.ValueEdit(path=path, delete=True) for path in some_texts("delete", delete)]
 
 

@@ -128,6 +128,11 @@ class Resume:
         self._opened = 0.0
         self._searched = -math.inf
 
+    @property
+    def tried(self) -> tuple[Tried, ...]:
+        """The endpoints that have failed since the last message."""
+        return tuple(self._tried.values())
+
     def step(self) -> Attempt:
         """Returns the next attempt to open a stream.
 
@@ -137,7 +142,7 @@ class Resume:
         limit = None if self.route.is_moving else self._give_up_after
         step = self.route.step()
         if limit is not None and self._tried and time.monotonic() + step.pause >= self._cut_off + limit:
-            raise Unavailable(tuple(self._tried.values()))
+            raise Unavailable(self.tried)
         return Attempt(step.index, step.pause, None)
 
     def opened(self) -> None:

@@ -11,8 +11,9 @@ from urllib.parse import quote
 import grpc
 
 from quorate._core.key import load_key
+from quorate._core.outcome import CURRENT, is_change
 from quorate.errors import OptionsError
-from quorate.options import ClientOptions, TlsOptions
+from quorate.options import ClientOptions
 
 VERSION = "0.4.0"
 
@@ -54,6 +55,8 @@ def channel_arguments(endpoint: str, options: ClientOptions) -> list[tuple[str, 
         ("grpc.max_receive_message_length", options.max_message_size),
         ("grpc.keepalive_time_ms", _ms(options.keep_alive_interval)),
         ("grpc.keepalive_timeout_ms", _ms(options.keep_alive_timeout)),
+        # gRPC waits this long for the answer to a ping, whatever the option above says. Its default is a minute.
+        ("grpc.http2.ping_timeout_ms", _ms(options.keep_alive_timeout)),
         ("grpc.keepalive_permit_without_calls", 1),
         ("grpc.http2.max_pings_without_data", 0),
         # Calls use the other endpoints meanwhile. This endpoint must be usable soon after its agent is back.
@@ -89,20 +92,21 @@ def call_metadata(options: ClientOptions) -> Metadata:
     return (*metadata, _REQUIRE_QUORUM) if options.require_quorum or len(options.endpoints) > 1 else metadata
 
 
-def add_metadata(channel: Any, metadata: Metadata) -> None:
-    """Adds metadata to all calls of a channel, of :mod:`grpc` or :mod:`grpc.aio`."""
+def wrap_methods(channel: Any, metadata: Metadata) -> None:
+    """Adds metadata to all calls of a channel, of :mod:`grpc` or :mod:`grpc.aio`, and reports them to their outcome."""
     for kind in ("unary_unary", "unary_stream", "stream_unary", "stream_stream"):
         setattr(channel, kind, _with_metadata(getattr(channel, kind), metadata))
 
 
 def _with_metadata(make: Callable[..., Any], metadata: Metadata) -> Callable[..., _Method]:
-    return lambda *method, **named: _Method(make(*method, **named), metadata)
+    return lambda method, *rest, **named: _Method(make(method, *rest, **named), metadata, is_change(method))
 
 
 class _Method:
-    """A method of a channel that adds metadata to its calls."""
+    """A method of a channel that adds metadata to its calls, and reports them to their outcome."""
 
-    def __init__(self, call: Any, metadata: Metadata) -> None:
+    def __init__(self, call: Any, metadata: Metadata, changes: bool) -> None:
+        self._changes = changes
         self._call = call
         self._metadata = metadata
 
@@ -110,22 +114,41 @@ class _Method:
         own = [pair for pair in self._metadata if pair != _REQUIRE_QUORUM] if _FALLBACK.get() else self._metadata
         return (*(given or ()), *own)
 
-    def __call__(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call(*request, metadata=self._added(metadata), **options)
+    def _start(
+        self,
+        call: Any,
+        request: Any = None,
+        timeout: float | None = None,
+        metadata: Iterable[Any] | None = None,
+        *rest: Any,
+        **options: Any,
+    ) -> Any:
+        request = options.pop("request_iterator", request)
+        if outcome := CURRENT.get():
+            request = outcome.prepare(request, self._changes)
+        if rest:
+            return call(request, timeout, self._added(metadata), *rest, **options)
+        return call(request, timeout=timeout, metadata=self._added(metadata), **options)
 
-    def future(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call.future(*request, metadata=self._added(metadata), **options)
+    def __call__(self, *arguments: Any, **options: Any) -> Any:
+        return self._start(self._call, *arguments, **options)
 
-    def with_call(self, *request: Any, metadata: Iterable[Any] | None = None, **options: Any) -> Any:
-        return self._call.with_call(*request, metadata=self._added(metadata), **options)
+    def future(self, *arguments: Any, **options: Any) -> Any:
+        return self._start(self._call.future, *arguments, **options)
+
+    def with_call(self, *arguments: Any, **options: Any) -> Any:
+        return self._start(self._call.with_call, *arguments, **options)
 
 
-def credentials(tls: TlsOptions) -> grpc.ChannelCredentials:
-    """Makes the TLS credentials.
+def credentials(options: ClientOptions) -> grpc.ChannelCredentials | None:
+    """Makes the TLS credentials; ``None`` if no endpoint uses TLS.
 
     Raises:
         OptionsError: A file cannot be read, or the certificate or its key is missing.
     """
+    tls = options.tls
+    if tls is None or all(is_socket(endpoint) for endpoint in options.endpoints):
+        return None
     if (tls.certificate is None) != (tls.key is None):
         raise OptionsError("a certificate needs its key, and a key its certificate")
     return grpc.ssl_channel_credentials(_read(tls.ca), _read(tls.key), _read(tls.certificate))

@@ -155,7 +155,7 @@ class Barrier:
         try:
             yield
         except BaseException as error:
-            if not keeps or isinstance(error, Refused):
+            if not keeps or (isinstance(error, Refused) and not error.outcome_unknown):
                 self._ids[what] = request_id()
             raise
         self._ids[what] = request_id()
@@ -165,7 +165,7 @@ class Barrier:
         return self
 
     def __exit__(self, error: object, *_: object) -> None:
-        if self._plan.is_double:
+        if self._plan.is_double and not self._session._origin.is_forked:
             if error is None:
                 self.leave()
             else:

@@ -61,6 +61,8 @@ class Grant:
     @property
     def token(self) -> Token | None:
         """The fencing token of the grant; ``None`` if this object holds none."""
+        if self._session._origin.is_forked:
+            return None
         return next((hold.token for hold in self._holds() if hold.user is self and hold.token), None)
 
     def condition(self) -> v1.ValueCondition:
@@ -71,6 +73,7 @@ class Grant:
         Raises:
             NameNotHeld: This object holds no grant.
         """
+        self._session._origin.check()
         token = self.token
         if token is None:
             raise refusal(NameNotHeld, f"this {self._kind} object does not hold {self._path!r}")
@@ -216,7 +219,7 @@ class Grant:
         limit = self._session._pool.options.call_timeout
         if not given_up.wait(limit):
             self._given_up = given_up
-            raise DeadlineExceeded(limit, ())
+            raise DeadlineExceeded(limit, ())._mark_unknown()
         if isinstance(given_up.refused, SessionError | AccessDenied | BadKey):
             raise given_up.refused
 
@@ -229,6 +232,8 @@ class Grant:
         return self
 
     def __exit__(self, error: object, *_: object) -> None:
+        if self._session._origin.is_forked:
+            return
         if error is None:
             self._leave_scope()
         else:

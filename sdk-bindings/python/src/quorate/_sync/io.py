@@ -13,7 +13,7 @@ from typing import Any, Generic, TypeVar
 import grpc
 
 from quorate._core.clock import now
-from quorate._core.transport import Metadata, add_metadata, channel_arguments, credentials, is_socket, target
+from quorate._core.transport import Metadata, channel_arguments, is_socket, target, wrap_methods
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest
 
@@ -31,16 +31,17 @@ Abandoned = BaseException
 """The exceptions that end a call early: errors, and what a signal handler raises, such as `KeyboardInterrupt`."""
 
 
-def open_channel(endpoint: str, options: ClientOptions, metadata: Metadata = ()) -> Channel:
+def open_channel(
+    endpoint: str, options: ClientOptions, metadata: Metadata = (), tls: grpc.ChannelCredentials | None = None
+) -> Channel:
     """Makes the channel to an endpoint, which connects when it is first used."""
     arguments = channel_arguments(endpoint, options)
-    if options.tls is None or is_socket(endpoint):
+    if tls is None or is_socket(endpoint):
         channel = grpc.insecure_channel(target(endpoint), arguments)
     else:
-        channel = grpc.secure_channel(endpoint, credentials(options.tls), arguments)
+        channel = grpc.secure_channel(endpoint, tls, arguments)
     channel = grpc.intercept_channel(channel, *options.interceptors)
-    if metadata:
-        add_metadata(channel, metadata)
+    wrap_methods(channel, metadata)
     _make_cancellable(channel)
     return channel
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from quorate._core.fork import Origin
 from quorate._sync import io
 from quorate._sync.local_queue import LocalQueues
 from quorate._sync.pool import Pool
@@ -13,10 +14,15 @@ from quorate._sync.pool import Pool
 class Owner(Protocol):
     """The session that a lock, an election or a barrier belongs to, which is a :class:`~quorate.Session`."""
 
-    _pool: Pool
-    _queues: LocalQueues
+    _origin: Origin
     _closed: bool
     """Whether the program has closed or detached the session."""
+
+    @property
+    def _pool(self) -> Pool: ...
+
+    @property
+    def _queues(self) -> LocalQueues: ...
 
     @property
     def id(self) -> str: ...

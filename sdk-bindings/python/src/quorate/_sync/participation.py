@@ -9,6 +9,7 @@ import grpc
 
 from quorate import v1
 from quorate._core.failure import Failure
+from quorate._core.fork import Origin
 from quorate._core.log import LOG
 from quorate._core.messages import introduction, phase_name
 from quorate._core.rotation import GOOD_AFTER, Rotation
@@ -25,6 +26,7 @@ class Participation:
     """The participation of a program in recovery, until this object is closed. Use it as a context manager, or close it."""
 
     def __init__(self, pool: Pool, options: ParticipantOptions, program: Participant) -> None:
+        self._origin = Origin("participation")
         self._pool = pool
         self._options = options
         self._program = program
@@ -51,6 +53,7 @@ class Participation:
             Refused: Every agent would refuse the program.
         """
         while True:
+            self._origin.check()
             version = self._signal.version
             if self._over:
                 break
@@ -64,6 +67,8 @@ class Participation:
         With asyncio, a running phase is cancelled. A thread cannot be cancelled: its ``changed`` is set, and this call
         waits until the phase has ended, unless a method of the program makes this call.
         """
+        if self._origin.is_forked:
+            return
         self._over = True
         self._phases.close()
         self._leave()

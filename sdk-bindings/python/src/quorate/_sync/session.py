@@ -13,6 +13,7 @@ from quorate import v1
 from quorate._core.checks import a_number, a_text, some_bytes
 from quorate._core.clock import now
 from quorate._core.failure import Failure, refusal
+from quorate._core.fork import Origin
 from quorate._core.log import LOG
 from quorate._core.messages import Departure, Loss, Mode, plan, request_id
 from quorate._core.rotation import Rotation
@@ -40,10 +41,14 @@ class Session:
     Act on a lock only while the session :meth:`is_valid`. The time counts from when the last answered keepalive was *sent*,
     by a clock that includes suspensions of the machine. Nobody else gets the lock before that time has passed. Fencing
     tokens protect against a pause between the check and the write.
+
+    A session belongs to the process that opened it. In a child after ``fork``, it is not valid, using it or its locks,
+    elections and barriers raises :class:`~quorate.errors.Forked`, and closing it does nothing.
     """
 
     def __init__(self, pool: Pool, token: str, session_id: str, ttl: float, until: float) -> None:
-        self._pool = pool
+        self._origin = Origin("session")
+        self._unchecked_pool = pool
         self._ttl = ttl
         self._token = token
         self._id = session_id
@@ -57,9 +62,20 @@ class Session:
         self._detached = False
         """Whether the session continues without this object."""
         self._closing = io.Once(f"quorate session {session_id} closes")
-        self._queues = LocalQueues(self._check)
+        self._unchecked_queues = LocalQueues(self._check)
         self._guard: Any = io.Guard()
         self._workers = [io.Worker(self._keep, f"quorate session {session_id}")]
+
+    @property
+    def _pool(self) -> Pool:
+        """The endpoints. All calls of the session and its objects pass here, so a child process can make none."""
+        self._origin.check()
+        return self._unchecked_pool
+
+    @property
+    def _queues(self) -> LocalQueues:
+        self._origin.check()
+        return self._unchecked_queues
 
     @property
     def id(self) -> str:
@@ -79,7 +95,7 @@ class Session:
     @property
     def left(self) -> float:
         """For how many seconds the session certainly lives if no further keepalive is answered; 0 if that is not known."""
-        return 0.0 if self._ended or self._closed else max(0.0, self._until - now())
+        return 0.0 if self._ended or self._closed or self._origin.is_forked else max(0.0, self._until - now())
 
     def is_valid(self) -> bool:
         """Whether the program may act on the locks of the session now. Never returns ``True`` for too long."""
@@ -98,6 +114,7 @@ class Session:
         """
         needed = in_seconds("margin", margin)
         while True:
+            self._origin.check()
             version = self._signal.version
             if self._ended:
                 return Loss(self._ended)
@@ -112,6 +129,7 @@ class Session:
 
         An exception of the callback is logged.
         """
+        self._origin.check()
         if not callable(callback):
             raise TypeError(f"callback is {callback!r}, of type {type(callback).__name__}: expected a function")
         needed = in_seconds("margin", margin)
@@ -237,7 +255,8 @@ class Session:
         This takes 5 s at most, and is completed even when the caller is cancelled. A second call waits for the first one,
         and has the same result.
         """
-        self._closing.do(self._close, self._workers)
+        if not self._origin.is_forked:
+            self._closing.do(self._close, self._workers)
 
     def _close(self) -> None:
         self._closed = self._over = True
@@ -253,6 +272,7 @@ class Session:
         """Stops the keepalives, and returns the token. Another program can resume the session until its time to live is
         over.
         """
+        self._origin.check()
         self._closed = self._detached = True
         self._stop()
         return self._token
@@ -265,6 +285,7 @@ class Session:
 
     def _check(self) -> None:
         """Raises the error of the session if the session is over."""
+        self._origin.check()
         if self._ended:
             raise type(self._ended)(self._ended.answer)
         if self._over:

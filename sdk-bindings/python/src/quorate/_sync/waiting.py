@@ -51,6 +51,7 @@ class Withdrawal:
 
     def wait(self, timeout: float) -> bool:
         """Waits up to ``timeout`` seconds; returns whether the withdrawal has ended."""
+        self._session._origin.check()
         self._worker.wait(timeout)
         return self._worker.is_over
 
@@ -153,4 +154,7 @@ def wait_for_others(
         if not isinstance(error, DeadlineExceeded):
             raise
         limit = timeout or 0.0
-        raise (NotGranted(*hold.key, limit) if others_have_it else DeadlineExceeded(limit, error.tried)) from None
+        if others_have_it:
+            raise NotGranted(*hold.key, limit) from None
+        late = DeadlineExceeded(limit, error.tried)
+        raise (late._mark_unknown() if error.outcome_unknown else late) from None

@@ -1,0 +1,155 @@
+"""Watches and caches whose streams break, and agents that ignore newer fields."""
+
+from __future__ import annotations
+
+import threading
+
+import pytest
+from grpc import StatusCode
+
+from quorate import errors, v1
+from quorate.aio import Cache, Client, Watch
+
+from ..cluster.aio_tools import ahead, beside, run, until
+from .agent import CUT, Scripted
+
+
+def snapshot(paths: str, cursor: str = "", *, first: bool = False) -> v1.WatchValuesResponse:
+    page = v1.ValueSnapshot(values=[v1.Value(path=path) for path in paths.split()], more=not cursor, first=first)
+    return v1.WatchValuesResponse(header=v1.ResponseHeader(revision=int(cursor or 0)), cursor=cursor, snapshot=page)
+
+
+def put(path: str, cursor: str = "", *, stale: bool = False) -> v1.WatchValuesResponse:
+    header = v1.ResponseHeader(revision=int(cursor or 0), stale=stale)
+    return v1.WatchValuesResponse(header=header, cursor=cursor, put=v1.Value(path=path))
+
+
+async def read(watch: Watch[v1.WatchValuesResponse], last: str) -> list[str]:
+    """Reads up to a cursor. Returns the paths of each message, with `!` for `first`, and the cursor of the watch."""
+    seen = []
+    async with watch:
+        async for message in watch:
+            paths = " ".join(value.path for value in message.snapshot.values) or message.put.path
+            seen.append(f"{'!' * message.snapshot.first}{paths}@{watch.cursor}")
+            if message.cursor == last:
+                break
+    return seen
+
+
+def state(cache: Cache[v1.Value]) -> tuple[str, int, bool]:
+    return " ".join(sorted(cache.entries())), cache.revision, cache.stale
+
+
+async def broken_transaction_arrives_once(_: list[str]) -> None:
+    with Scripted(put("a", "2"), put("b"), CUT, put("b"), put("c", "3")) as agent:
+        async with Client([agent.endpoint]) as client:
+            assert await read(client.values.watch(after_revision=1), "3") == ["a@2", "b@2", "c@3"]
+    requests = [v1.WatchValuesRequest.FromString(request) for request in agent.requests]
+    assert [(request.after_revision, request.cursor) for request in requests] == [(1, ""), (0, "2")]
+
+
+async def broken_snapshot_is_discarded(_: list[str]) -> None:
+    with Scripted(snapshot("x"), CUT, snapshot("a"), snapshot("b", "1")) as agent:
+        agent.send(snapshot("y"), snapshot("c", "2", first=True))
+        async with Client([agent.endpoint]) as client:
+            assert await read(client.values.watch(), "2") == ["!a@", "b@1", "!c@2"]
+
+
+async def exact_watch_drops_other_paths(_: list[str]) -> None:
+    with Scripted(snapshot("a ab", "1"), put("ac"), put("a"), put("ab", "2")) as agent:
+        async with Client([agent.endpoint]) as client:
+            assert await read(client.values.watch("a", exact=True), "2") == ["!a@1", "a@1", "@2"]
+
+
+async def cache_applies_whole_changes_and_reports_staleness(_: list[str]) -> None:
+    with Scripted(snapshot("a", "1")) as agent:
+        async with Client([agent.endpoint]) as client, await client.values.cache() as cache:
+            before = cache.entries()
+            assert state(cache) == ("a", 1, False)
+            agent.send(put("b"), CUT)
+            await until(lambda: len(agent.requests) == 2)
+            assert not await cache.wait_changed(timeout=0.01)
+            assert state(cache) == ("a", 1, True)
+            agent.send(put("b"), put("c", "2", stale=True))
+            assert await cache.wait_changed(1)
+            assert state(cache) == ("a b c", 2, True)
+            agent.send(snapshot("d"), snapshot("e", "3"))
+            assert await cache.wait_changed(2)
+            assert state(cache) == ("d e", 3, False)
+            waiting = beside(cache.wait_changed)
+            await cache.close()
+            with pytest.raises(errors.CacheClosed):
+                await ahead(waiting)
+            assert state(cache) == ("d e", 3, True)
+            assert list(before) == ["a"]
+
+
+async def final_error_ends_cache(_: list[str]) -> None:
+    with Scripted(snapshot("a", "1"), (StatusCode.PERMISSION_DENIED, "ACCESS_DENIED")) as agent:
+        async with Client([agent.endpoint]) as client, await client.values.cache() as cache:
+            with pytest.raises(errors.AccessDenied) as caught:
+                await cache.wait_changed()
+            assert cache.error is caught.value
+            assert state(cache) == ("a", 1, True)
+
+
+async def closed_client_ends_cache(_: list[str]) -> None:
+    with Scripted(snapshot("a", "1")) as agent:
+        async with Client([agent.endpoint]) as client, await client.values.cache() as cache:
+            await client.close()
+            assert cache.stale
+            with pytest.raises(errors.ClientClosed):
+                await cache.wait_changed()
+
+
+async def half_a_snapshot_opens_no_cache(_: list[str]) -> None:
+    with Scripted(snapshot("a")) as agent:
+        async with Client([agent.endpoint]) as client:
+            with pytest.raises(errors.DeadlineExceeded, match=agent.endpoint):
+                await client.values.cache(timeout=0.2)
+            assert "quorate cache" not in [thread.name for thread in threading.enumerate()]
+
+
+async def old_agent_gives_no_wrong_result(_: list[str]) -> None:
+    header = v1.ResponseHeader(revision=9)
+    page = v1.ListValuesResponse(header=header, values=[v1.Value(path=path) for path in "abcd"])
+    with Scripted(v1.GetValueResponse(header=header), page, page, v1.PutValueResponse(), v1.PutValueResponse()) as agent:
+        async with Client([agent.endpoint]) as client:
+            with pytest.raises(errors.AgentTooOld):
+                await client.values.get("a", revision=3)
+            with pytest.raises(errors.AgentTooOld):
+                await client.values.list(revision=3).__anext__()
+            assert [value.path async for value in client.values.list(start="b", end="d")] == ["b", "c"]
+            with pytest.raises(errors.AgentTooOld, match="stored without expiry"):
+                await client.values.put("a", b"", ttl=1)
+            with pytest.raises(errors.AgentTooOld):
+                await client.values.put("a", b"", lease=1)
+            with pytest.raises(errors.OptionsError):
+                await client.values.delete_prefix("")
+
+
+async def first_in_period_sends_period_and_age(_: list[str]) -> None:
+    with Scripted(v1.PutValueResponse()) as agent:
+        async with Client([agent.endpoint]) as client:
+            await client.values.first_in_period("a", 100, "me")
+    (condition,) = v1.PutValueRequest.FromString(agent.requests[0]).conditions
+    assert (condition.period.seconds, condition.older_than.seconds) == (100, 90)
+
+
+@pytest.mark.parametrize(
+    "scenario",
+    [
+        broken_transaction_arrives_once,
+        broken_snapshot_is_discarded,
+        exact_watch_drops_other_paths,
+        cache_applies_whole_changes_and_reports_staleness,
+        final_error_ends_cache,
+        closed_client_ends_cache,
+        half_a_snapshot_opens_no_cache,
+        old_agent_gives_no_wrong_result,
+        first_in_period_sends_period_and_age,
+    ],
+    ids=lambda s: s.__name__,
+)
+def test_aio(scenario) -> None:  # type: ignore[no-untyped-def]
+    run(scenario, [])
