@@ -1,9 +1,11 @@
 /** Servers that take the place of agents. */
 
+import assert from "node:assert/strict";
 import { createServer, type Http2SecureServer, type Http2Server } from "node:http2";
 import type { AddressInfo, Server } from "node:net";
 import { type DescMessage, isMessage, type MessageShape } from "@bufbuild/protobuf";
-import type { ConnectRouter, Interceptor } from "@connectrpc/connect";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { type Code, ConnectError, type ConnectRouter, type Interceptor } from "@connectrpc/connect";
 import { connectNodeAdapter } from "@connectrpc/connect-node";
 
 /** Runs a server during a function, which gets its address. */
@@ -30,6 +32,25 @@ export function recorder<D extends DescMessage>(schema: D): [MessageShape<D>[], 
     return next(request);
   };
   return [requests, interceptor];
+}
+
+/** An error of a server; with a reason, that of an agent. */
+export function error(code: Code, reason?: string, text = "no"): ConnectError {
+  const made = new ConnectError(text, code, { "grpc-status": String(code) });
+  if (reason) {
+    const info = new BinaryWriter().tag(1, WireType.LengthDelimited).string(reason);
+    const value = info.tag(2, WireType.LengthDelimited).string("quorate.v1").finish();
+    made.details = [{ type: "google.rpc.ErrorInfo", value }];
+  }
+  return made;
+}
+
+/** Waits until a condition holds. */
+export async function until(condition: () => boolean): Promise<void> {
+  for (const end = Date.now() + 30_000; !condition(); ) {
+    assert(Date.now() < end, `timed out: ${condition}`);
+    await new Promise((resolve) => setTimeout(resolve, 5));
+  }
 }
 
 export function agent(routes: (router: ConnectRouter) => void): Http2Server {

@@ -7,7 +7,7 @@ import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { Client, type Logger, v1 } from "quorate";
 import { keepAlive } from "#dist/core/keep-alive.js";
 import { Scopes } from "#dist/core/scope.js";
-import { agent, recorder, serving } from "./servers.js";
+import { agent, recorder, serving, until } from "./servers.js";
 
 const LIMIT = { timeout: 60_000 };
 const OPENED = { session: "1-2.s", sessionId: "1-2", ttl: { seconds: 3600n } };
@@ -206,12 +206,9 @@ test("what a program passes in does no harm when it fails", LIMIT, async () => {
     isBroken = true;
     await assert.rejects(client.agent(), SyntaxError);
     await session.waitLost();
+    await until(() => messages.some((message) => /callback .* has failed: RangeError: wrong/.test(message)));
     isBroken = false;
     await client.agent();
     assert.deepEqual(seen.slice(0, 1), ["OpenSession"]);
-    assert(
-      messages.some((message) => /callback .* has failed: RangeError: wrong/.test(message)),
-      messages.join("\n"),
-    );
   });
 });
