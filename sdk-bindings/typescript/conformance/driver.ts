@@ -5,13 +5,16 @@
  */
 
 import type { DescEnum } from "@bufbuild/protobuf";
+import { durationMs } from "@bufbuild/protobuf/wkt";
 import {
   type Barrier,
   type BarrierOptions,
+  type Cache,
   Client,
   DeadlineExceeded,
   type Election,
   type Lock,
+  type PathRange,
   type Session,
   type Token,
   type Value,
@@ -59,6 +62,7 @@ const elections = new Known<Election>();
 const barriers = new Known<{ options: BarrierOptions; barrier: Barrier }>();
 /** The participants, with the signal that ends each one, and the error with which it ended. */
 const programs = new Known<{ program: Program; stop: AbortController; ended: Promise<unknown> }>();
+const caches = new Known<Cache<v1.Value | readonly v1.Binding[]>>();
 const watches = new Known<{ watch: Watch<Message>; pending?: Promise<IteratorResult<Message>> | undefined }>();
 
 /** Resources of the driver itself: its standard input and output. */
@@ -180,26 +184,50 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
     const expectedRevision = big(args.revision);
     const conditions = args.lock ? [lockOf({ session: args.session, path: args.lock }).condition()] : [];
     const { values } = clients.get(args.client);
-    const answer = await values.put(args.path, given(args), { expectedRevision, conditions });
-    return { revision: answer.modifiedRevision };
+    const expiry = { ttlMs: ms(args.ttl), lease: big(args.lease) };
+    const answer = await values.put(args.path, given(args), { expectedRevision, conditions, ...expiry });
+    return { revision: answer.modifiedRevision, lease: answer.leaseId };
   },
   async delete(args) {
     return { deleted: await clients.get(args.client).values.delete(args.path) };
   },
+  async delete_prefix(args) {
+    const options = { ...rangeOf(args), all: args.all };
+    const { revision, deleted } = await clients.get(args.client).values.deletePrefix(args.prefix, options);
+    return { revision, deleted };
+  },
   async value(args) {
-    const found = await clients.get(args.client).values.get(args.path);
-    return found ? entryShown(found) : { value: null };
+    const found = await clients.get(args.client).values.get(args.path, { revision: big(args.at_revision) });
+    return found ? { ...entryShown(found), lease: found.leaseId } : { value: null, revision: 0, lease: 0 };
   },
   async values(args) {
-    return listed(await all(clients.get(args.client).values.list(args.prefix)));
+    const options = { ...rangeOf(args), revision: big(args.at_revision) };
+    return listed(await all(clients.get(args.client).values.list(args.prefix, options)));
+  },
+  async count(args) {
+    const options = { ...rangeOf(args), revision: big(args.at_revision) };
+    return { count: await clients.get(args.client).values.count(args.prefix, options) };
   },
   async change(args) {
     const conditions = Object.entries(args.revisions ?? {}).map(
       ([path, revision]): ValueCondition => ({ path, expectedRevision: big(revision as number) }),
     );
-    const changes = { put: args.put, delete: args.delete, conditions };
+    const changes = { put: args.put, delete: args.delete, conditions, lease: big(args.lease) };
     const { revision, changed } = await clients.get(args.client).values.change(changes);
     return { revision, changed };
+  },
+  async grant_lease(args) {
+    return leaseShown(await clients.get(args.client).values.grantLease(args.ttl * 1000));
+  },
+  async renew_lease(args) {
+    return leaseShown(await clients.get(args.client).values.renewLease(BigInt(args.lease)));
+  },
+  async lease(args) {
+    return leaseShown(await clients.get(args.client).values.getLease(BigInt(args.lease)));
+  },
+  async revoke_lease(args) {
+    const { deleted } = await clients.get(args.client).values.revokeLease(BigInt(args.lease));
+    return { deleted };
   },
   async first(args) {
     const { path, period, who } = args;
@@ -247,6 +275,21 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
   },
   async close_watch(args) {
     await watches.get(args.watch).watch.close();
+    return {};
+  },
+  async open_cache(args) {
+    const { names, values } = clients.get(args.client);
+    caches.put(await (args.kind === "names" ? names : values).cache(args.prefix), args.cache);
+    return {};
+  },
+  cached(args) {
+    const cache = caches.get(args.cache);
+    const values = [cache.get(args.path ?? "") ?? []].flat().map(({ value }) => text(value));
+    const paths = [...cache.entries().keys()];
+    return { paths: paths.sort(), revision: cache.revision, stale: cache.stale, values: values.sort() };
+  },
+  async close_cache(args) {
+    await caches.get(args.cache).close();
     return {};
   },
   async recovery(args) {
@@ -299,6 +342,10 @@ function waiting(args: Args): WaitOptions {
   return { timeoutMs: ms(args.timeout), keepPlace: args.keep_place };
 }
 
+function rangeOf(args: Args): PathRange {
+  return { start: args.start, end: args.end_before };
+}
+
 function lockOf(args: Args): Lock {
   const { session, path, mode, limit } = args;
   const known = locks.find(session, path);
@@ -326,7 +373,12 @@ function watchOf(args: Args): Watch<Message> {
     case "names":
       return client.names.watch(path, { cursor });
     case "values":
-      return client.values.watch(path, { cursor });
+      return client.values.watch(path, {
+        cursor,
+        exact: args.exact,
+        withPrevious: args.with_previous,
+        afterRevision: big(args.after_revision),
+      });
     case "events":
       return client.events.watch({ pathPrefix: path, cursor });
     case "membership":
@@ -360,16 +412,28 @@ function entryShown({ path, value, modifiedRevision }: v1.Binding | v1.Value): R
   return { path, value: value.length <= 256 ? text(value) : null, size: value.length, revision: modifiedRevision };
 }
 
+/** A lease with its times in seconds. */
+function leaseShown({ id, ttl, remaining }: v1.ValueLease): Result {
+  return { lease: id, ttl: ttl && durationMs(ttl) / 1000, remaining: remaining && durationMs(remaining) / 1000 };
+}
+
 /** A message of a watch. */
 function messageShown(response: Message | undefined): Result {
   const message = response?.message;
   const kind = message?.case?.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`) ?? null;
+  const previous = response && "previous" in response && response.previous ? entryShown(response.previous).value : null;
   switch (message?.case) {
     case "snapshot": {
       const reason = enumShown(v1.SnapshotReasonSchema, message.value.reason);
       if (!("more" in message.value)) return { kind, reason };
       const found = "values" in message.value ? message.value.values : message.value.bindings;
-      return { kind, reason, paths: found.map((one) => one.path), more: message.value.more };
+      return {
+        kind,
+        reason,
+        paths: found.map((one) => one.path),
+        more: message.value.more,
+        first: message.value.first,
+      };
     }
     case "coordination":
       return { kind, reason: enumShown(v1.SnapshotReasonSchema, message.value.reason) };
@@ -377,9 +441,9 @@ function messageShown(response: Message | undefined): Result {
       return { kind, event: message.value.kind.case };
     case "bound":
     case "put":
-      return { kind, ...entryShown(message.value) };
+      return { kind, ...entryShown(message.value), previous };
     case "deleted":
-      return { kind, path: message.value.path, revision: message.value.revision };
+      return { kind, path: message.value.path, revision: message.value.revision, previous };
     case "unbound":
       return { kind, path: message.value.binding?.path, end: enumShown(v1.EndReasonSchema, message.value.reason) };
     default:

@@ -37,7 +37,7 @@ export async function serve(work: (op: string, args: Args) => Promise<Result>): 
 function shown(error: unknown): Result {
   const kind = KINDS.find(([known]) => error instanceof known)?.[1] ?? "other";
   const reason = error instanceof QuorateError ? (error.reason ?? null) : null;
-  return { kind, reason, text: String(error) };
+  return { kind, reason, outcome_unknown: error instanceof QuorateError && error.outcomeUnknown, text: String(error) };
 }
 
 function write(message: Result): void {

@@ -30,6 +30,12 @@ function needed(/** @type {import("typedoc").DeclarationReflection[]} */ members
   return members.filter((one) => !one.flags.isOptional && !one.defaultValue).map((one) => one.name);
 }
 
+/** The interfaces that the type of a parameter extends, if it requires no member. Programs may pass them as well. */
+function bases(/** @type {import("typedoc").SomeType | undefined} */ type) {
+  const target = type?.type === "reference" ? type.reflection : undefined;
+  return target?.isDeclaration() && needed(target.children ?? []).length === 0 ? (target.extendedTypes ?? []) : [];
+}
+
 function visit(/** @type {import("typedoc").Reflection} */ one) {
   const name = one.getFullName();
   if (/\bv1\b/.test(name)) return;
@@ -37,8 +43,10 @@ function visit(/** @type {import("typedoc").Reflection} */ one) {
     const called = one.parent.getFullName();
     facts.add(`${called} needs [${needed(one.parameters ?? [])}] returns ${one.type}`);
     for (const parameter of one.parameters ?? []) {
-      passed += ` ${parameter.type}`;
-      for (const text of texts(parameter.type, true)) facts.add(`${called}(${parameter.name}): ${text}`);
+      for (const type of [parameter.type, ...bases(parameter.type)]) {
+        passed += ` ${type}`;
+        for (const text of texts(type, true)) facts.add(`${called}(${parameter.name}): ${text}`);
+      }
     }
     return;
   }

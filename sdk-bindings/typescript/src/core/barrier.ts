@@ -7,9 +7,10 @@
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "../v1.js";
 import { revision, text } from "./checks.js";
-import { BarrierNotThere, ClientClosed, DeadlineExceeded, NoAnswer, NotGranted, Refused } from "./errors.js";
+import { BarrierNotThere, ClientClosed, DeadlineExceeded, NoAnswer, NotGranted } from "./errors.js";
 import type { Hold } from "./local-queue.js";
 import { requestId } from "./messages.js";
+import { isRefusal } from "./outcome.js";
 import type { Owner } from "./owner.js";
 import { type WaitOptions, waiting } from "./pool.js";
 import type { Invoke } from "./stubs.js";
@@ -93,7 +94,7 @@ export class Barrier implements AsyncDisposable {
       const outcome = await this.#stopWaiting(hold, enter, error, keepPlace);
       if (typeof outcome !== "bigint") {
         if (!isLate) throw error;
-        throw outcome ? this.#notPassed(timeoutMs) : new DeadlineExceeded(timeoutMs ?? 0, error.tried);
+        throw outcome ? this.#notPassed(timeoutMs) : error.withLimit(timeoutMs ?? 0);
       }
       generation = outcome;
     }
@@ -193,7 +194,7 @@ export class Barrier implements AsyncDisposable {
   async #stopWaiting(hold: Hold, enter: Invoke<bigint>, error: unknown, keepPlace: boolean): Promise<bigint | boolean> {
     const { queues } = this.#session;
     const isLate = error instanceof DeadlineExceeded;
-    const isRefused = error instanceof Refused || error instanceof ClientClosed;
+    const isRefused = isRefusal(error) || error instanceof ClientClosed;
     if (isRefused || keepPlace) {
       queues.leave(hold);
       return !isRefused && isLate && this.#isThere();
@@ -250,7 +251,7 @@ export class Barrier implements AsyncDisposable {
       this.#ids[what] = requestId();
       return answer;
     } catch (error) {
-      if (error instanceof Refused) this.#ids[what] = requestId();
+      if (isRefusal(error)) this.#ids[what] = requestId();
       throw error;
     }
   }

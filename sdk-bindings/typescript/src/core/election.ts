@@ -12,7 +12,7 @@ import { bytes, requestId, type Token, type Value } from "./messages.js";
 import type { Owner } from "./owner.js";
 import type { WaitOptions } from "./pool.js";
 import type { Invoke } from "./stubs.js";
-import type { ValueCondition } from "./values.js";
+import type { ValueCondition } from "./value-requests.js";
 
 /**
  * An election that a session can join. {@link Election.run} wins it at the start and resigns at the end. With

@@ -9,8 +9,13 @@
 
 import { Code } from "@connectrpc/connect";
 
+const UNKNOWN = "the change may have been made";
+const NO_CHANGE = /[;:,.]? *nothing was changed/gi;
+
 /** Base class of all errors of this package. */
 export class QuorateError extends Error {
+  #isUnknown = false;
+
   /** The name of the class. */
   override get name(): string {
     return this.constructor.name;
@@ -20,6 +25,25 @@ export class QuorateError extends Error {
   get reason(): string | undefined {
     return undefined;
   }
+
+  /** Whether the call may have made its change, or may still make it. Read the state before you repeat the call. */
+  get outcomeUnknown(): boolean {
+    return this.#isUnknown;
+  }
+
+  /**
+   * Sets `outcomeUnknown`, and removes from the text what agents have promised about single attempts.
+   *
+   * @internal
+   */
+  markUnknown(): this {
+    const kept = this.message.replace(NO_CHANGE, "");
+    const text = kept.includes(UNKNOWN) ? kept : `${kept}; ${UNKNOWN}`;
+    if (this.stack) this.stack = this.stack.replace(this.message, () => text);
+    this.message = text;
+    this.#isUnknown = true;
+    return this;
+  }
 }
 
 /** An option has a value that is not allowed. Nothing was sent. Do not retry: correct the option. */
@@ -27,6 +51,12 @@ export class OptionsError extends QuorateError {}
 
 /** Browsers do not support this call. Nothing was sent. */
 export class NotSupported extends QuorateError {}
+
+/** An agent before 0.4.0 carried out the call, but ignored an option. The text names the effect. Upgrade the agent. */
+export class AgentTooOld extends QuorateError {}
+
+/** The cache was closed before or during the wait. */
+export class CacheClosed extends QuorateError {}
 
 /** The client was closed before or during the call. */
 export class ClientClosed extends QuorateError {
@@ -57,9 +87,13 @@ export class NoAnswer extends QuorateError {
     this.tried = tried;
   }
 
-  /** The first documented reason that an agent gave; `undefined` if no agent gave one. */
+  /**
+   * The first documented reason that an agent gave; `undefined` if no agent gave one. With `outcomeUnknown`,
+   * `OUTCOME_UNKNOWN` takes the place of that reason.
+   */
   override get reason(): string | undefined {
-    return this.tried.find((one) => one.reason)?.reason;
+    const first = this.tried.find((one) => one.reason)?.reason;
+    return first && this.outcomeUnknown ? "OUTCOME_UNKNOWN" : first;
   }
 }
 
@@ -70,7 +104,7 @@ function listed(tried: readonly Tried[]): string {
 /**
  * No agent answered, or no agent can serve the call now. Retry later.
  *
- * If the call changes something and a connection was lost during an attempt, the change may have been made.
+ * `outcomeUnknown` tells whether the change may have been made.
  */
 export class Unavailable extends NoAnswer {
   constructor(tried: readonly Tried[]) {
@@ -78,7 +112,7 @@ export class Unavailable extends NoAnswer {
   }
 }
 
-/** The deadline passed. If the call changes something, the change may have been made. */
+/** The deadline passed. `outcomeUnknown` tells whether the change may have been made. */
 export class DeadlineExceeded extends NoAnswer {
   /** The deadline of the call, in milliseconds. */
   readonly limitMs: number;
@@ -86,6 +120,16 @@ export class DeadlineExceeded extends NoAnswer {
   constructor(limitMs: number, tried: readonly Tried[], text = `no answer within ${limitMs} ms`, why?: string) {
     super(text, tried, why);
     this.limitMs = limitMs;
+  }
+
+  /**
+   * Returns the same error for a longer wait, of which the call was a part.
+   *
+   * @internal
+   */
+  withLimit(limitMs: number): DeadlineExceeded {
+    const error = new DeadlineExceeded(limitMs, this.tried);
+    return this.outcomeUnknown ? error.markUnknown() : error;
   }
 }
 
@@ -130,7 +174,7 @@ export interface Answer {
 }
 
 /**
- * An agent refused the call. Nothing was changed, unless the documentation of the method says otherwise.
+ * An agent refused the call. Nothing was changed, unless `outcomeUnknown` or the method says otherwise.
  *
  * The subclasses are the documented reasons. This class itself is thrown for reasons that this version does not know.
  */
@@ -193,7 +237,7 @@ export class Internal extends Refused {}
 /** The cluster database has no leader, or the leader no majority. Nothing was changed. Retry when there is quorum. */
 export class QuorumLost extends Refused {}
 
-/** The leader did not answer in time. The change may have been made, or may still be made. A retry is safe. */
+/** An attempt got no answer, and no retry found out its result. The change may have been made, or may still be made. */
 export class OutcomeUnknown extends Refused {}
 
 /** The state of the cluster does not allow the call; the metadata `state` names the state. Nothing was changed. */
@@ -300,6 +344,15 @@ export class BadKey extends Refused {}
  */
 export class Stale extends Refused {}
 
+/** The history of values no longer has this revision; the metadata `oldest_revision` has the oldest one. */
+export class RevisionCompacted extends Refused {}
+
+/** The lease has expired, was revoked, never existed, or belongs to another account. Nothing was changed. */
+export class LeaseNotFound extends Refused {}
+
+/** A retry came too late for the cluster to tell whether the change was made. Do not retry: read the values. */
+export class RequestForgotten extends Refused {}
+
 /** The class for each documented reason. */
 export const REASONS: ReadonlyMap<string, new (answer: Answer) => Refused> = new Map([
   ["BAD_REQUEST", BadRequest],
@@ -340,4 +393,7 @@ export const REASONS: ReadonlyMap<string, new (answer: Answer) => Refused> = new
   ["ACCESS_DENIED", AccessDenied],
   ["BAD_KEY", BadKey],
   ["STALE", Stale],
+  ["REVISION_COMPACTED", RevisionCompacted],
+  ["LEASE_NOT_FOUND", LeaseNotFound],
+  ["REQUEST_FORGOTTEN", RequestForgotten],
 ]);

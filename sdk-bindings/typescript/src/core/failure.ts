@@ -10,8 +10,11 @@ import { type Answer, REASONS, Refused, type Tried } from "./errors.js";
 
 const DOMAIN = "quorate.v1";
 
-/** Start of the message when there was no connection, so that nothing can have been sent. */
-export const NOT_CONNECTED = "failed to connect";
+/** Cause of the error of a request that got no connection. */
+const NOT_CONNECTED = Symbol("not connected");
+
+/** Reasons that leave open whether an attempt made its change. */
+export const UNCERTAIN: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "INTERNAL", "REQUEST_FORGOTTEN"]);
 
 /** Message of Connect for a request that is too large to send. An agent would refuse the request with this reason. */
 const TOO_LARGE = /^message size (\d+) is larger than configured writeMaxBytes (\d+)$/;
@@ -46,8 +49,10 @@ const OWN = new Set([
 /** The error of an attempt at one endpoint. */
 export class Failure {
   readonly answer: Answer;
+  readonly #wasConnected: boolean;
 
   private constructor(endpoint: string, error: ConnectError) {
+    this.#wasConnected = error.cause !== NOT_CONNECTED;
     const tooLarge = TOO_LARGE.exec(error.rawMessage);
     if (tooLarge) {
       const message = `request: has ${tooLarge[1]} bytes; allowed are at most ${tooLarge[2]}`;
@@ -95,9 +100,14 @@ export class Failure {
     return FINAL.has(this.answer.code);
   }
 
-  /** Whether an agent may have carried out the request. */
+  /** Whether the request may have left this process, and no agent has answered it. */
   get wasSent(): boolean {
-    return this.answer.reason === undefined && !this.answer.message.startsWith(NOT_CONNECTED);
+    return this.answer.reason === undefined && this.#wasConnected;
+  }
+
+  /** Whether an agent may have carried out the request. */
+  get isUncertain(): boolean {
+    return this.wasSent || UNCERTAIN.has(this.answer.reason ?? "");
   }
 
   /** The error to throw if this attempt ends the call. */
@@ -115,6 +125,11 @@ export class Failure {
     const { endpoint, message, reason } = this.answer;
     return { endpoint, what: this.isSilence ? "silent" : message, reason, silent: this.isSilence };
   }
+}
+
+/** The error of a request that got no connection, and so was not sent. No call under way may get it. */
+export function notConnected(why: string): ConnectError {
+  return new ConnectError(`failed to connect: ${why}`, Code.Unavailable, undefined, undefined, NOT_CONNECTED);
 }
 
 /** A refusal that the SDK makes itself, as if an agent had sent it. */

@@ -11,23 +11,15 @@
  */
 
 import type * as v1 from "../v1.js";
-import {
-  ClientClosed,
-  DeadlineExceeded,
-  NameDelayed,
-  NameHeld,
-  NameNotHeld,
-  NoAnswer,
-  NotGranted,
-  Refused,
-} from "./errors.js";
+import { ClientClosed, DeadlineExceeded, NameDelayed, NameHeld, NameNotHeld, NoAnswer, NotGranted } from "./errors.js";
 import { refusal } from "./failure.js";
 import type { Hold } from "./local-queue.js";
 import { type Token, tokenOf } from "./messages.js";
+import { isRefusal } from "./outcome.js";
 import type { Owner } from "./owner.js";
 import { type WaitOptions, waiting } from "./pool.js";
 import type { Invoke } from "./stubs.js";
-import type { ValueCondition } from "./values.js";
+import type { ValueCondition } from "./value-requests.js";
 import { inTime, LATE } from "./wait.js";
 import { insist, soon, waitedForOthers } from "./withdrawal.js";
 
@@ -112,7 +104,7 @@ export class Grant {
     } catch (error) {
       const isTaken = await this.#stopWaiting(hold, take, error, keepPlace);
       if (!(error instanceof DeadlineExceeded)) throw error;
-      throw isTaken ? this.#notGranted("others have it", timeoutMs) : new DeadlineExceeded(timeoutMs ?? 0, error.tried);
+      throw isTaken ? this.#notGranted("others have it", timeoutMs) : error.withLimit(timeoutMs ?? 0);
     }
   }
 
@@ -141,7 +133,7 @@ export class Grant {
     if (this.#givenUp) {
       const isLate = (await inTime(this.#givenUp, callTimeoutMs)) === LATE;
       this.#session.check();
-      if (isLate) throw new DeadlineExceeded(callTimeoutMs, []);
+      if (isLate) throw new DeadlineExceeded(callTimeoutMs, []).markUnknown();
       this.#givenUp = undefined;
       return;
     }
@@ -245,7 +237,7 @@ export class Grant {
    */
   async #stopWaiting(hold: Hold, take: Invoke<Granted>, error: unknown, keepPlace: boolean): Promise<boolean> {
     const { queues } = this.#session;
-    const isRefused = error instanceof Refused || error instanceof ClientClosed;
+    const isRefused = isRefusal(error) || error instanceof ClientClosed;
     if (isRefused || keepPlace) queues.leave(hold);
     // After a refusal, the session is in no queue.
     if (isRefused) return false;

@@ -12,7 +12,7 @@ import { claim, type LockOptions, requestId, type Token } from "./messages.js";
 import type { Owner } from "./owner.js";
 import { type WaitOptions, waiting } from "./pool.js";
 import type { Invoke } from "./stubs.js";
-import type { ValueCondition } from "./values.js";
+import type { ValueCondition } from "./value-requests.js";
 
 /**
  * A lock of a session. {@link Lock.run} acquires it at the start and releases it at the end. With `await using`, it is

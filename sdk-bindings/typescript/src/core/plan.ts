@@ -133,6 +133,11 @@ export class Resume {
     this.#giveUpAfterMs = giveUpAfterMs;
   }
 
+  /** The endpoints that have failed since the last message. */
+  get tried(): Tried[] {
+    return [...this.#tried.values()];
+  }
+
   /**
    * Returns the next attempt to open a stream.
    *
@@ -141,7 +146,7 @@ export class Resume {
   step(): Attempt {
     const { index, pauseMs, isMove, requireQuorum } = this.route.step();
     if (!isMove && this.#tried.size > 0 && performance.now() + pauseMs >= this.#cutOff + this.#giveUpAfterMs) {
-      throw new Unavailable([...this.#tried.values()]);
+      throw new Unavailable(this.tried);
     }
     return { index, pauseMs, timeoutMs: undefined, requireQuorum };
   }

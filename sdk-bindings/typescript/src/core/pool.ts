@@ -8,6 +8,7 @@ import { object, signal } from "./checks.js";
 import { ClientClosed } from "./errors.js";
 import { Failure } from "./failure.js";
 import { limit, type Settings } from "./options.js";
+import { Outcome } from "./outcome.js";
 import { type Attempt, Plan, type Terms } from "./plan.js";
 import { type Route, SEARCH_MS } from "./route.js";
 import { type Scope, Scopes } from "./scope.js";
@@ -52,26 +53,35 @@ export class Pool {
   async #call<T>(send: Send<T>, terms: Terms, signal?: AbortSignal): Promise<T> {
     if (terms.limitMs !== undefined) limit(terms.limitMs);
     const scope = this.open(signal);
+    const outcome = new Outcome();
     try {
-      return await this.#follow(send, new Plan(this.settings, this.preferred, terms), scope.signal);
+      return await this.#follow(send, new Plan(this.settings, this.preferred, terms), outcome, scope.signal);
+    } catch (error) {
+      // The reason of a signal belongs to the caller, and other calls may share it.
+      throw signal?.aborted && error === signal.reason && !(error instanceof ClientClosed)
+        ? error
+        : outcome.error(error);
     } finally {
       scope.close();
     }
   }
 
-  async #follow<T>(send: Send<T>, plan: Plan, signal: AbortSignal): Promise<T> {
+  async #follow<T>(send: Send<T>, plan: Plan, outcome: Outcome, signal: AbortSignal): Promise<T> {
     for (;;) {
       const attempt = plan.step();
       const { index, pauseMs, timeoutMs } = attempt;
       await pause(pauseMs, signal);
+      const how = { signal, contextValues: outcome.begin() };
       try {
-        const answer = await send(attempt, timeoutMs === undefined ? { signal } : { signal, timeoutMs }, plan.route);
+        const answer = await send(attempt, timeoutMs === undefined ? how : { ...how, timeoutMs }, plan.route);
         this.preferred = index;
         return answer;
       } catch (error) {
+        if (signal.aborted || error === MOVED) outcome.markUncertain();
         signal.throwIfAborted();
         if (error === MOVED) continue;
         const failure = Failure.of(this.at(index).endpoint, error);
+        if (failure.isUncertain) outcome.markUncertain();
         this.settings.log.debug(`a call failed at ${failure.shown}`);
         if (plan.failed(failure)) await this.search(index, plan.route, signal, plan.searchMs);
       }

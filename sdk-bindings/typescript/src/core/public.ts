@@ -8,6 +8,7 @@
 export type { Interceptor } from "@connectrpc/connect";
 export * as v1 from "../v1.js";
 export { Barrier, type EnterOptions } from "./barrier.js";
+export { Cache, type CacheOptions, type CacheWaitOptions } from "./cache.js";
 export { type CallOptions, ClientBase } from "./client.js";
 export { Election } from "./election.js";
 export * from "./errors.js";
@@ -43,5 +44,16 @@ export {
 } from "./services.js";
 export { type BindOptions, type LossOptions, Session, type SessionOptions } from "./session.js";
 export type { How, Invoke, Stubs } from "./stubs.js";
-export { type ChangeOptions, type ValueChanges, type ValueCondition, type ValueListOptions, Values } from "./values.js";
+export type {
+  ChangeOptions,
+  DeletePrefixOptions,
+  PathRange,
+  PutOptions,
+  ValueChanges,
+  ValueCondition,
+  ValueListOptions,
+  ValueReadOptions,
+  ValueWatchOptions,
+} from "./value-requests.js";
+export { Values } from "./values.js";
 export { type CursorOptions, Watch, type WatchOptions } from "./watch.js";

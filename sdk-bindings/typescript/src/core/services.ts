@@ -6,8 +6,12 @@
 
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "../v1.js";
+import { CursorBatcher } from "./batch.js";
+import { Cache, type CacheOptions } from "./cache.js";
+import { text } from "./checks.js";
 import { duration } from "./messages.js";
 import type { Pool } from "./pool.js";
+import { NameTable } from "./table.js";
 import { type CursorOptions, Watch, type WatchOptions } from "./watch.js";
 
 const PAGE = 1000;
@@ -129,7 +133,17 @@ export class Names extends Service {
 
   /** Watches the bindings of all paths with a given prefix, without gaps. */
   watch(prefix = "", options: CursorOptions = {}): Watch<v1.WatchNamesResponse> {
-    return new Watch(this.pool, (stubs, cursor, how) => stubs.names.watchNames({ prefix, cursor }, how), options);
+    return new Watch(
+      this.pool,
+      (stubs, cursor, how) => stubs.names.watchNames({ prefix, cursor }, how),
+      options,
+      new CursorBatcher(),
+    );
+  }
+
+  /** Returns a local copy of the bindings of all paths with a given prefix, which keeps itself current. */
+  async cache(prefix = "", options: CacheOptions = {}): Promise<Cache<readonly v1.Binding[]>> {
+    return Cache.open(this.pool, this.watch(text("prefix", prefix)), new NameTable(), options);
   }
 }
 

@@ -6,6 +6,7 @@
 
 import type { Transport } from "@connectrpc/connect";
 import * as v1 from "../v1.js";
+import { OUTCOME } from "./outcome.js";
 import type { Scope } from "./scope.js";
 import type { Channel, Stubs } from "./stubs.js";
 
@@ -22,7 +23,10 @@ export function staleOf(message: object): boolean | undefined {
   return (message as { header?: v1.ResponseHeader }).header?.stale;
 }
 
-/** Wraps a channel so that its calls may require quorum, and `observe` sees the responses of unary calls. */
+/**
+ * Wraps a channel so that its calls may require quorum and report to their outcome, and `observe` sees the responses of
+ * unary calls.
+ */
 export function observed(channel: Channel, requireQuorum: boolean, observe: (response: object) => void): Channel {
   const metadata = (given: Parameters<Transport["unary"]>[3]) => {
     if (!requireQuorum) return given;
@@ -32,12 +36,15 @@ export function observed(channel: Channel, requireQuorum: boolean, observe: (res
   };
   const wrap = (inner: Transport): Transport => ({
     async unary(method, signal, timeoutMs, header, input, values) {
-      const response = await inner.unary(method, signal, timeoutMs, metadata(header), input, values);
+      const request = values?.get(OUTCOME)?.prepare(method, input) ?? input;
+      const response = await inner.unary(method, signal, timeoutMs, metadata(header), request, values);
       if (!ABOUT_AGENT.has(method)) observe(response.message);
       return response;
     },
-    stream: (method, signal, timeoutMs, header, input, values) =>
-      inner.stream(method, signal, timeoutMs, metadata(header), input, values),
+    stream(method, signal, timeoutMs, header, input, values) {
+      values?.get(OUTCOME)?.prepare(method, input);
+      return inner.stream(method, signal, timeoutMs, metadata(header), input, values);
+    },
   });
   return { ...channel, transport: wrap(channel.transport), valueTransport: wrap(channel.valueTransport) };
 }

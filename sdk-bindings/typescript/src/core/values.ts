@@ -6,87 +6,75 @@
 
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "../v1.js";
-import { milliseconds, object, revision, text } from "./checks.js";
-import { OptionsError, ValueChanged } from "./errors.js";
-import { bytes, duration, requestId, type Token, type Value } from "./messages.js";
-import { consistency, type Freshness, pages, Service } from "./services.js";
-import { type CursorOptions, Watch } from "./watch.js";
+import { CursorBatcher, narrow } from "./batch.js";
+import { Cache, type CacheOptions } from "./cache.js";
+import { milliseconds, revision, text } from "./checks.js";
+import { AgentTooOld, OptionsError, ValueChanged } from "./errors.js";
+import { bytes, duration, requestId, type Value } from "./messages.js";
+import { pages, Service } from "./services.js";
+import { ValueTable } from "./table.js";
+import {
+  type ChangeOptions,
+  condition,
+  type DeletePrefixOptions,
+  edits,
+  isBefore,
+  ownConditions,
+  type PathRange,
+  type PutOptions,
+  range,
+  readAt,
+  type ValueChanges,
+  type ValueListOptions,
+  type ValueReadOptions,
+  type ValueWatchOptions,
+} from "./value-requests.js";
+import { Watch } from "./watch.js";
 
 /** Maximum part of a period that is left for clock differences. */
 const CLOCKS_MS = 60_000;
 
 /**
- * A condition for a change of values: exactly one of `expectedRevision`, `olderThanMs` and `heldUnder`.
- *
- * {@link Lock.condition} and {@link Election.condition} make conditions with `heldUnder`.
- */
-export interface ValueCondition {
-  /** The path of the value or, with `heldUnder`, of the lock, election or name. */
-  readonly path: string;
-  /** The value was last changed at this revision. 0: the value does not exist. */
-  readonly expectedRevision?: bigint | undefined;
-  /** The value was last changed at least this many milliseconds ago, or does not exist. */
-  readonly olderThanMs?: number | undefined;
-  /** The lock, election or name is held with this token. */
-  readonly heldUnder?: Token | undefined;
-}
-
-/** Conditions for a change of one value. */
-export interface ChangeOptions {
-  /** Changes the value only if it was last changed at this revision. 0: only if it does not exist. */
-  readonly expectedRevision?: bigint | undefined;
-  /** Changes the value only if it was last changed at least this many milliseconds ago, or does not exist. */
-  readonly olderThanMs?: number | undefined;
-  /** Up to 128 further conditions. With {@link Lock.condition}, nothing is changed after the lock was lost. */
-  readonly conditions?: readonly ValueCondition[] | undefined;
-}
-
-/** Changes of several values: at most 128 different paths, with 2 MiB in total. */
-export interface ValueChanges {
-  /** The values to set, by path. */
-  readonly put?: Readonly<Record<string, Value>> | undefined;
-  /** The paths of the values to delete. */
-  readonly delete?: readonly string[] | undefined;
-  /** Up to 128 conditions. */
-  readonly conditions?: readonly ValueCondition[] | undefined;
-}
-
-/** Options for listing values. */
-export interface ValueListOptions extends Freshness {
-  /** Whether to leave out the bytes of the values. Default: no. */
-  readonly pathsOnly?: boolean | undefined;
-}
-
-/**
- * Durable values, of at most 1 MiB each. A value belongs to no session, and stays until it is deleted.
+ * Durable values, of at most 1 MiB each. A value belongs to no session, and stays until it is deleted or its lease ends.
  *
  * A change returns when it is durable at a majority of the voters. If an attempt is repeated, the change is still made
  * once. Changes can fail with {@link BadRequest}, {@link LimitReached} and {@link ClusterState}, and without quorum
- * with {@link Unavailable}.
+ * with {@link Unavailable}. After any error, {@link QuorateError.outcomeUnknown} tells whether the change may have been
+ * made.
  */
 export class Values extends Service {
   /** Returns one value, by default the latest; `undefined` if it does not exist. */
-  async get(path: string, { latest = true }: Freshness = {}): Promise<v1.Value | undefined> {
-    const request = { path: text("path", path), consistency: consistency(latest) };
+  async get(path: string, { latest, revision }: ValueReadOptions = {}): Promise<v1.Value | undefined> {
+    const request = { path: text("path", path), ...readAt({ latest, revision }) };
     const answer = await this.pool.ask((stubs, how) => stubs.values.getValue(request, how));
+    checkRevision(answer.header, request.revision);
     return answer.value;
   }
 
   /**
-   * Sets a value. The response has its revision.
+   * Sets a value. The response has its revision and its lease.
    *
    * @param value - The value: at most 1 MiB.
    * @throws ValueChanged - A condition on a value does not hold.
    * @throws NameNotHeld - The lock, election or name is not held with the token of the condition.
+   * @throws LeaseNotFound - The lease has ended.
+   * @throws AgentTooOld - The value was stored without expiry.
    */
-  async put(path: string, value: Value, options: ChangeOptions = {}): Promise<v1.PutValueResponse> {
+  async put(path: string, value: Value, options: PutOptions = {}): Promise<v1.PutValueResponse> {
     const request = create(v1.PutValueRequestSchema, {
       path: text("path", path),
       value: bytes(value),
       conditions: ownConditions(path, options),
       requestId: requestId(),
+      ttl: duration(options.ttlMs, "ttlMs"),
+      leaseId: revision("lease", options.lease ?? 0n),
     });
-    return this.pool.ask((stubs, how) => stubs.values.putValue(request, how));
+    const answer = await this.pool.ask((stubs, how) => stubs.values.putValue(request, how));
+    if ((request.ttl || request.leaseId) && !answer.leaseId) {
+      const agent = answer.header?.nodeName;
+      throw new AgentTooOld(`the value "${path}" was stored without expiry: agent ${agent} has no leases`);
+    }
+    return answer;
   }
 
   /**
@@ -105,11 +93,31 @@ export class Values extends Service {
   }
 
   /**
+   * Deletes all values of a prefix or a range, in one revision. The response has their number.
+   *
+   * @throws ValueChanged - A condition on a value does not hold.
+   * @throws NameNotHeld - The lock, election or name is not held with the token of the condition.
+   */
+  async deletePrefix(prefix: string, options: DeletePrefixOptions = {}): Promise<v1.DeleteValuesResponse> {
+    const request = create(v1.DeleteValuesRequestSchema, {
+      ...range(prefix, options),
+      all: options.all === true,
+      conditions: (options.conditions ?? []).map(condition),
+      requestId: requestId(),
+    });
+    if (!(prefix || request.startPath || request.endPath || request.all)) {
+      throw new OptionsError("an empty prefix deletes all values: confirm that with the option all");
+    }
+    return this.pool.ask((stubs, how) => stubs.values.deleteValues(request, how));
+  }
+
+  /**
    * Sets and deletes several values. Makes all changes if all conditions hold, and otherwise none. The response has the
    * revision of the change.
    *
    * @throws ValueChanged - A condition on a value does not hold.
    * @throws NameNotHeld - The lock, election or name is not held with the token of the condition.
+   * @throws LeaseNotFound - The lease has ended.
    */
   async change(changes: ValueChanges): Promise<v1.ChangeValuesResponse> {
     const request = create(v1.ChangeValuesRequestSchema, {
@@ -124,33 +132,111 @@ export class Values extends Service {
    * The values of all paths with a given prefix, sorted by path, by default the latest. Each page is fetched when it is
    * needed.
    *
-   * Each page shows the state at the time of its request. Use {@link Values.watch} for one consistent state and all
-   * later changes.
+   * All pages show the revision of the first one, except with agents before 0.4.0.
+   *
+   * @throws RevisionCompacted - The history no longer has the revision of the listing. Start again.
    */
   async *list(prefix = "", options: ValueListOptions = {}): AsyncGenerator<v1.Value, void> {
-    const { latest = true, pathsOnly = false } = options;
-    const of = { prefix, consistency: consistency(latest), pathsOnly };
+    const of = { ...range(prefix, options), ...readAt(options), pathsOnly: options.pathsOnly ?? false };
     const found = pages((page) => this.pool.ask((stubs, how) => stubs.values.listValues({ ...of, ...page }, how)));
-    for await (const page of found) yield* page.values;
+    for await (const page of found) {
+      checkRevision(page.header, of.revision);
+      for (const value of page.values) {
+        // Agents before 0.4.0 ignore the range.
+        if (of.endPath && !isBefore(value.path, of.endPath)) return;
+        if (!isBefore(value.path, of.startPath)) yield value;
+      }
+    }
+  }
+
+  /** Returns the number of values that {@link Values.list} has with the same arguments. */
+  async count(prefix = "", options: ValueReadOptions & PathRange = {}): Promise<number> {
+    const request = { ...range(prefix, options), ...readAt(options) };
+    const answer = await this.pool.ask((stubs, how) => stubs.values.countValues(request, how));
+    checkRevision(answer.header, request.revision);
+    return Number(answer.count);
   }
 
   /** Watches the values of all paths with a given prefix, without gaps. */
-  watch(prefix = "", options: CursorOptions = {}): Watch<v1.WatchValuesResponse> {
-    return new Watch(this.pool, (stubs, cursor, how) => stubs.values.watchValues({ prefix, cursor }, how), options);
+  watch(prefix = "", options: ValueWatchOptions = {}): Watch<v1.WatchValuesResponse> {
+    const { exact = false, withPrevious = false } = options;
+    const after = revision("afterRevision", options.afterRevision ?? 0n);
+    return new Watch<v1.WatchValuesResponse>(
+      this.pool,
+      (stubs, cursor, how) =>
+        stubs.values.watchValues({ prefix, cursor, exact, withPrevious, afterRevision: cursor ? 0n : after }, how),
+      options,
+      new CursorBatcher((response) => !exact || narrow(response, prefix)),
+    );
+  }
+
+  /** Returns a local copy of the values of all paths with a given prefix, which keeps itself current. */
+  async cache(prefix = "", options: CacheOptions = {}): Promise<Cache<v1.Value>> {
+    return Cache.open(this.pool, this.watch(text("prefix", prefix)), new ValueTable(), options);
   }
 
   /**
-   * Returns whether this caller is the first in a period, among all callers with the same path.
+   * Grants a lease with a time to live of 1 s to 365 days. When it ends, its values are deleted in one revision.
+   *
+   * A lease survives restarts of all agents. The SDK does not renew it: call {@link Values.renewLease}.
+   */
+  async grantLease(ttlMs: number): Promise<v1.ValueLease> {
+    const request = create(v1.GrantLeaseRequestSchema, { ttl: duration(ttlMs, "ttlMs"), requestId: requestId() });
+    const answer = await this.pool.ask((stubs, how) => stubs.values.grantLease(request, how));
+    return answer.lease ?? create(v1.ValueLeaseSchema);
+  }
+
+  /**
+   * Starts the time to live of a lease again. Count that time from the start of this call.
+   *
+   * @throws LeaseNotFound - The lease has ended.
+   */
+  async renewLease(lease: bigint): Promise<v1.ValueLease> {
+    const request = { leaseId: revision("lease", lease) };
+    const answer = await this.pool.ask((stubs, how) => stubs.values.renewLease(request, how));
+    return answer.lease ?? create(v1.ValueLeaseSchema);
+  }
+
+  /**
+   * Returns a lease with its remaining time.
+   *
+   * @throws LeaseNotFound - The lease has ended.
+   */
+  async getLease(lease: bigint): Promise<v1.ValueLease> {
+    const request = { leaseId: revision("lease", lease) };
+    const answer = await this.pool.ask((stubs, how) => stubs.values.getLease(request, how));
+    return answer.lease ?? create(v1.ValueLeaseSchema);
+  }
+
+  /**
+   * Ends a lease and deletes its values. The response has their number.
+   *
+   * @throws LeaseNotFound - The lease has ended.
+   */
+  async revokeLease(lease: bigint): Promise<v1.RevokeLeaseResponse> {
+    const request = { leaseId: revision("lease", lease), requestId: requestId() };
+    return this.pool.ask((stubs, how) => stubs.values.revokeLease(request, how));
+  }
+
+  /**
+   * Returns whether this caller is the first in the current period, among all callers with the same path.
    *
    * This is for a job that several machines could do, once an hour or once a day. If the job fails, delete the value,
-   * so that another caller can do the job. A tenth of the period, at most 1 min, is left for clock differences.
+   * so that another caller can do the job.
+   *
+   * Periods count from 1970 in UTC, so a late run does not cancel the next one. To allow for clock differences, a
+   * period begins a tenth early (30 s at most), and two runs are a tenth of a period apart (1 min at most). Clusters
+   * before 0.4.0 count the period from the last run instead.
    *
    * @param who - The name of the caller. The value gets it if the caller is the first.
    */
   async firstInPeriod(path: string, periodMs: number, who: Value): Promise<boolean> {
     const leftOut = Math.min(milliseconds("periodMs", periodMs) / 10, CLOCKS_MS);
+    const isDue = condition({ path, olderThanMs: periodMs - leftOut });
+    isDue.period = duration(periodMs || undefined);
+    const request = { path, value: bytes(who), conditions: [isDue], requestId: requestId() };
     try {
-      await this.put(path, who, { olderThanMs: periodMs - leftOut });
+      await this.pool.ask((stubs, how) => stubs.values.putValue(request, how));
       return true;
     } catch (error) {
       if (error instanceof ValueChanged) return false;
@@ -159,46 +245,10 @@ export class Values extends Service {
   }
 }
 
-/** Makes the conditions for a change of one value. */
-export function ownConditions(path: string, options: ChangeOptions): v1.ValueCondition[] {
-  object("options", options);
-  const { expectedRevision, olderThanMs, conditions = [] } = options;
-  const own: ValueCondition[] = [];
-  if (expectedRevision !== undefined) own.push({ path, expectedRevision });
-  if (olderThanMs !== undefined) own.push({ path, olderThanMs });
-  return [...own, ...conditions].map(condition);
-}
-
-function condition(one: ValueCondition): v1.ValueCondition {
-  object("a condition", one);
-  return create(v1.ValueConditionSchema, { path: text("path", one.path), condition: required(one) });
-}
-
-function required({ expectedRevision, olderThanMs, heldUnder }: ValueCondition): v1.ValueCondition["condition"] {
-  if ([expectedRevision, olderThanMs, heldUnder].filter((one) => one !== undefined).length !== 1) {
-    throw new OptionsError("a condition has exactly one of expectedRevision, olderThanMs and heldUnder");
+function checkRevision(header: v1.ResponseHeader | undefined, wanted: bigint): void {
+  if (wanted && header?.revision !== wanted) {
+    throw new AgentTooOld(
+      `agent ${header?.nodeName} has no history: it read revision ${header?.revision}, not ${wanted}`,
+    );
   }
-  if (expectedRevision !== undefined) {
-    return { case: "modifiedRevision", value: revision("expectedRevision", expectedRevision) };
-  }
-  const olderThan = duration(olderThanMs, "olderThanMs");
-  if (olderThan) return { case: "olderThan", value: olderThan };
-  object("heldUnder", heldUnder);
-  const epoch = revision("heldUnder.epoch", heldUnder?.epoch);
-  const counter = revision("heldUnder.counter", heldUnder?.counter);
-  return { case: "heldUnder", value: create(v1.TokenSchema, { epoch, counter }) };
-}
-
-function edits(changes: ValueChanges): v1.ValueEdit[] {
-  object("changes", changes);
-  const { put = {}, delete: deleted = [] } = changes;
-  object("put", put);
-  return [
-    ...Object.entries(put).map(([path, value]) => edit(path, { case: "put", value: bytes(value) })),
-    ...deleted.map((path) => edit(text("path", path), { case: "delete", value: true })),
-  ];
-}
-
-function edit(path: string, edit: v1.ValueEdit["edit"]): v1.ValueEdit {
-  return create(v1.ValueEditSchema, { path, edit });
 }

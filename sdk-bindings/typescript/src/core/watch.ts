@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { Batcher } from "./batch.js";
+import type { Tried } from "./errors.js";
 import { Failure } from "./failure.js";
 import { Resume } from "./plan.js";
 import type { Pool } from "./pool.js";
@@ -49,6 +51,9 @@ interface Stream<M> {
  * mean that changes are missing, and that the snapshot replaces them. `ACCESS_CHANGED` replaces the state, too: the
  * client may now see other paths. The watch returns all of these messages.
  *
+ * Watches of values and names return a snapshot or a transaction only after all its messages have arrived, and only
+ * once. The last of them has a `cursor`. A snapshot begins with the message that has `first`.
+ *
  * A watch leaves an agent that is cut off when another one is current. Otherwise it stays, and {@link Watch.stale} is
  * `true`. Watches of membership and quorum always stay, because they report the loss.
  *
@@ -62,6 +67,11 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   readonly #openStream: OpenStream<M>;
   readonly #resume: Resume;
   readonly #signal: AbortSignal | undefined;
+  readonly #batcher: Batcher<M> | undefined;
+  /** The messages that the program has yet to read, the next one last. */
+  #ready: M[] = [];
+  /** The position of the program, which is behind that of the stream while messages are ready. */
+  #cursor: string;
   #stream: Stream<M> | undefined;
   #scope: Scope | undefined;
   #closed = false;
@@ -69,17 +79,19 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   #last: Promise<unknown> = Promise.resolve();
 
   /** @internal */
-  constructor(pool: Pool, openStream: OpenStream<M>, options: CursorOptions) {
+  constructor(pool: Pool, openStream: OpenStream<M>, options: CursorOptions, batcher?: Batcher<M>) {
+    this.#batcher = batcher;
     this.#pool = pool;
     this.#openStream = openStream;
     this.#signal = options.signal;
     const { cursor = "", giveUpAfterMs } = options;
+    this.#cursor = cursor;
     this.#resume = new Resume(pool.stubs.length, pool.preferred, cursor, giveUpAfterMs, pool.settings.requireQuorum);
   }
 
   /** The position after the last message. Another watch, also in another process, can resume there. Empty at first. */
   get cursor(): string {
-    return this.#resume.cursor;
+    return this.#cursor;
   }
 
   /** The endpoint that sends the messages; `undefined` while the watch connects. */
@@ -122,10 +134,38 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     return this.close();
   }
 
+  /**
+   * Reads from the stream once. Returns the messages that the program may see now.
+   *
+   * @internal
+   */
+  async step(): Promise<M[]> {
+    const message = await this.#read();
+    return message ? (this.#batcher?.add(message) ?? [message]) : [];
+  }
+
+  /**
+   * The endpoints that have not delivered the next message, for an error.
+   *
+   * @internal
+   */
+  tried(): Tried[] {
+    const { tried } = this.#resume;
+    return tried.length === 0 && this.endpoint ? [{ endpoint: this.endpoint, what: "silent", silent: true }] : tried;
+  }
+
   async #next(): Promise<IteratorResult<M, undefined>> {
     while (!this.#closed) {
-      const message = await this.#read();
-      if (message) return { done: false, value: message };
+      if (this.#signal?.aborted) {
+        this.#drop();
+        throw this.#signal.reason;
+      }
+      const message = this.#ready.pop();
+      if (message) {
+        this.#cursor = cursorOf(message) || this.#cursor;
+        return { done: false, value: message };
+      }
+      this.#ready = (await this.step()).reverse();
     }
     return { done: true, value: undefined };
   }
@@ -158,6 +198,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
       } else if (scope.signal.reason !== MOVED) {
         scope.signal.throwIfAborted();
         watchdog.close();
+        this.#stream = undefined;
         const { route } = this.#resume;
         if (this.#resume.failed(Failure.of(endpoint, error))) await this.#pool.search(index, route, scope.signal);
       }
@@ -172,7 +213,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     this.#pool.observe(endpoint, read.value);
     if (this.#stale) void this.#pool.leaveStale(index, this.#resume.route, scope);
     else this.#pool.preferred = index;
-    this.#resume.received("cursor" in read.value ? String(read.value.cursor) : "");
+    this.#resume.received(cursorOf(read.value));
     return read.value;
   }
 
@@ -182,7 +223,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     const { index, pauseMs, requireQuorum } = this.#resume.step();
     await pause(pauseMs, scope.signal);
     const stubs = this.#pool.at(index, requireQuorum);
-    const messages = this.#openStream(stubs, this.cursor, { signal: scope.signal })[Symbol.asyncIterator]();
+    const messages = this.#openStream(stubs, this.#resume.cursor, { signal: scope.signal })[Symbol.asyncIterator]();
     this.#resume.opened();
     const watchdog = new Watchdog(IDLE_MS, () => scope.close(SILENT));
     this.#stream = { endpoint: stubs.endpoint, index, messages, scope, watchdog };
@@ -190,9 +231,14 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   }
 
   #drop(): void {
+    this.#batcher?.discard();
     this.#stream?.watchdog.close();
     this.#scope?.close();
     this.#scope = undefined;
     this.#stream = undefined;
   }
+}
+
+function cursorOf(message: object): string {
+  return "cursor" in message ? String(message.cursor) : "";
 }

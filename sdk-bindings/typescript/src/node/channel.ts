@@ -10,7 +10,7 @@ import { connect } from "node:net";
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 import { OptionsError } from "../core/errors.js";
-import { NOT_CONNECTED } from "../core/failure.js";
+import { notConnected } from "../core/failure.js";
 import type { Channel } from "../core/stubs.js";
 import { inTime, LATE } from "../core/wait.js";
 import type { Connecting, TlsOptions } from "./options.js";
@@ -77,9 +77,10 @@ class Connection implements Pick<Http2SessionManager, "authority" | "request" | 
     const state = await inTime(manager.connect(), this.#timeoutMs);
     if (state === LATE) {
       if (manager === this.#manager) this.#manager = this.#make();
-      const late = notConnected(`no answer within ${this.#timeoutMs} ms`);
-      manager.abort(late);
-      throw late;
+      const why = `no answer within ${this.#timeoutMs} ms`;
+      // Calls under way get this error.
+      manager.abort(new ConnectError(why, Code.Unavailable));
+      throw notConnected(why);
     }
     if (state === "error") throw notConnected(ConnectError.from(manager.error() ?? "closed").rawMessage);
     return manager.request(...request);
@@ -93,10 +94,6 @@ class Connection implements Pick<Http2SessionManager, "authority" | "request" | 
   close(): void {
     this.#manager.abort();
   }
-}
-
-function notConnected(why: string): ConnectError {
-  return new ConnectError(`${NOT_CONNECTED}: ${why}`, Code.Unavailable);
 }
 
 /**

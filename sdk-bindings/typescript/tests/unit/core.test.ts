@@ -7,14 +7,14 @@ import { Client, v1 } from "quorate";
 import * as web from "quorate/web";
 import { elapsed } from "#dist/core/clock.js";
 import * as errors from "#dist/core/errors.js";
-import { Failure, NOT_CONNECTED } from "#dist/core/failure.js";
+import { Failure, notConnected } from "#dist/core/failure.js";
 import { type Hold, LocalQueues } from "#dist/core/local-queue.js";
 import { claim, compareTokens, duration, formatToken, plan, requestId } from "#dist/core/messages.js";
 import { type CallTimes, settings, share } from "#dist/core/options.js";
 import { Plan, Resume, type Terms } from "#dist/core/plan.js";
 import { waiting } from "#dist/core/pool.js";
 import { Rotation } from "#dist/core/rotation.js";
-import { type ChangeOptions, ownConditions } from "#dist/core/values.js";
+import { type ChangeOptions, ownConditions } from "#dist/core/value-requests.js";
 
 /** An error like those of Connect for the response of a server. */
 function answered(code: Code, message = "", reason = "", domain = "quorate.v1"): ConnectError {
@@ -115,7 +115,7 @@ test("an answer that all would give ends the call", () => {
 
 test("what may have been carried out is not repeated where that is not safe", () => {
   const plan = call(["n1:1"], { limitMs: 5000, repeat: false });
-  plan.failed(failure(new ConnectError(`${NOT_CONNECTED}: refused`, Code.Unavailable)));
+  plan.failed(failure(notConnected("refused")));
   plan.failed(failure(LATER));
   const lost = failure(new ConnectError("http/2 stream closed", Code.Canceled));
   assert.throws(() => plan.failed(lost), errors.ConnectionLost);

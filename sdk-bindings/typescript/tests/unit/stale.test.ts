@@ -3,40 +3,21 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { Code, ConnectError, type ConnectRouter, type HandlerContext } from "@connectrpc/connect";
+import { Code, type ConnectRouter, type HandlerContext } from "@connectrpc/connect";
 import { Client, type ClientOptions, v1 } from "quorate";
 import * as web from "quorate/web";
-import { Failure, NOT_CONNECTED } from "#dist/core/failure.js";
+import { Failure, notConnected } from "#dist/core/failure.js";
 import { settings } from "#dist/core/options.js";
 import { Plan, Resume } from "#dist/core/plan.js";
 import { Route } from "#dist/core/route.js";
-import { agent, serving } from "./servers.js";
+import { agent, error, serving, until } from "./servers.js";
 
 const LIMIT = { timeout: 60_000 };
 const CUTS = [Code.Unavailable, Code.Canceled, Code.Internal, Code.Unknown, Code.DeadlineExceeded];
 const TOKEN = { epoch: 1n, counter: 2n };
 
-/** An error of a server; with a reason, that of an agent. */
-function error(code: Code, reason?: string): ConnectError {
-  const made = new ConnectError("no", code, { "grpc-status": String(code) });
-  if (reason) {
-    const info = new BinaryWriter().tag(1, WireType.LengthDelimited).string(reason);
-    const value = info.tag(2, WireType.LengthDelimited).string("quorate.v1").finish();
-    made.details = [{ type: "google.rpc.ErrorInfo", value }];
-  }
-  return made;
-}
-
 const failure = (code: Code, reason?: string) => Failure.of("a", error(code, reason));
 const STALE = failure(Code.Unavailable, "STALE");
-
-async function until(condition: () => boolean): Promise<void> {
-  for (const end = Date.now() + 30_000; !condition(); ) {
-    assert(Date.now() < end, `timed out: ${condition}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}
 
 /** Replaces the clock of plans. Returns a function that advances it. */
 function fakeClock(context: TestContext): (ms: number) => void {
@@ -341,7 +322,7 @@ test("timeouts, refusals, failed connections and quick cuts still cost rounds", 
   const cases: [number, Failure][] = [
     [5000, failure(Code.DeadlineExceeded)],
     [3000, failure(Code.Unavailable, "NOT_SERVED")],
-    [3000, Failure.of("a", new ConnectError(NOT_CONNECTED, Code.Unavailable))],
+    [3000, Failure.of("a", notConnected("refused"))],
     [10, failure(Code.Internal)],
   ];
   for (const [lastedMs, failed] of cases) {

@@ -1021,7 +1021,7 @@ export const HistoryEvictionSchema: GenMessage<HistoryEviction> = /*@__PURE__*/
   messageDesc(file_quorate_v1_event, 18);
 
 /**
- * A backup was restored. All later epochs are higher by 1,000,000,000.
+ * A backup was restored. Later epochs are far higher than all before.
  *
  * @generated from message quorate.v1.HistoryRestore
  */
@@ -1049,7 +1049,7 @@ export const HistoryRestoreSchema: GenMessage<HistoryRestore> = /*@__PURE__*/
   messageDesc(file_quorate_v1_event, 19);
 
 /**
- * An operator formed a new cluster with ForceNewCluster. All later epochs are higher by 1,000,000,000.
+ * An operator formed a new cluster with ForceNewCluster. Later epochs are far higher than all before.
  *
  * @generated from message quorate.v1.HistoryForced
  */

@@ -21,7 +21,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/value.proto.
  */
 export const file_quorate_v1_value: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL3ZhbHVlLnByb3RvEgpxdW9yYXRlLnYxIowBCgVWYWx1ZRIMCgRwYXRoGAEgASgJEg0KBXZhbHVlGAIgASgMEhgKEGNyZWF0ZWRfcmV2aXNpb24YAyABKAQSGQoRbW9kaWZpZWRfcmV2aXNpb24YBCABKAQSMQoNbW9kaWZpZWRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiogEKDlZhbHVlQ29uZGl0aW9uEgwKBHBhdGgYASABKAkSGwoRbW9kaWZpZWRfcmV2aXNpb24YAiABKARIABIvCgpvbGRlcl90aGFuGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uSAASJwoKaGVsZF91bmRlchgEIAEoCzIRLnF1b3JhdGUudjEuVG9rZW5IAEILCgljb25kaXRpb24iQgoJVmFsdWVFZGl0EgwKBHBhdGgYASABKAkSDQoDcHV0GAIgASgMSAASEAoGZGVsZXRlGAMgASgISABCBgoEZWRpdCJlCg9HZXRWYWx1ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIsCgtjb25zaXN0ZW5jeRgCIAEoDjIXLnF1b3JhdGUudjEuQ29uc2lzdGVuY3kSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiYAoQR2V0VmFsdWVSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiAKBXZhbHVlGAIgASgLMhEucXVvcmF0ZS52MS5WYWx1ZSJyCg9QdXRWYWx1ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRINCgV2YWx1ZRgCIAEoDBIuCgpjb25kaXRpb25zGAMgAygLMhoucXVvcmF0ZS52MS5WYWx1ZUNvbmRpdGlvbhISCgpyZXF1ZXN0X2lkGAQgASgJIlkKEFB1dFZhbHVlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIZChFtb2RpZmllZF9yZXZpc2lvbhgCIAEoBCJmChJEZWxldGVWYWx1ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIuCgpjb25kaXRpb25zGAIgAygLMhoucXVvcmF0ZS52MS5WYWx1ZUNvbmRpdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIlIKE0RlbGV0ZVZhbHVlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIPCgdkZWxldGVkGAIgASgIIn8KE0NoYW5nZVZhbHVlc1JlcXVlc3QSLgoKY29uZGl0aW9ucxgBIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SJAoFZWRpdHMYAiADKAsyFS5xdW9yYXRlLnYxLlZhbHVlRWRpdBISCgpyZXF1ZXN0X2lkGAMgASgJImUKFENoYW5nZVZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQSDwoHY2hhbmdlZBgDIAEoDSKkAQoRTGlzdFZhbHVlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRISCgpwYXRoc19vbmx5GAMgASgIEhEKCXBhZ2Vfc2l6ZRgEIAEoDRISCgpwYWdlX3Rva2VuGAUgASgJEhYKDnJlcXVpcmVfcXVvcnVtGA8gASgIInwKEkxpc3RWYWx1ZXNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiEKBnZhbHVlcxgCIAMoCzIRLnF1b3JhdGUudjEuVmFsdWUSFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJIkwKEldhdGNoVmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSDgoGY3Vyc29yGAIgASgJEhYKDnJlcXVpcmVfcXVvcnVtGA8gASgIIoQCChNXYXRjaFZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISDgoGY3Vyc29yGAIgASgJEi0KCHNuYXBzaG90GAMgASgLMhkucXVvcmF0ZS52MS5WYWx1ZVNuYXBzaG90SAASIAoDcHV0GAQgASgLMhEucXVvcmF0ZS52MS5WYWx1ZUgAEisKB2RlbGV0ZWQYBSABKAsyGC5xdW9yYXRlLnYxLlZhbHVlRGVsZXRlZEgAEigKCGJvb2ttYXJrGAYgASgLMhQucXVvcmF0ZS52MS5Cb29rbWFya0gAQgkKB21lc3NhZ2UibAoNVmFsdWVTbmFwc2hvdBIqCgZyZWFzb24YASABKA4yGi5xdW9yYXRlLnYxLlNuYXBzaG90UmVhc29uEiEKBnZhbHVlcxgCIAMoCzIRLnF1b3JhdGUudjEuVmFsdWUSDAoEbW9yZRgDIAEoCCIuCgxWYWx1ZURlbGV0ZWQSDAoEcGF0aBgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBDKCBAoMVmFsdWVTZXJ2aWNlEksKCEdldFZhbHVlEhsucXVvcmF0ZS52MS5HZXRWYWx1ZVJlcXVlc3QaHC5xdW9yYXRlLnYxLkdldFZhbHVlUmVzcG9uc2UiBOjgGAMSSwoIUHV0VmFsdWUSGy5xdW9yYXRlLnYxLlB1dFZhbHVlUmVxdWVzdBocLnF1b3JhdGUudjEuUHV0VmFsdWVSZXNwb25zZSIE6OAYBBJUCgtEZWxldGVWYWx1ZRIeLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5EZWxldGVWYWx1ZVJlc3BvbnNlIgTo4BgEElcKDENoYW5nZVZhbHVlcxIfLnF1b3JhdGUudjEuQ2hhbmdlVmFsdWVzUmVxdWVzdBogLnF1b3JhdGUudjEuQ2hhbmdlVmFsdWVzUmVzcG9uc2UiBOjgGAQSUQoKTGlzdFZhbHVlcxIdLnF1b3JhdGUudjEuTGlzdFZhbHVlc1JlcXVlc3QaHi5xdW9yYXRlLnYxLkxpc3RWYWx1ZXNSZXNwb25zZSIE6OAYAxJWCgtXYXRjaFZhbHVlcxIeLnF1b3JhdGUudjEuV2F0Y2hWYWx1ZXNSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5XYXRjaFZhbHVlc1Jlc3BvbnNlIgTo4BgDMAFCfQoNaW8ucXVvcmF0ZS52MUIKVmFsdWVQcm90b1ABWjBnaXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9zZGstYmluZGluZ3MvZ28vdjE7djGiAgNRUlSqAgpRdW9yYXRlLlYxygIKUXVvcmF0ZVxWMeoCC1F1b3JhdGU6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_rights]);
+  fileDesc("ChZxdW9yYXRlL3YxL3ZhbHVlLnByb3RvEgpxdW9yYXRlLnYxIp4BCgVWYWx1ZRIMCgRwYXRoGAEgASgJEg0KBXZhbHVlGAIgASgMEhgKEGNyZWF0ZWRfcmV2aXNpb24YAyABKAQSGQoRbW9kaWZpZWRfcmV2aXNpb24YBCABKAQSMQoNbW9kaWZpZWRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIbGVhc2VfaWQYBiABKAQibgoKVmFsdWVMZWFzZRIKCgJpZBgBIAEoBBImCgN0dGwYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLAoJcmVtYWluaW5nGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIs0BCg5WYWx1ZUNvbmRpdGlvbhIMCgRwYXRoGAEgASgJEhsKEW1vZGlmaWVkX3JldmlzaW9uGAIgASgESAASLwoKb2xkZXJfdGhhbhgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbkgAEicKCmhlbGRfdW5kZXIYBCABKAsyES5xdW9yYXRlLnYxLlRva2VuSAASKQoGcGVyaW9kGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uQgsKCWNvbmRpdGlvbiJUCglWYWx1ZUVkaXQSDAoEcGF0aBgBIAEoCRINCgNwdXQYAiABKAxIABIQCgZkZWxldGUYAyABKAhIABIQCghsZWFzZV9pZBgEIAEoBEIGCgRlZGl0IncKD0dldFZhbHVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRIQCghyZXZpc2lvbhgDIAEoBBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCJgChBHZXRWYWx1ZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIAoFdmFsdWUYAiABKAsyES5xdW9yYXRlLnYxLlZhbHVlItwBCg9QdXRWYWx1ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRINCgV2YWx1ZRgCIAEoDBIuCgpjb25kaXRpb25zGAMgAygLMhoucXVvcmF0ZS52MS5WYWx1ZUNvbmRpdGlvbhISCgpyZXF1ZXN0X2lkGAQgASgJEhAKCGxlYXNlX2lkGAUgASgEEiYKA3R0bBgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgtyZXF1ZXN0X2FnZRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJrChBQdXRWYWx1ZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISGQoRbW9kaWZpZWRfcmV2aXNpb24YAiABKAQSEAoIbGVhc2VfaWQYAyABKAQilgEKEkRlbGV0ZVZhbHVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEi4KCmNvbmRpdGlvbnMYAiADKAsyGi5xdW9yYXRlLnYxLlZhbHVlQ29uZGl0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkSLgoLcmVxdWVzdF9hZ2UYDiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iUgoTRGVsZXRlVmFsdWVSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg8KB2RlbGV0ZWQYAiABKAgirwEKE0NoYW5nZVZhbHVlc1JlcXVlc3QSLgoKY29uZGl0aW9ucxgBIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SJAoFZWRpdHMYAiADKAsyFS5xdW9yYXRlLnYxLlZhbHVlRWRpdBISCgpyZXF1ZXN0X2lkGAMgASgJEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImUKFENoYW5nZVZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQSDwoHY2hhbmdlZBgDIAEoDSLcAQoRTGlzdFZhbHVlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRISCgpwYXRoc19vbmx5GAMgASgIEhEKCXBhZ2Vfc2l6ZRgEIAEoDRISCgpwYWdlX3Rva2VuGAUgASgJEhAKCHJldmlzaW9uGAYgASgEEhIKCnN0YXJ0X3BhdGgYByABKAkSEAoIZW5kX3BhdGgYCCABKAkSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgifAoSTGlzdFZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIQoGdmFsdWVzGAIgAygLMhEucXVvcmF0ZS52MS5WYWx1ZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAyABKAkiigEKEldhdGNoVmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSDgoGY3Vyc29yGAIgASgJEg0KBWV4YWN0GAMgASgIEhUKDXdpdGhfcHJldmlvdXMYBCABKAgSFgoOYWZ0ZXJfcmV2aXNpb24YBSABKAQSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiqQIKE1dhdGNoVmFsdWVzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIOCgZjdXJzb3IYAiABKAkSLQoIc25hcHNob3QYAyABKAsyGS5xdW9yYXRlLnYxLlZhbHVlU25hcHNob3RIABIgCgNwdXQYBCABKAsyES5xdW9yYXRlLnYxLlZhbHVlSAASKwoHZGVsZXRlZBgFIAEoCzIYLnF1b3JhdGUudjEuVmFsdWVEZWxldGVkSAASKAoIYm9va21hcmsYBiABKAsyFC5xdW9yYXRlLnYxLkJvb2ttYXJrSAASIwoIcHJldmlvdXMYByABKAsyES5xdW9yYXRlLnYxLlZhbHVlQgkKB21lc3NhZ2UiewoNVmFsdWVTbmFwc2hvdBIqCgZyZWFzb24YASABKA4yGi5xdW9yYXRlLnYxLlNuYXBzaG90UmVhc29uEiEKBnZhbHVlcxgCIAMoCzIRLnF1b3JhdGUudjEuVmFsdWUSDAoEbW9yZRgDIAEoCBINCgVmaXJzdBgEIAEoCCIuCgxWYWx1ZURlbGV0ZWQSDAoEcGF0aBgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBCLMAQoTRGVsZXRlVmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEgoKc3RhcnRfcGF0aBgCIAEoCRIQCghlbmRfcGF0aBgDIAEoCRILCgNhbGwYBCABKAgSLgoKY29uZGl0aW9ucxgFIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SEgoKcmVxdWVzdF9pZBgGIAEoCRIuCgtyZXF1ZXN0X2FnZRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJlChREZWxldGVWYWx1ZXNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgEEg8KB2RlbGV0ZWQYAyABKA0iogEKEkNvdW50VmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEgoKc3RhcnRfcGF0aBgCIAEoCRIQCghlbmRfcGF0aBgDIAEoCRIsCgtjb25zaXN0ZW5jeRgEIAEoDjIXLnF1b3JhdGUudjEuQ29uc2lzdGVuY3kSEAoIcmV2aXNpb24YBSABKAQSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiUAoTQ291bnRWYWx1ZXNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg0KBWNvdW50GAIgASgEIn8KEUdyYW50TGVhc2VSZXF1ZXN0EiYKA3R0bBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpyZXF1ZXN0X2lkGAIgASgJEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImcKEkdyYW50TGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKBWxlYXNlGAIgASgLMhYucXVvcmF0ZS52MS5WYWx1ZUxlYXNlIiUKEVJlbmV3TGVhc2VSZXF1ZXN0EhAKCGxlYXNlX2lkGAEgASgEImcKElJlbmV3TGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKBWxlYXNlGAIgASgLMhYucXVvcmF0ZS52MS5WYWx1ZUxlYXNlIjsKD0dldExlYXNlUmVxdWVzdBIQCghsZWFzZV9pZBgBIAEoBBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCJlChBHZXRMZWFzZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJQoFbGVhc2UYAiABKAsyFi5xdW9yYXRlLnYxLlZhbHVlTGVhc2UiagoSUmV2b2tlTGVhc2VSZXF1ZXN0EhAKCGxlYXNlX2lkGAEgASgEEhIKCnJlcXVlc3RfaWQYAiABKAkSLgoLcmVxdWVzdF9hZ2UYDiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iZAoTUmV2b2tlTGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgEEg8KB2RlbGV0ZWQYAyABKA0y+gcKDFZhbHVlU2VydmljZRJLCghHZXRWYWx1ZRIbLnF1b3JhdGUudjEuR2V0VmFsdWVSZXF1ZXN0GhwucXVvcmF0ZS52MS5HZXRWYWx1ZVJlc3BvbnNlIgTo4BgDEksKCFB1dFZhbHVlEhsucXVvcmF0ZS52MS5QdXRWYWx1ZVJlcXVlc3QaHC5xdW9yYXRlLnYxLlB1dFZhbHVlUmVzcG9uc2UiBOjgGAQSVAoLRGVsZXRlVmFsdWUSHi5xdW9yYXRlLnYxLkRlbGV0ZVZhbHVlUmVxdWVzdBofLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVSZXNwb25zZSIE6OAYBBJXCgxDaGFuZ2VWYWx1ZXMSHy5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1JlcXVlc3QaIC5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1Jlc3BvbnNlIgTo4BgEElcKDERlbGV0ZVZhbHVlcxIfLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVzUmVxdWVzdBogLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVzUmVzcG9uc2UiBOjgGAQSVAoLQ291bnRWYWx1ZXMSHi5xdW9yYXRlLnYxLkNvdW50VmFsdWVzUmVxdWVzdBofLnF1b3JhdGUudjEuQ291bnRWYWx1ZXNSZXNwb25zZSIE6OAYAxJRCgpHcmFudExlYXNlEh0ucXVvcmF0ZS52MS5HcmFudExlYXNlUmVxdWVzdBoeLnF1b3JhdGUudjEuR3JhbnRMZWFzZVJlc3BvbnNlIgTo4BgEElEKClJlbmV3TGVhc2USHS5xdW9yYXRlLnYxLlJlbmV3TGVhc2VSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5SZW5ld0xlYXNlUmVzcG9uc2UiBOjgGAQSSwoIR2V0TGVhc2USGy5xdW9yYXRlLnYxLkdldExlYXNlUmVxdWVzdBocLnF1b3JhdGUudjEuR2V0TGVhc2VSZXNwb25zZSIE6OAYAxJUCgtSZXZva2VMZWFzZRIeLnF1b3JhdGUudjEuUmV2b2tlTGVhc2VSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5SZXZva2VMZWFzZVJlc3BvbnNlIgTo4BgEElEKCkxpc3RWYWx1ZXMSHS5xdW9yYXRlLnYxLkxpc3RWYWx1ZXNSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5MaXN0VmFsdWVzUmVzcG9uc2UiBOjgGAMSVgoLV2F0Y2hWYWx1ZXMSHi5xdW9yYXRlLnYxLldhdGNoVmFsdWVzUmVxdWVzdBofLnF1b3JhdGUudjEuV2F0Y2hWYWx1ZXNSZXNwb25zZSIE6OAYAzABQn0KDWlvLnF1b3JhdGUudjFCClZhbHVlUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_rights]);
 
 /**
  * A durable value.
@@ -63,6 +63,13 @@ export type Value = Message<"quorate.v1.Value"> & {
    * @generated from field: google.protobuf.Timestamp modified_time = 5;
    */
   modifiedTime?: Timestamp | undefined;
+
+  /**
+   * Lease to which the value belongs; 0 for none.
+   *
+   * @generated from field: uint64 lease_id = 6;
+   */
+  leaseId: bigint;
 };
 
 /**
@@ -71,6 +78,41 @@ export type Value = Message<"quorate.v1.Value"> & {
  */
 export const ValueSchema: GenMessage<Value> = /*@__PURE__*/
   messageDesc(file_quorate_v1_value, 0);
+
+/**
+ * A durable lease.
+ *
+ * @generated from message quorate.v1.ValueLease
+ */
+export type ValueLease = Message<"quorate.v1.ValueLease"> & {
+  /**
+   * Id of the lease: 1 to 2^53 - 1.
+   *
+   * @generated from field: uint64 id = 1;
+   */
+  id: bigint;
+
+  /**
+   * Time to live.
+   *
+   * @generated from field: google.protobuf.Duration ttl = 2;
+   */
+  ttl?: Duration | undefined;
+
+  /**
+   * Time until the lease expires, unless it is renewed or the leader changes.
+   *
+   * @generated from field: google.protobuf.Duration remaining = 3;
+   */
+  remaining?: Duration | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.ValueLease.
+ * Use `create(ValueLeaseSchema)` to create a new message.
+ */
+export const ValueLeaseSchema: GenMessage<ValueLease> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 1);
 
 /**
  * A condition for a change.
@@ -116,6 +158,16 @@ export type ValueCondition = Message<"quorate.v1.ValueCondition"> & {
     value: Token;
     case: "heldUnder";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
+   * Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+   * (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+   * `value-history` applies `older_than` instead.
+   *
+   * @generated from field: google.protobuf.Duration period = 5;
+   */
+  period?: Duration | undefined;
 };
 
 /**
@@ -123,7 +175,7 @@ export type ValueCondition = Message<"quorate.v1.ValueCondition"> & {
  * Use `create(ValueConditionSchema)` to create a new message.
  */
 export const ValueConditionSchema: GenMessage<ValueCondition> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 1);
+  messageDesc(file_quorate_v1_value, 2);
 
 /**
  * A change of one value.
@@ -160,6 +212,13 @@ export type ValueEdit = Message<"quorate.v1.ValueEdit"> & {
     value: boolean;
     case: "delete";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field.
+   *
+   * @generated from field: uint64 lease_id = 4;
+   */
+  leaseId: bigint;
 };
 
 /**
@@ -167,7 +226,7 @@ export type ValueEdit = Message<"quorate.v1.ValueEdit"> & {
  * Use `create(ValueEditSchema)` to create a new message.
  */
 export const ValueEditSchema: GenMessage<ValueEdit> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 2);
+  messageDesc(file_quorate_v1_value, 3);
 
 /**
  * Request message for GetValue.
@@ -190,6 +249,13 @@ export type GetValueRequest = Message<"quorate.v1.GetValueRequest"> & {
   consistency: Consistency;
 
   /**
+   * Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+   *
+   * @generated from field: uint64 revision = 3;
+   */
+  revision: bigint;
+
+  /**
    * True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
    *
    * @generated from field: bool require_quorum = 15;
@@ -202,7 +268,7 @@ export type GetValueRequest = Message<"quorate.v1.GetValueRequest"> & {
  * Use `create(GetValueRequestSchema)` to create a new message.
  */
 export const GetValueRequestSchema: GenMessage<GetValueRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 3);
+  messageDesc(file_quorate_v1_value, 4);
 
 /**
  * Response message for GetValue.
@@ -230,7 +296,7 @@ export type GetValueResponse = Message<"quorate.v1.GetValueResponse"> & {
  * Use `create(GetValueResponseSchema)` to create a new message.
  */
 export const GetValueResponseSchema: GenMessage<GetValueResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 4);
+  messageDesc(file_quorate_v1_value, 5);
 
 /**
  * Request message for PutValue.
@@ -265,6 +331,28 @@ export type PutValueRequest = Message<"quorate.v1.PutValueRequest"> & {
    * @generated from field: string request_id = 4;
    */
   requestId: string;
+
+  /**
+   * Lease to which the value belongs from now on; 0 for none.
+   *
+   * @generated from field: uint64 lease_id = 5;
+   */
+  leaseId: bigint;
+
+  /**
+   * Time to live, in place of `lease_id`: 1 s to 365 days. The value gets a new lease, which ends with its last value.
+   *
+   * @generated from field: google.protobuf.Duration ttl = 6;
+   */
+  ttl?: Duration | undefined;
+
+  /**
+   * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+   * repeats the first response, or fails with REQUEST_FORGOTTEN.
+   *
+   * @generated from field: google.protobuf.Duration request_age = 14;
+   */
+  requestAge?: Duration | undefined;
 };
 
 /**
@@ -272,7 +360,7 @@ export type PutValueRequest = Message<"quorate.v1.PutValueRequest"> & {
  * Use `create(PutValueRequestSchema)` to create a new message.
  */
 export const PutValueRequestSchema: GenMessage<PutValueRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 5);
+  messageDesc(file_quorate_v1_value, 6);
 
 /**
  * Response message for PutValue.
@@ -293,6 +381,13 @@ export type PutValueResponse = Message<"quorate.v1.PutValueResponse"> & {
    * @generated from field: uint64 modified_revision = 2;
    */
   modifiedRevision: bigint;
+
+  /**
+   * Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0.
+   *
+   * @generated from field: uint64 lease_id = 3;
+   */
+  leaseId: bigint;
 };
 
 /**
@@ -300,7 +395,7 @@ export type PutValueResponse = Message<"quorate.v1.PutValueResponse"> & {
  * Use `create(PutValueResponseSchema)` to create a new message.
  */
 export const PutValueResponseSchema: GenMessage<PutValueResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 6);
+  messageDesc(file_quorate_v1_value, 7);
 
 /**
  * Request message for DeleteValue.
@@ -328,6 +423,14 @@ export type DeleteValueRequest = Message<"quorate.v1.DeleteValueRequest"> & {
    * @generated from field: string request_id = 3;
    */
   requestId: string;
+
+  /**
+   * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+   * repeats the first response, or fails with REQUEST_FORGOTTEN.
+   *
+   * @generated from field: google.protobuf.Duration request_age = 14;
+   */
+  requestAge?: Duration | undefined;
 };
 
 /**
@@ -335,7 +438,7 @@ export type DeleteValueRequest = Message<"quorate.v1.DeleteValueRequest"> & {
  * Use `create(DeleteValueRequestSchema)` to create a new message.
  */
 export const DeleteValueRequestSchema: GenMessage<DeleteValueRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 7);
+  messageDesc(file_quorate_v1_value, 8);
 
 /**
  * Response message for DeleteValue.
@@ -363,7 +466,7 @@ export type DeleteValueResponse = Message<"quorate.v1.DeleteValueResponse"> & {
  * Use `create(DeleteValueResponseSchema)` to create a new message.
  */
 export const DeleteValueResponseSchema: GenMessage<DeleteValueResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 8);
+  messageDesc(file_quorate_v1_value, 9);
 
 /**
  * Request message for ChangeValues.
@@ -391,6 +494,14 @@ export type ChangeValuesRequest = Message<"quorate.v1.ChangeValuesRequest"> & {
    * @generated from field: string request_id = 3;
    */
   requestId: string;
+
+  /**
+   * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+   * repeats the first response, or fails with REQUEST_FORGOTTEN.
+   *
+   * @generated from field: google.protobuf.Duration request_age = 14;
+   */
+  requestAge?: Duration | undefined;
 };
 
 /**
@@ -398,7 +509,7 @@ export type ChangeValuesRequest = Message<"quorate.v1.ChangeValuesRequest"> & {
  * Use `create(ChangeValuesRequestSchema)` to create a new message.
  */
 export const ChangeValuesRequestSchema: GenMessage<ChangeValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 9);
+  messageDesc(file_quorate_v1_value, 10);
 
 /**
  * Response message for ChangeValues.
@@ -433,7 +544,7 @@ export type ChangeValuesResponse = Message<"quorate.v1.ChangeValuesResponse"> & 
  * Use `create(ChangeValuesResponseSchema)` to create a new message.
  */
 export const ChangeValuesResponseSchema: GenMessage<ChangeValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 10);
+  messageDesc(file_quorate_v1_value, 11);
 
 /**
  * Request message for ListValues.
@@ -477,6 +588,27 @@ export type ListValuesRequest = Message<"quorate.v1.ListValuesRequest"> & {
   pageToken: string;
 
   /**
+   * Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+   *
+   * @generated from field: uint64 revision = 6;
+   */
+  revision: bigint;
+
+  /**
+   * First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+   *
+   * @generated from field: string start_path = 7;
+   */
+  startPath: string;
+
+  /**
+   * First path after the range; empty for no upper bound. It narrows `prefix`.
+   *
+   * @generated from field: string end_path = 8;
+   */
+  endPath: string;
+
+  /**
    * True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
    *
    * @generated from field: bool require_quorum = 15;
@@ -489,7 +621,7 @@ export type ListValuesRequest = Message<"quorate.v1.ListValuesRequest"> & {
  * Use `create(ListValuesRequestSchema)` to create a new message.
  */
 export const ListValuesRequestSchema: GenMessage<ListValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 11);
+  messageDesc(file_quorate_v1_value, 12);
 
 /**
  * Response message for ListValues.
@@ -524,7 +656,7 @@ export type ListValuesResponse = Message<"quorate.v1.ListValuesResponse"> & {
  * Use `create(ListValuesResponseSchema)` to create a new message.
  */
 export const ListValuesResponseSchema: GenMessage<ListValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 12);
+  messageDesc(file_quorate_v1_value, 13);
 
 /**
  * Request message for WatchValues.
@@ -548,6 +680,27 @@ export type WatchValuesRequest = Message<"quorate.v1.WatchValuesRequest"> & {
   cursor: string;
 
   /**
+   * True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field.
+   *
+   * @generated from field: bool exact = 3;
+   */
+  exact: boolean;
+
+  /**
+   * True to get the previous value with each change.
+   *
+   * @generated from field: bool with_previous = 4;
+   */
+  withPrevious: boolean;
+
+  /**
+   * Without `cursor`: starts with the changes after this revision, instead of a snapshot. 0 starts with a snapshot.
+   *
+   * @generated from field: uint64 after_revision = 5;
+   */
+  afterRevision: bigint;
+
+  /**
    * True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
    * `header.stale` says so in each message.
    *
@@ -561,7 +714,7 @@ export type WatchValuesRequest = Message<"quorate.v1.WatchValuesRequest"> & {
  * Use `create(WatchValuesRequestSchema)` to create a new message.
  */
 export const WatchValuesRequestSchema: GenMessage<WatchValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 13);
+  messageDesc(file_quorate_v1_value, 14);
 
 /**
  * One message of the WatchValues stream.
@@ -622,6 +775,13 @@ export type WatchValuesResponse = Message<"quorate.v1.WatchValuesResponse"> & {
     value: Bookmark;
     case: "bookmark";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * With `with_previous`: the value that `put` or `deleted` replaced; unset if there was none.
+   *
+   * @generated from field: quorate.v1.Value previous = 7;
+   */
+  previous?: Value | undefined;
 };
 
 /**
@@ -629,7 +789,7 @@ export type WatchValuesResponse = Message<"quorate.v1.WatchValuesResponse"> & {
  * Use `create(WatchValuesResponseSchema)` to create a new message.
  */
 export const WatchValuesResponseSchema: GenMessage<WatchValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 14);
+  messageDesc(file_quorate_v1_value, 15);
 
 /**
  * All values whose paths have the given prefix. A large snapshot consists of several messages in a row.
@@ -657,6 +817,13 @@ export type ValueSnapshot = Message<"quorate.v1.ValueSnapshot"> & {
    * @generated from field: bool more = 3;
    */
   more: boolean;
+
+  /**
+   * True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+   *
+   * @generated from field: bool first = 4;
+   */
+  first: boolean;
 };
 
 /**
@@ -664,7 +831,7 @@ export type ValueSnapshot = Message<"quorate.v1.ValueSnapshot"> & {
  * Use `create(ValueSnapshotSchema)` to create a new message.
  */
 export const ValueSnapshotSchema: GenMessage<ValueSnapshot> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 15);
+  messageDesc(file_quorate_v1_value, 16);
 
 /**
  * A value was deleted.
@@ -692,15 +859,441 @@ export type ValueDeleted = Message<"quorate.v1.ValueDeleted"> & {
  * Use `create(ValueDeletedSchema)` to create a new message.
  */
 export const ValueDeletedSchema: GenMessage<ValueDeleted> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 16);
+  messageDesc(file_quorate_v1_value, 17);
 
 /**
- * Stores durable values. A value belongs to no session, and stays until it is deleted. A confirmed change survives a
- * power failure of all machines. Names, in contrast, belong to sessions and end with them.
+ * Request message for DeleteValues.
+ *
+ * @generated from message quorate.v1.DeleteValuesRequest
+ */
+export type DeleteValuesRequest = Message<"quorate.v1.DeleteValuesRequest"> & {
+  /**
+   * Path prefix; empty matches all paths.
+   *
+   * @generated from field: string prefix = 1;
+   */
+  prefix: string;
+
+  /**
+   * First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+   *
+   * @generated from field: string start_path = 2;
+   */
+  startPath: string;
+
+  /**
+   * First path after the range; empty for no upper bound. It narrows `prefix`.
+   *
+   * @generated from field: string end_path = 3;
+   */
+  endPath: string;
+
+  /**
+   * True to confirm the deletion of all values. Required if `prefix`, `start_path` and `end_path` are empty.
+   *
+   * @generated from field: bool all = 4;
+   */
+  all: boolean;
+
+  /**
+   * Conditions that must all hold: at most 128.
+   *
+   * @generated from field: repeated quorate.v1.ValueCondition conditions = 5;
+   */
+  conditions: ValueCondition[];
+
+  /**
+   * Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+   *
+   * @generated from field: string request_id = 6;
+   */
+  requestId: string;
+
+  /**
+   * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+   * repeats the first response, or fails with REQUEST_FORGOTTEN.
+   *
+   * @generated from field: google.protobuf.Duration request_age = 14;
+   */
+  requestAge?: Duration | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.DeleteValuesRequest.
+ * Use `create(DeleteValuesRequestSchema)` to create a new message.
+ */
+export const DeleteValuesRequestSchema: GenMessage<DeleteValuesRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 18);
+
+/**
+ * Response message for DeleteValues.
+ *
+ * @generated from message quorate.v1.DeleteValuesResponse
+ */
+export type DeleteValuesResponse = Message<"quorate.v1.DeleteValuesResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * Revision of this change. If no value was deleted, the latest revision.
+   *
+   * @generated from field: uint64 revision = 2;
+   */
+  revision: bigint;
+
+  /**
+   * Number of values that were deleted.
+   *
+   * @generated from field: uint32 deleted = 3;
+   */
+  deleted: number;
+};
+
+/**
+ * Describes the message quorate.v1.DeleteValuesResponse.
+ * Use `create(DeleteValuesResponseSchema)` to create a new message.
+ */
+export const DeleteValuesResponseSchema: GenMessage<DeleteValuesResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 19);
+
+/**
+ * Request message for CountValues.
+ *
+ * @generated from message quorate.v1.CountValuesRequest
+ */
+export type CountValuesRequest = Message<"quorate.v1.CountValuesRequest"> & {
+  /**
+   * Path prefix; empty matches all paths.
+   *
+   * @generated from field: string prefix = 1;
+   */
+  prefix: string;
+
+  /**
+   * First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
+   *
+   * @generated from field: string start_path = 2;
+   */
+  startPath: string;
+
+  /**
+   * First path after the range; empty for no upper bound. It narrows `prefix`.
+   *
+   * @generated from field: string end_path = 3;
+   */
+  endPath: string;
+
+  /**
+   * How current the response must be.
+   *
+   * @generated from field: quorate.v1.Consistency consistency = 4;
+   */
+  consistency: Consistency;
+
+  /**
+   * Revision at which to count; 0 for the current one.
+   *
+   * @generated from field: uint64 revision = 5;
+   */
+  revision: bigint;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
+};
+
+/**
+ * Describes the message quorate.v1.CountValuesRequest.
+ * Use `create(CountValuesRequestSchema)` to create a new message.
+ */
+export const CountValuesRequestSchema: GenMessage<CountValuesRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 20);
+
+/**
+ * Response message for CountValues.
+ *
+ * @generated from message quorate.v1.CountValuesResponse
+ */
+export type CountValuesResponse = Message<"quorate.v1.CountValuesResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * Number of values.
+   *
+   * @generated from field: uint64 count = 2;
+   */
+  count: bigint;
+};
+
+/**
+ * Describes the message quorate.v1.CountValuesResponse.
+ * Use `create(CountValuesResponseSchema)` to create a new message.
+ */
+export const CountValuesResponseSchema: GenMessage<CountValuesResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 21);
+
+/**
+ * Request message for GrantLease.
+ *
+ * @generated from message quorate.v1.GrantLeaseRequest
+ */
+export type GrantLeaseRequest = Message<"quorate.v1.GrantLeaseRequest"> & {
+  /**
+   * Time to live: 1 s to 365 days.
+   *
+   * @generated from field: google.protobuf.Duration ttl = 1;
+   */
+  ttl?: Duration | undefined;
+
+  /**
+   * Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+   *
+   * @generated from field: string request_id = 2;
+   */
+  requestId: string;
+
+  /**
+   * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+   * repeats the first response, or fails with REQUEST_FORGOTTEN.
+   *
+   * @generated from field: google.protobuf.Duration request_age = 14;
+   */
+  requestAge?: Duration | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.GrantLeaseRequest.
+ * Use `create(GrantLeaseRequestSchema)` to create a new message.
+ */
+export const GrantLeaseRequestSchema: GenMessage<GrantLeaseRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 22);
+
+/**
+ * Response message for GrantLease.
+ *
+ * @generated from message quorate.v1.GrantLeaseResponse
+ */
+export type GrantLeaseResponse = Message<"quorate.v1.GrantLeaseResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * The lease.
+   *
+   * @generated from field: quorate.v1.ValueLease lease = 2;
+   */
+  lease?: ValueLease | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.GrantLeaseResponse.
+ * Use `create(GrantLeaseResponseSchema)` to create a new message.
+ */
+export const GrantLeaseResponseSchema: GenMessage<GrantLeaseResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 23);
+
+/**
+ * Request message for RenewLease.
+ *
+ * @generated from message quorate.v1.RenewLeaseRequest
+ */
+export type RenewLeaseRequest = Message<"quorate.v1.RenewLeaseRequest"> & {
+  /**
+   * Id of the lease.
+   *
+   * @generated from field: uint64 lease_id = 1;
+   */
+  leaseId: bigint;
+};
+
+/**
+ * Describes the message quorate.v1.RenewLeaseRequest.
+ * Use `create(RenewLeaseRequestSchema)` to create a new message.
+ */
+export const RenewLeaseRequestSchema: GenMessage<RenewLeaseRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 24);
+
+/**
+ * Response message for RenewLease.
+ *
+ * @generated from message quorate.v1.RenewLeaseResponse
+ */
+export type RenewLeaseResponse = Message<"quorate.v1.RenewLeaseResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * The lease.
+   *
+   * @generated from field: quorate.v1.ValueLease lease = 2;
+   */
+  lease?: ValueLease | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.RenewLeaseResponse.
+ * Use `create(RenewLeaseResponseSchema)` to create a new message.
+ */
+export const RenewLeaseResponseSchema: GenMessage<RenewLeaseResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 25);
+
+/**
+ * Request message for GetLease.
+ *
+ * @generated from message quorate.v1.GetLeaseRequest
+ */
+export type GetLeaseRequest = Message<"quorate.v1.GetLeaseRequest"> & {
+  /**
+   * Id of the lease.
+   *
+   * @generated from field: uint64 lease_id = 1;
+   */
+  leaseId: bigint;
+
+  /**
+   * True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+   *
+   * @generated from field: bool require_quorum = 15;
+   */
+  requireQuorum: boolean;
+};
+
+/**
+ * Describes the message quorate.v1.GetLeaseRequest.
+ * Use `create(GetLeaseRequestSchema)` to create a new message.
+ */
+export const GetLeaseRequestSchema: GenMessage<GetLeaseRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 26);
+
+/**
+ * Response message for GetLease.
+ *
+ * @generated from message quorate.v1.GetLeaseResponse
+ */
+export type GetLeaseResponse = Message<"quorate.v1.GetLeaseResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * The lease.
+   *
+   * @generated from field: quorate.v1.ValueLease lease = 2;
+   */
+  lease?: ValueLease | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.GetLeaseResponse.
+ * Use `create(GetLeaseResponseSchema)` to create a new message.
+ */
+export const GetLeaseResponseSchema: GenMessage<GetLeaseResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 27);
+
+/**
+ * Request message for RevokeLease.
+ *
+ * @generated from message quorate.v1.RevokeLeaseRequest
+ */
+export type RevokeLeaseRequest = Message<"quorate.v1.RevokeLeaseRequest"> & {
+  /**
+   * Id of the lease.
+   *
+   * @generated from field: uint64 lease_id = 1;
+   */
+  leaseId: bigint;
+
+  /**
+   * Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
+   *
+   * @generated from field: string request_id = 2;
+   */
+  requestId: string;
+
+  /**
+   * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+   * repeats the first response, or fails with REQUEST_FORGOTTEN.
+   *
+   * @generated from field: google.protobuf.Duration request_age = 14;
+   */
+  requestAge?: Duration | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.RevokeLeaseRequest.
+ * Use `create(RevokeLeaseRequestSchema)` to create a new message.
+ */
+export const RevokeLeaseRequestSchema: GenMessage<RevokeLeaseRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 28);
+
+/**
+ * Response message for RevokeLease.
+ *
+ * @generated from message quorate.v1.RevokeLeaseResponse
+ */
+export type RevokeLeaseResponse = Message<"quorate.v1.RevokeLeaseResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * Revision of this change. If no value was deleted, the latest revision.
+   *
+   * @generated from field: uint64 revision = 2;
+   */
+  revision: bigint;
+
+  /**
+   * Number of values that were deleted.
+   *
+   * @generated from field: uint32 deleted = 3;
+   */
+  deleted: number;
+};
+
+/**
+ * Describes the message quorate.v1.RevokeLeaseResponse.
+ * Use `create(RevokeLeaseResponseSchema)` to create a new message.
+ */
+export const RevokeLeaseResponseSchema: GenMessage<RevokeLeaseResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 29);
+
+/**
+ * Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
+ * change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
  *
  * Paths follow the same rules as those of names, but are separate from them. A value has at most 1 MiB. A cluster
- * stores at most 1,000,000 values, and 2 GiB in total. Each change has a revision, which rises by one. In the responses
- * of this service, `ResponseHeader.revision` is the revision of the values.
+ * stores at most 1,000,000 values, and 2 GiB in total. Each change has a higher revision than all before it. In the
+ * responses of this service, `ResponseHeader.revision` is the revision of the values.
+ *
+ * The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
+ * Older revisions are compacted. History, leases and ranges need the feature `value-history`.
  *
  * Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
  * up to 3 s; then they fail with QUORUM_LOST.
@@ -712,7 +1305,7 @@ export const ValueService: GenService<{
    * Returns one value. Safe to retry.
    *
    * Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
-   * nodes that do not vote).
+   * nodes that do not vote), REVISION_COMPACTED.
    *
    * @generated from rpc quorate.v1.ValueService.GetValue
    */
@@ -723,10 +1316,11 @@ export const ValueService: GenService<{
   },
   /**
    * Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-   * `request_id`, also at another agent: the value is set once.
+   * `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
+   * account has its own request ids.
    *
    * Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
-   * OUTCOME_UNKNOWN.
+   * OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
    *
    * @generated from rpc quorate.v1.ValueService.PutValue
    */
@@ -761,8 +1355,84 @@ export const ValueService: GenService<{
     output: typeof ChangeValuesResponseSchema;
   },
   /**
-   * Lists the values of all paths with a given prefix, sorted by path. Each page shows the values at the time of its
-   * request. Safe to retry.
+   * Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
+   * every path with the prefix. Blocks and can be retried like PutValue.
+   *
+   * Errors: those of PutValue.
+   *
+   * @generated from rpc quorate.v1.ValueService.DeleteValues
+   */
+  deleteValues: {
+    methodKind: "unary";
+    input: typeof DeleteValuesRequestSchema;
+    output: typeof DeleteValuesResponseSchema;
+  },
+  /**
+   * Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
+   *
+   * Errors: those of GetValue.
+   *
+   * @generated from rpc quorate.v1.ValueService.CountValues
+   */
+  countValues: {
+    methodKind: "unary";
+    input: typeof CountValuesRequestSchema;
+    output: typeof CountValuesResponseSchema;
+  },
+  /**
+   * Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
+   * restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
+   * it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+   *
+   * Errors: those of PutValue.
+   *
+   * @generated from rpc quorate.v1.ValueService.GrantLease
+   */
+  grantLease: {
+    methodKind: "unary";
+    input: typeof GrantLeaseRequestSchema;
+    output: typeof GrantLeaseResponseSchema;
+  },
+  /**
+   * Starts the time to live of a lease again. Count that time from the moment at which the request was sent. Writes
+   * nothing to disk. Safe to retry.
+   *
+   * Errors: BAD_REQUEST, LEASE_NOT_FOUND, CLUSTER_STATE, QUORUM_LOST.
+   *
+   * @generated from rpc quorate.v1.ValueService.RenewLease
+   */
+  renewLease: {
+    methodKind: "unary";
+    input: typeof RenewLeaseRequestSchema;
+    output: typeof RenewLeaseResponseSchema;
+  },
+  /**
+   * Returns a lease with its remaining time. Safe to retry.
+   *
+   * Errors: those of RenewLease.
+   *
+   * @generated from rpc quorate.v1.ValueService.GetLease
+   */
+  getLease: {
+    methodKind: "unary";
+    input: typeof GetLeaseRequestSchema;
+    output: typeof GetLeaseResponseSchema;
+  },
+  /**
+   * Ends a lease and deletes its values. Blocks and can be retried like PutValue.
+   *
+   * Errors: those of PutValue.
+   *
+   * @generated from rpc quorate.v1.ValueService.RevokeLease
+   */
+  revokeLease: {
+    methodKind: "unary";
+    input: typeof RevokeLeaseRequestSchema;
+    output: typeof RevokeLeaseResponseSchema;
+  },
+  /**
+   * Lists the values of a prefix or a range, sorted by path. All pages show the revision of the first one. Safe to
+   * retry. After REVISION_COMPACTED, start again from the first page.
    *
    * Errors: BAD_PAGE_TOKEN, and those of GetValue.
    *
@@ -781,7 +1451,11 @@ export const ValueService: GenService<{
    * since then, or if the client reads too slowly, it sends a new snapshot with the reason, so no change is lost
    * silently.
    *
-   * Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING.
+   * To feed a cache, collect messages until one has a cursor, and then apply them together. Discard the collected
+   * messages when the stream breaks, or when a snapshot with `first` arrives.
+   *
+   * Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), CLUSTER_STATE, QUORUM_LOST, STOPPING,
+   * REVISION_COMPACTED (only for `after_revision`).
    *
    * @generated from rpc quorate.v1.ValueService.WatchValues
    */
