@@ -3,29 +3,46 @@
 //!
 //! The kernel tells the guard when `quorate` has ended. It also makes the guard the parent of every process below the guard
 //! that loses its own parent. (Only Linux does both.)
+//!
+//! | event | who kills the command |
+//! |---|---|
+//! | `quorate` is killed | the guard, at once |
+//! | `quorate` is paused | the guard, at the [deadline](crate::deadline) |
+//! | the guard is killed | `quorate`, before it releases anything |
+//! | both are killed | the kernel, but not the processes that the command has started |
 
 use std::ffi::{OsStr, OsString};
-use std::io;
-use std::os::unix::process::{CommandExt as _, ExitStatusExt};
+use std::io::{self, Write};
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
-use rustix::process::{Pid, Signal, WaitOptions, getpid, getppid, kill_process, kill_process_group, wait};
+use futures_util::future::OptionFuture;
+use rustix::process::{Pid, Signal, WaitOptions, getpid, getppid, kill_process, kill_process_group, wait, waitpid};
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::deadline::Receiver;
 use crate::failure::Failure;
 use crate::signals::{Signals, exit_code, keep_exit_codes};
 
 /// The first argument of a guard.
 const WORD: &str = "__guard";
+/// The mode in which a process ties itself to its guard, and then becomes the command.
+const EXEC: &str = "exec";
 /// The signal by which a guard is told to kill everything at once.
 pub const KILL: Signal = Signal::USR2;
+/// The exit code of a guard that has killed its command, as after SIGKILL.
+pub const KILLED: u8 = 137;
 
 /// The guard for a command. `grouped` says that the command gets a process group of its own.
-pub fn around(command: &[OsString], grouped: bool) -> io::Result<Command> {
+pub fn around(command: &[OsString], grouped: bool, deadline: Option<PathBuf>) -> io::Result<Command> {
+    in_mode(if grouped { "group" } else { "terminal" }, command, deadline)
+}
+
+fn in_mode(mode: &str, command: &[OsString], deadline: Option<PathBuf>) -> io::Result<Command> {
     let mut guard = Command::new(own_program()?);
     guard.arg0(std::env::args_os().next().unwrap_or_default());
-    guard.arg(WORD).arg(getpid().to_string()).arg(if grouped { "group" } else { "terminal" }).args(command);
+    guard.arg(WORD).arg(getpid().to_string()).arg(mode).arg(deadline.unwrap_or_default()).args(command);
     Ok(guard)
 }
 
@@ -37,7 +54,8 @@ fn own_program() -> io::Result<PathBuf> {
 /// The task of a guard.
 pub struct Guard {
     parent: String,
-    grouped: bool,
+    mode: OsString,
+    deadline: Option<PathBuf>,
     command: Vec<OsString>,
 }
 
@@ -46,19 +64,27 @@ impl Guard {
     pub fn asked_for(mut args: impl Iterator<Item = OsString>) -> Option<Self> {
         args.next().filter(|word| word == OsStr::new(WORD))?;
         let parent = args.next()?.into_string().ok()?;
-        let grouped = args.next()? == *"group";
-        Some(Self { parent, grouped, command: args.collect() })
+        let mode = args.next()?;
+        let deadline = Some(args.next()?).filter(|path| !path.is_empty()).map(PathBuf::from);
+        Some(Self { parent, mode, deadline, command: args.collect() })
     }
 
     /// Runs the command, and ends as it does.
     pub async fn run(self) -> ExitCode {
-        match self.watch().await {
+        let ended = if self.mode == EXEC { self.exec() } else { self.watch().await };
+        match ended {
             Ok(code) => ExitCode::from(code),
             Err(why) => {
                 let failure = Failure::cannot_run(&self.command, &why);
                 failure.report(crate::args::Format::Table)
             }
         }
+    }
+
+    fn exec(&self) -> io::Result<u8> {
+        self.tie_to_parent(Signal::KILL)?;
+        let (program, args) = self.command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
+        Err(Command::new(program).args(args).exec())
     }
 
     async fn watch(&self) -> io::Result<u8> {
@@ -68,18 +94,21 @@ impl Guard {
         keep_exit_codes()?;
         // Otherwise the process has the name "exe", after the last part of the path that it was started by.
         let _ = std::fs::write("/proc/self/comm", env!("CARGO_BIN_NAME"));
-        tie_to_parent()?;
-        if getppid().map(|parent| parent.to_string()).as_ref() != Some(&self.parent) {
-            return Err(io::Error::other("quorate has ended"));
+        adopt_orphans()?;
+        self.tie_to_parent(KILL)?;
+        let mut deadline = self.open_deadline();
+        if deadline.as_mut().is_some_and(|deadline| deadline.left().is_none()) {
+            return Ok(KILLED);
         }
-        let (program, args) = self.command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-        let mut command = Command::new(program);
-        command.args(args);
-        if self.grouped {
+        let grouped = self.mode == "group";
+        let mut command = in_mode(EXEC, &self.command, None)?;
+        if grouped {
             command.process_group(0);
         }
         let mut child = tokio::process::Command::from(command).spawn()?;
         let pid = child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
+        // Job control, such as Ctrl-Z, must not stop the guard: the command could resume after its deadline.
+        let _stops = [Signal::TSTP, Signal::TTIN, Signal::TTOU].map(|stop| signal(SignalKind::from_raw(stop.as_raw())));
         let mut is_over = false;
         loop {
             tokio::select! {
@@ -93,27 +122,47 @@ impl Guard {
                 _ = kill.recv() => {
                     // That also waits for the command, whose status is then gone.
                     kill_all();
-                    return Ok(exit_code(ExitStatusExt::from_raw(Signal::KILL.as_raw())));
+                    return Ok(KILLED);
+                }
+                Some(()) = OptionFuture::from(deadline.as_mut().map(Receiver::passed)) => {
+                    kill_all();
+                    return Ok(KILLED);
                 }
                 // The terminal has sent it to both.
-                signal = signals.next() => if let Some(pid) = pid.filter(|_| self.grouped || signal != Signal::INT) {
+                signal = signals.next() => if let Some(pid) = pid.filter(|_| grouped || signal != Signal::INT) {
                     is_over = true;
-                    let _ = if self.grouped { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
+                    let _ = if grouped { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
                 },
             }
         }
     }
+
+    /// Has the kernel send a signal to this process when its parent ends.
+    fn tie_to_parent(&self, signal: Signal) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        rustix::process::set_parent_process_death_signal(Some(signal))?;
+        #[cfg(not(target_os = "linux"))]
+        let _ = signal;
+        if getppid().map(|parent| parent.to_string()).as_ref() != Some(&self.parent) {
+            return Err(io::Error::other("quorate has ended"));
+        }
+        Ok(())
+    }
+
+    /// The kernel refuses this if the program is setuid or unreadable.
+    fn open_deadline(&self) -> Option<Receiver> {
+        let opened = Receiver::open(self.deadline.as_ref()?);
+        if let Err(why) = &opened {
+            let _ = writeln!(io::stderr(), "warning: the command will not be stopped while quorate is paused: {why}");
+        }
+        opened.ok()
+    }
 }
 
-/// Has the kernel tell this process when its parent ends, and give it every process below it that loses its own.
-#[cfg(target_os = "linux")]
-fn tie_to_parent() -> io::Result<()> {
+/// Makes this process the parent of every process below it that loses its own.
+pub fn adopt_orphans() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(getpid()))?;
-    Ok(rustix::process::set_parent_process_death_signal(Some(KILL))?)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn tie_to_parent() -> io::Result<()> {
     Ok(())
 }
 
@@ -125,6 +174,27 @@ fn kill_all() {
         }
         if wait(WaitOptions::empty()).is_err() {
             return;
+        }
+    }
+}
+
+/// Kills all processes below this one, but for some children and the processes below those.
+pub fn kill_all_except(spared: &[Pid]) {
+    while let Some(child) = children().into_iter().find(|child| !spared.contains(child)) {
+        let _ = kill_process(child, Signal::KILL);
+        if waitpid(Some(child), WaitOptions::empty()).is_err() {
+            return;
+        }
+    }
+}
+
+/// Returns the children that still run, and reaps the others.
+pub fn running_children() -> Vec<Pid> {
+    loop {
+        match wait(WaitOptions::NOHANG) {
+            Ok(Some(_)) => {}
+            Ok(None) => return children(),
+            Err(_) => return Vec::new(),
         }
     }
 }

@@ -9,11 +9,14 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command as StdCommand;
 
+use futures_util::future::OptionFuture;
+use quorate::Session;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
+use crate::deadline::Sender;
 use crate::failure::Failure;
 use crate::guard;
 use crate::signals::{exit_code, keep_exit_codes};
@@ -23,15 +26,21 @@ pub struct Job {
     guard: Child,
     pid: Option<Pid>,
     grouped: bool,
+    deadline: Option<Sender>,
+    /// Children that this process had before, such as those of a shell that it has replaced.
+    unrelated: Vec<Pid>,
 }
 
 impl Job {
-    /// Starts a command with these variables in its environment besides ours.
-    pub fn start(command: &[OsString], env: &[(&str, String)]) -> Result<Self, Failure> {
+    /// Starts a command with these variables in its environment besides ours. It does not outlast the session.
+    pub fn start(command: &[OsString], env: &[(&str, String)], session: Option<&Session>) -> Result<Self, Failure> {
         find(command).map_err(|error| Failure::cannot_run(command, &error))?;
         keep_exit_codes()?;
         let grouped = !io::stdin().is_terminal();
-        let mut built = guard::around(command, grouped)?;
+        guard::adopt_orphans()?;
+        let unrelated = guard::running_children();
+        let deadline = session.cloned().map(Sender::new).transpose()?;
+        let mut built = guard::around(command, grouped, deadline.as_ref().and_then(Sender::path))?;
         built.envs(env.iter().map(|(name, value)| (name, value)));
         if grouped {
             // SIGKILL to the group of this program, as `timeout` sends it, must not end the guard: the command would go on.
@@ -39,13 +48,15 @@ impl Job {
         }
         let guard = Command::from(built).spawn()?;
         let pid = guard.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
-        Ok(Self { guard, pid, grouped })
+        Ok(Self { guard, pid, grouped, deadline, unrelated })
     }
 
     /// Sends it a signal; SIGKILL goes to all that it started. Whoever is gone already needs none.
     pub fn signal(&self, signal: Signal) {
         if let Some(pid) = self.pid {
             let _ = kill_process(pid, if signal == Signal::KILL { guard::KILL } else { signal });
+            // A paused guard would not act on it.
+            let _ = kill_process(pid, Signal::CONT);
         }
     }
 
@@ -56,9 +67,23 @@ impl Job {
         }
     }
 
-    /// Waits until it ends.
+    /// Whether this result of [`ended`](Self::ended) means that the guard has killed it at its deadline.
+    pub fn has_expired(&self, ended: &Result<(), Failure>) -> bool {
+        matches!(ended, Err(Failure::Command(guard::KILLED))) && self.deadline.as_ref().is_some_and(Sender::has_passed)
+    }
+
+    /// Waits until it ends, and extends its deadline meanwhile.
     pub async fn ended(&mut self) -> Result<(), Failure> {
-        match exit_code(self.guard.wait().await?) {
+        let status = tokio::select! {
+            status = self.guard.wait() => status?,
+            Some(never) = OptionFuture::from(self.deadline.as_mut().map(Sender::keep_current)) => match never {},
+        };
+        self.pid = None;
+        if status.code().is_none() {
+            // A signal has ended the guard itself.
+            guard::kill_all_except(&self.unrelated);
+        }
+        match exit_code(status) {
             0 => Ok(()),
             code => Err(Failure::Command(code)),
         }

@@ -8,7 +8,7 @@
 //! | [`health`] | what is wrong with a cluster |
 //! | [`standing`] | the state of services |
 //! | [`definition`] | services as TOML |
-//! | [`job`], [`guard`] | runs a command while something is held |
+//! | [`job`], [`guard`], [`deadline`] | runs a command while something is held |
 //! | [`edits`], [`fences`] | edits and conditions of values; the grants that a command runs under |
 //! | [`files`], [`export`] | files that appear whole; the format of exported values |
 //! | [`failure`] | errors and exit codes |
@@ -17,6 +17,7 @@ mod app;
 mod args;
 mod commands;
 mod confirm;
+mod deadline;
 mod definition;
 mod edits;
 mod export;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod commands;
+mod guard;
 mod held;
 mod logs;
 mod once;

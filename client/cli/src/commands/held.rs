@@ -143,11 +143,16 @@ impl HeldSession {
                 _ = self.signals.next() => return Ok(()),
             }
         }
-        let mut job = Job::start(command, env)?;
+        let mut job = Job::start(command, env, Some(&self.session))?;
         loop {
             tokio::select! {
                 biased;
-                ended = job.ended() => return ended,
+                ended = job.ended() => {
+                    if job.has_expired(&ended) {
+                        return Err(lost(what, &Loss::Silent, "; the command was stopped"));
+                    }
+                    return ended;
+                }
                 loss = self.session.lost(self.session.ttl() / 3) => {
                     self.stop(&mut job, &loss).await;
                     return Err(lost(what, &loss, "; the command was stopped"));

@@ -36,7 +36,7 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
 
 async fn carry_out(args: &OnceArgs) -> Result<(), Failure> {
     let mut signals = Signals::take()?;
-    let mut job = Job::start(&args.command, &[(VARIABLE, args.name.clone())])?;
+    let mut job = Job::start(&args.command, &[(VARIABLE, args.name.clone())], None)?;
     loop {
         let signal: Signal = tokio::select! {
             ended = job.ended() => return ended,

@@ -1,0 +1,107 @@
+//! The time at which the [guard](crate::guard) kills its command: the earliest end of the session.
+//!
+//! `quorate` keeps sending it through a pipe, so it passes when `quorate` is paused. It is a reading of a clock that both
+//! processes share, so a late message never extends it.
+
+use std::convert::Infallible;
+use std::fs::File;
+use std::io::{self, PipeReader, PipeWriter, Read, Write};
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate::Session;
+use rustix::fs::{Mode, OFlags, fcntl_setfl, open};
+use rustix::time::{ClockId, clock_gettime};
+use tokio::time::sleep;
+
+/// Longest sleep of the guard: timers do not count a suspension of the machine.
+const MAX_SLEEP: Duration = Duration::from_secs(1);
+/// Four for each keepalive.
+const UPDATES_PER_TTL: u32 = 12;
+
+#[cfg(target_os = "linux")]
+const CLOCK: ClockId = ClockId::Boottime;
+#[cfg(not(target_os = "linux"))]
+const CLOCK: ClockId = ClockId::Monotonic;
+
+/// The end of the pipe in `quorate`.
+pub struct Sender {
+    session: Session,
+    reader: PipeReader,
+    writer: PipeWriter,
+    sent_millis: u64,
+}
+
+impl Sender {
+    pub fn new(session: Session) -> io::Result<Self> {
+        let (reader, writer) = io::pipe()?;
+        fcntl_setfl(&writer, OFlags::NONBLOCK)?;
+        let mut sender = Self { session, reader, writer, sent_millis: 0 };
+        sender.send()?;
+        Ok(sender)
+    }
+
+    /// The path for [`Receiver::open`]; none without `/proc`. An inherited descriptor would leak to the command.
+    pub fn path(&self) -> Option<PathBuf> {
+        Some(Path::new("/proc/self/fd").canonicalize().ok()?.join(self.reader.as_raw_fd().to_string()))
+    }
+
+    pub fn has_passed(&self) -> bool {
+        self.sent_millis <= now_millis()
+    }
+
+    /// Follows the session. A deadline that has passed is final, because the guard may have acted on it.
+    pub async fn keep_current(&mut self) -> Infallible {
+        while !self.has_passed() {
+            // If the pipe is full, the guard keeps an earlier deadline.
+            let _ = self.send();
+            sleep(self.session.ttl() / UPDATES_PER_TTL).await;
+        }
+        std::future::pending().await
+    }
+
+    fn send(&mut self) -> io::Result<()> {
+        // In this order, a pause between the two readings makes the deadline earlier.
+        let end = now_millis() + millis(self.session.left());
+        self.writer.write_all(&end.to_ne_bytes())?;
+        self.sent_millis = end;
+        Ok(())
+    }
+}
+
+/// The end of the pipe in the guard.
+pub struct Receiver {
+    pipe: File,
+    end_millis: u64,
+}
+
+impl Receiver {
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let pipe = open(path, OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?;
+        Ok(Self { pipe: pipe.into(), end_millis: 0 })
+    }
+
+    /// The time until the deadline; none if it has passed.
+    pub fn left(&mut self) -> Option<Duration> {
+        let (now, mut message) = (now_millis(), [0; 8]);
+        while self.pipe.read_exact(&mut message).is_ok() {
+            self.end_millis = u64::from_ne_bytes(message);
+        }
+        (now < self.end_millis).then(|| Duration::from_millis(self.end_millis - now))
+    }
+
+    pub async fn passed(&mut self) {
+        while let Some(left) = self.left() {
+            sleep(left.min(MAX_SLEEP)).await;
+        }
+    }
+}
+
+fn now_millis() -> u64 {
+    millis(clock_gettime(CLOCK).try_into().unwrap_or_default())
+}
+
+fn millis(time: Duration) -> u64 {
+    time.as_secs() * 1000 + u64::from(time.subsec_millis())
+}

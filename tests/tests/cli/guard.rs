@@ -1,0 +1,81 @@
+//! A command does not outlast its grant when `quorate` or its guard is paused or killed.
+
+use std::{fs, process::Command};
+
+use quorate_tests::{Cli, wait_until};
+use tokio::process::Child;
+
+use crate::values::single;
+
+/// `quorate`, and the ids of the processes below it.
+struct Holder {
+    quorate: Child,
+    guard: u32,
+    command: u32,
+    worker: u32,
+}
+
+impl Holder {
+    async fn start(cli: &Cli, line: &str) -> Self {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let script = format!("setsid sleep 600 & echo $PPID $$ $! >{}; wait", file.path().display());
+        let quorate = cli.start(&args(line, &script));
+        let read = || fs::read_to_string(&file).unwrap();
+        wait_until("the command runs", async || read().ends_with('\n')).await;
+        let ids: Vec<u32> = read().split_whitespace().map(|id| id.parse().unwrap()).collect();
+        Self { quorate, guard: ids[0], command: ids[1], worker: ids[2] }
+    }
+}
+
+fn args<'a>(line: &'a str, script: &'a str) -> Vec<&'a str> {
+    line.split(' ').chain(["--ttl", "5s", "--", "sh", "-c", script]).collect()
+}
+
+fn send(signal: &str, pid: u32) {
+    assert!(Command::new("sh").args(["-c", &format!("kill -{signal} {pid}")]).status().unwrap().success());
+}
+
+fn is_running(pid: u32) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z"))
+}
+
+#[tokio::test]
+async fn s1_command_of_paused_holder_ends_before_next_one_starts() {
+    let (_cluster, cli) = single().await;
+    let check = async |line| {
+        let mut first = Holder::start(&cli, line).await;
+        send("STOP", first.quorate.id().unwrap());
+        // Ctrl-Z reaches the guard, too.
+        send("TSTP", first.guard);
+        let script = format!("kill -0 {} || kill -0 {} || echo alone", first.command, first.worker);
+        assert_eq!(cli.run(&args(line, &script)).await.stdout, "alone\n", "{line}");
+        send("CONT", first.quorate.id().unwrap());
+        assert_eq!(first.quorate.wait().await.unwrap().code(), Some(9), "{line}");
+    };
+    tokio::join!(
+        check("lock a"),
+        check("elect b"),
+        check("bind c x --wait 1m"),
+        check("once d --every 100years --retry")
+    );
+}
+
+#[tokio::test]
+async fn s1_killed_guard_leaves_no_process() {
+    let (_cluster, cli) = single().await;
+    let mut holder = Holder::start(&cli, "lock a").await;
+    send("KILL", holder.guard);
+    assert_eq!(holder.quorate.wait().await.unwrap().code(), Some(137));
+    assert!(!is_running(holder.command) && !is_running(holder.worker));
+}
+
+#[tokio::test]
+async fn s1_command_ends_without_help_of_quorate_or_guard() {
+    let (_cluster, cli) = single().await;
+    let holder = Holder::start(&cli, "lock a").await;
+    send("STOP", holder.quorate.id().unwrap());
+    send("KILL", holder.guard);
+    wait_until("the command is gone", async || !is_running(holder.command)).await;
+    send("CONT", holder.quorate.id().unwrap());
+    wait_until("its worker is gone", async || !is_running(holder.worker)).await;
+}
