@@ -125,6 +125,9 @@ pub enum OptionsError {
         /// What is allowed, both ends included.
         allowed: String,
     },
+    /// A deletion has an empty prefix.
+    #[error("the prefix is empty: use ValueRange::all to delete values of all prefixes")]
+    EmptyPrefix,
 }
 
 /// An agent's answer that it will not do what was asked. Nothing was changed by the call, unless

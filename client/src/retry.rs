@@ -49,6 +49,10 @@ impl Limits {
     pub(crate) const NONE: Self =
         Self { deadline: None, share: None, rounds: usize::MAX, looks: true, is_read_only: false };
 
+    fn is_endless(&self) -> bool {
+        self.deadline.is_none() && self.rounds == Self::NONE.rounds
+    }
+
     fn left(&self) -> Option<Duration> {
         self.deadline.map(|(_, end)| end.saturating_duration_since(Instant::now()))
     }
@@ -146,8 +150,8 @@ impl Pool {
                 Err(cause) => cause,
             };
             state.note_if_uncertain(index, &cause, started);
-            // A call that waits without a deadline begins anew after each long attempt, as behind a proxy that cuts it.
-            if limits.deadline.is_none() && began.elapsed() >= GOOD_AFTER {
+            // A call that waits without a limit begins anew after each long attempt, as behind a proxy that cuts it.
+            if limits.is_endless() && began.elapsed() >= GOOD_AFTER {
                 rotation.reset();
                 state.requirement = requirement;
             }

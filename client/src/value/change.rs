@@ -6,7 +6,7 @@ use quorate_proto::v1::{self, value_condition::Condition};
 
 use super::{ValueRange, to_wire};
 use crate::client::Client;
-use crate::error::Error;
+use crate::error::{Error, OptionsError};
 use crate::held::Held;
 use crate::reason::Reason;
 use crate::request::request_id;
@@ -71,6 +71,9 @@ impl Client {
         conditions: Vec<v1::ValueCondition>,
     ) -> Result<v1::DeleteValuesResponse, Error> {
         let ValueRange { prefix, start: start_path, end: end_path, all } = range.clone();
+        if prefix.is_empty() && !all {
+            return Err(OptionsError::EmptyPrefix.into());
+        }
         let request_id = request_id();
         let message =
             v1::DeleteValuesRequest { prefix, start_path, end_path, all, conditions, request_id, request_age: None };

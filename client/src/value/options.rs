@@ -14,7 +14,7 @@ pub struct ValueRange {
 }
 
 impl ValueRange {
-    /// The paths with this prefix. A deletion refuses an empty prefix without bounds: use [`all`](Self::all) for that.
+    /// The paths with this prefix. A deletion refuses an empty prefix, also with bounds: use [`all`](Self::all) for that.
     pub fn prefix(prefix: impl Into<String>) -> Self {
         Self { prefix: prefix.into(), start: String::new(), end: String::new(), all: false }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate::{Client, Code, Error, Reason};
+use quorate::{Client, Code, Error, OptionsError, Reason, ValueRange};
 use tonic::Status;
 
 use crate::calls::{client, options};
@@ -69,4 +69,24 @@ async fn c2_retries_keep_id_and_count_age_from_first_uncertain_attempt() {
     let ages: Vec<_> = puts.iter().map(|put| put.request_age.map(|age| Duration::try_from(age).unwrap())).collect();
     let [None, None, Some(second), Some(third), None] = ages[..] else { panic!("{ages:?}") };
     assert!(third >= second + Duration::from_millis(200), "the pause before the fourth round counts: {ages:?}");
+}
+
+#[tokio::test]
+async fn deletion_with_empty_prefix_and_bound_is_not_sent() {
+    let client = with_answers([cut(), cut()]).await;
+    let error = client.delete_values(&ValueRange::prefix("").end("m"), Vec::new()).await.unwrap_err();
+    assert!(matches!(error, Error::Options(OptionsError::EmptyPrefix)), "{error}");
+}
+
+#[tokio::test]
+async fn slow_attempts_of_restore_use_up_its_rounds() {
+    let client = with_answers([no_quorum(), no_quorum()]).await;
+    let slow = || {
+        futures_util::stream::once(async {
+            tokio::time::sleep(Duration::from_millis(2100)).await;
+            vec![0]
+        })
+    };
+    let error = client.restore_from(slow, None, false).await.unwrap_err();
+    assert_eq!(error.reason(), Some(&Reason::QuorumLost));
 }
