@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::fs::{File, Permissions};
 use std::io;
 use std::os::fd::AsFd;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use tempfile::Builder;
@@ -24,6 +24,12 @@ pub fn open(path: &Path) -> io::Result<File> {
     if is_standard(path) { Ok(io::stdin().as_fd().try_clone_to_owned()?.into()) } else { File::open(path) }
 }
 
+/// Returns the device and inode of an input, which are the same under all its names.
+pub fn identity(path: &Path) -> io::Result<(u64, u64)> {
+    let found = if is_standard(path) { open(path)?.metadata() } else { path.metadata() }?;
+    Ok((found.dev(), found.ino()))
+}
+
 /// Returns standard output. If that is a new file, only its owner can read it from now on.
 pub fn private_stdout() -> io::Result<File> {
     let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
@@ -40,9 +46,7 @@ pub async fn create<T>(
     overwrite: bool,
     fill: impl AsyncFnOnce(&File) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    if !overwrite && path.exists() {
-        return Err(Failure::Usage(format!("{} exists: give --force to overwrite it", path.display())));
-    }
+    check_target(path, overwrite)?;
     let mut signals = Signals::take()?;
     let written = tokio::select! {
         written = write_and_rename(path, overwrite, fill) => written,
@@ -52,6 +56,17 @@ pub async fn create<T>(
         Err(Failure::Io(why)) => Err(unusable(path, why)),
         written => written,
     }
+}
+
+/// Only a regular file is replaced. A link is not followed either: it may name an older backup, or be that of another user.
+fn check_target(path: &Path, overwrite: bool) -> Result<(), Failure> {
+    let why = match path.symlink_metadata() {
+        Ok(found) if found.is_symlink() => "is a symbolic link: give its target, or - for standard output",
+        Ok(found) if !found.is_file() => "is not a regular file: give a file, or - for standard output",
+        Ok(_) if !overwrite => "exists: give --force to overwrite it",
+        _ => return Ok(()),
+    };
+    Err(Failure::Usage(format!("{} {why}", path.display())))
 }
 
 /// The unfinished file is removed after a failure, and when the future is dropped.

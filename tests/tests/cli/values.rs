@@ -1,6 +1,6 @@
 //! `quorate value`: ranges, history, leases, watches, exports and fences.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use quorate_tests::{Cli, Cluster, Plan, agent_program, wait_until};
 
@@ -105,5 +105,42 @@ async fn nested_command_is_fenced_by_each_grant() {
     for name in ["outer", "middle", "inner"] {
         let lost = nested(&format!("$0 free {name} --release-now --yes && $0 value put a 2 --fenced")).await;
         assert!(lost.stderr.contains("NAME_NOT_HELD"), "{name}: {lost:?}");
+    }
+}
+
+#[tokio::test]
+async fn bounds_without_prefix_need_all() {
+    let (_cluster, cli) = single().await;
+    cli.stdout(&words("value txn --put a=x --put z=x")).await;
+    for bound in ["--start", "--end"] {
+        assert_eq!(cli.run(&["value", "delete", "--prefix", "", bound, "m"]).await.code, 2);
+    }
+    cli.stdout(&words("value delete --all --end m")).await;
+    assert_eq!(cli.stdout(&words("value list --paths-only")).await, "z\n");
+}
+
+#[tokio::test]
+async fn one_pipe_fills_several_values() {
+    let (_cluster, cli) = single().await;
+    let program = agent_program().with_file_name("quorate").display().to_string();
+    let script = "echo hi | $0 value txn --put-file a=- --put-file b=- --put-file c=/dev/stdin --put-file d=/dev/null";
+    cli.stdout(&["lock", "shell", "--", "sh", "-c", script, &program]).await;
+    for (path, expected) in [("a", "hi\n"), ("b", "hi\n"), ("c", "hi\n"), ("d", "")] {
+        assert_eq!(cli.stdout(&["value", "get", path]).await, expected, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn force_replaces_only_regular_files() {
+    let (_cluster, cli) = single().await;
+    let folder = tempfile::tempdir().unwrap();
+    let script = "echo old >file && ln -s file link && ln -s missing dangling && mkfifo pipe";
+    assert!(Command::new("sh").args(["-c", script]).current_dir(&folder).status().unwrap().success());
+    for (name, code) in [("link", 2), ("dangling", 2), ("pipe", 2), ("file", 0)] {
+        let path = folder.path().join(name);
+        for command in ["backup --force", "value export --force --file"] {
+            let ran = cli.run(&[words(command), vec![path.to_str().unwrap()]].concat()).await;
+            assert_eq!((ran.code, path.symlink_metadata().unwrap().is_file()), (code, code == 0), "{name}: {ran:?}");
+        }
     }
 }

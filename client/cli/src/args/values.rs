@@ -266,11 +266,11 @@ pub struct DeleteArgs {
     /// Delete all values whose paths begin with PATH
     #[arg(long)]
     pub prefix: bool,
-    /// Bounds for `prefix`.
+    /// Bounds for `prefix` and `all`.
     #[command(flatten)]
     pub bounds: BoundArgs,
-    /// Delete all values of the cluster
-    #[arg(long, conflicts_with_all = ["path", "prefix", "start", "end"])]
+    /// Delete all values of the cluster, or all between --start and --end
+    #[arg(long, conflicts_with_all = ["path", "prefix"])]
     pub all: bool,
     /// Only when the value was last changed at this revision
     #[arg(long, value_name = "REVISION", conflicts_with_all = ["prefix", "all"])]

@@ -4,6 +4,7 @@
 
 mod backup;
 mod commands;
+mod old_agent;
 mod outcomes;
 mod runner;
 mod services;

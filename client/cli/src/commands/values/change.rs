@@ -1,9 +1,10 @@
 //! `quorate value put`, `delete` and `txn`.
 
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::io::Read;
 use std::path::Path;
 
-use quorate::{ValueRange, v1};
+use quorate::{Code, Error, ValueRange, v1};
 
 use crate::app::App;
 use crate::args::values::{ConditionArgs, DeleteArgs, PutArgs, TxnArgs};
@@ -25,6 +26,7 @@ pub async fn put(app: App, args: PutArgs) -> Result<(), Failure> {
     if args.ttl.is_none() && args.lease.is_none() {
         return change(app, conditions, vec![edits::put(args.path, value)]).await;
     }
+    require_leases(&app, args.lease).await?;
     let (ttl, lease_id) = (args.ttl.and_then(|ttl| ttl.try_into().ok()), args.lease.unwrap_or_default());
     let request = v1::PutValueRequest { path: args.path, value, conditions, ttl, lease_id, ..<_>::default() };
     let made = app.client.put_value_with(request).await?;
@@ -37,33 +39,54 @@ pub async fn put(app: App, args: PutArgs) -> Result<(), Failure> {
 pub async fn delete(app: App, args: DeleteArgs) -> Result<(), Failure> {
     let path = args.path.unwrap_or_default();
     let mut conditions = held(&app, args.conditions).await?;
-    let range = args.bounds.narrow(ValueRange::prefix(&path));
-    let is_bounded = range != ValueRange::prefix(&path);
-    if is_bounded && !args.prefix {
-        return Err(Failure::Usage("--start and --end need --prefix".to_owned()));
+    let whole = if args.all { ValueRange::all() } else { ValueRange::prefix(&path) };
+    let range = args.bounds.narrow(whole.clone());
+    if range != whole && !args.prefix && !args.all {
+        return Err(Failure::Usage("--start and --end need --prefix or --all".to_owned()));
     }
-    if args.prefix && path.is_empty() && !is_bounded {
-        return Err(Failure::Usage("the prefix is empty: use --all to delete all values".to_owned()));
+    if args.prefix && path.is_empty() {
+        return Err(Failure::Usage("the prefix is empty: use --all to delete values of all prefixes".to_owned()));
     }
     if !args.prefix && !args.all {
         conditions.extend(args.if_revision.map(|revision| changed_at(&path, revision)));
         return change(app, conditions, vec![edits::delete(path)]).await;
     }
-    let made = app.client.delete_values(&if args.all { ValueRange::all() } else { range }, conditions).await?;
+    let made = app.client.delete_values(&range, conditions).await?;
     report(app, &ChangedValues::new(made.header, made.revision, made.deleted))
 }
 
 pub async fn txn(app: App, args: TxnArgs) -> Result<(), Failure> {
     let mut edits: Vec<_> = args.put.into_iter().map(|(path, value)| edits::put(path, value)).collect();
+    // Standard input and pipes can be read only once.
+    let mut contents = BTreeMap::new();
     for (path, file) in args.put_file {
-        edits.push(edits::put(path, read(Path::new(&file))?));
+        let file = Path::new(&file);
+        let content = match contents.entry(files::identity(file).map_err(|why| files::unusable(file, why))?) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(read(file)?),
+        };
+        edits.push(edits::put(path, content.clone()));
     }
     edits.iter_mut().for_each(|edit| edit.lease_id = args.lease.unwrap_or_default());
     edits.extend(args.delete.into_iter().map(edits::delete));
     let mut conditions = held(&app, args.conditions).await?;
     conditions.extend(args.unchanged);
     conditions.extend(args.if_absent.iter().map(|path| changed_at(path, 0)));
+    require_leases(&app, args.lease).await?;
     change(app, conditions, edits).await
+}
+
+/// Fails at an agent before 0.4.0, which would ignore the lease and store permanent values.
+async fn require_leases(app: &App, lease: Option<u64>) -> Result<(), Error> {
+    let Some(lease) = lease else { return Ok(()) };
+    match app.client.lease(lease).await {
+        Err(Error::Refused(refusal)) if refusal.code == Code::Unimplemented => {
+            Err(Error::Unsupported("nothing was changed, because --lease needs 0.4.0"))
+        }
+        // The change itself is judged by its own rules.
+        Ok(_) | Err(Error::Refused(_)) => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 async fn change(app: App, conditions: Vec<v1::ValueCondition>, edits: Vec<v1::ValueEdit>) -> Result<(), Failure> {
