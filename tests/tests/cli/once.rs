@@ -57,3 +57,21 @@ async fn job_of_killed_machine_is_taken_over() {
     assert_eq!(second.await.unwrap().stdout, "ran\n");
     assert_ne!(cli.stdout(&["value", "get", "once/job"]).await, claimed, "the value names the second machine");
 }
+
+#[tokio::test]
+async fn interrupted_job_stays_due_whatever_its_exit_code() {
+    let (_cluster, cli) = single().await;
+    // The parent of the shell is the guard, whose parent is quorate.
+    let script = "trap 'exit 0' TERM; read _ _ _ quorate _ </proc/$PPID/stat; kill $quorate; sleep 60 & wait";
+    assert_eq!(cli.run(&job(script)).await.code, 143);
+    assert_eq!(cli.stdout(&job("echo ran")).await, "ran\n");
+}
+
+#[tokio::test]
+async fn misleading_periods_get_warning() {
+    let (_cluster, cli) = single().await;
+    for (period, warns) in [("0s", true), ("1month", true), ("3M", true), ("1year", true), ("27days", false)] {
+        let ran = cli.run(&["once", period, "--every", period, "--", "echo", "ran"]).await;
+        assert_eq!((ran.stdout.as_str(), ran.stderr.starts_with("warning:")), ("ran\n", warns), "{period}");
+    }
+}

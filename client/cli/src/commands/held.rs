@@ -33,6 +33,8 @@ const AGAIN: Duration = Duration::from_millis(250);
 pub struct HeldSession {
     pub session: Session,
     signals: Signals,
+    /// The last signal that this program got while its command ran.
+    pub interruption: Option<Signal>,
     /// Until when this program may wait for the first that others have to give, with the time that it was given.
     until: Option<(Instant, Duration)>,
 }
@@ -56,7 +58,7 @@ pub async fn with_session<T>(
         opened = open(&client, options, until) => opened?,
         signal = signals.next() => return Err(Failure::Interrupted(signal)),
     };
-    let mut held = HeldSession { session, signals, until };
+    let mut held = HeldSession { session, signals, interruption: None, until };
     let result = body(&mut held).await;
     held.close().await;
     result
@@ -147,6 +149,11 @@ impl HeldSession {
         loop {
             tokio::select! {
                 biased;
+                // First, because a shutdown or Ctrl-C may have ended the command at the same moment.
+                signal = self.signals.next() => {
+                    self.interruption = Some(signal);
+                    job.pass_on(signal);
+                }
                 ended = job.ended() => {
                     if job.has_expired(&ended) {
                         return Err(lost(what, &Loss::Silent, "; the command was stopped"));
@@ -157,7 +164,6 @@ impl HeldSession {
                     self.stop(&mut job, &loss).await;
                     return Err(lost(what, &loss, "; the command was stopped"));
                 }
-                signal = self.signals.next() => job.pass_on(signal),
             }
         }
     }

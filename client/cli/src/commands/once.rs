@@ -2,6 +2,8 @@
 
 mod retry;
 
+use std::time::Duration;
+
 use rustix::process::Signal;
 use rustix::system::uname;
 
@@ -15,9 +17,15 @@ use crate::words::clean;
 
 /// Variable of the command's environment that has the name of the job.
 const VARIABLE: &str = "QUORATE_ONCE";
+/// The lengths of `1month` and `1year` on the command line.
+const MONTH_SECONDS: u64 = 2_630_016;
+const YEAR_SECONDS: u64 = 31_557_600;
 
 /// Runs the command when nobody else has in this period.
 pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
+    if let Some(warning) = period_warning(args.every) {
+        app.out.warn("period", warning);
+    }
     let path = format!("once/{}", args.name);
     let who = format!("{}, process {}", uname().nodename().to_string_lossy(), std::process::id());
     if args.retry {
@@ -32,6 +40,18 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
         app.out.text(&text::ran_before(&clean(&args.name), before.as_ref()))?;
     }
     Ok(())
+}
+
+/// These periods are rarely meant, but released scripts may use them.
+fn period_warning(period: Duration) -> Option<&'static str> {
+    match period.as_secs() {
+        0 => Some("with a period below 1s, every machine may run the job"),
+        YEAR_SECONDS => Some("a year is 365.25 days here, so a yearly job can be skipped: use 364days"),
+        seconds if seconds.is_multiple_of(MONTH_SECONDS) => {
+            Some("a month is 30.44 days here, so a monthly job can be skipped: use 27days for each month")
+        }
+        _ => None,
+    }
 }
 
 async fn carry_out(args: &OnceArgs) -> Result<(), Failure> {

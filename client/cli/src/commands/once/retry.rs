@@ -66,6 +66,10 @@ impl Candidate<'_> {
         }
         let fence = fences::extended(&self.marker_path, grant.token.as_ref(), grant.header.as_ref());
         held.hold(&what, &self.args.command, &[(VARIABLE, self.args.name.clone()), fence]).await?;
+        // Many programs exit with 0 when they are told to stop.
+        if let Some(signal) = held.interruption {
+            return Err(Failure::Interrupted(signal));
+        }
         let finish =
             async || self.change(changed_at(&self.marker_path, revision), vec![delete(&self.marker_path)]).await;
         let why = async { Some("its success is not recorded yet".to_owned()) };
