@@ -12,9 +12,21 @@ import (
 
 // OutcomeUnknown tells whether a call that failed with this error may have made its change, or may still make it. This
 // is so when any attempt was sent and got no definite answer. Read the state before you repeat such a call.
+//
+// Calls return [context.Canceled], [context.DeadlineExceeded] and [ErrClosed] unwrapped, so these values cannot carry an
+// outcome. For them the result is always true, also after a read or a call that sent nothing. A [DeadlineError] has its
+// own outcome.
 func OutcomeUnknown(err error) bool {
 	var judged interface{ outcomeUnknown() bool }
-	return errors.As(err, &judged) && judged.outcomeUnknown()
+	if errors.As(err, &judged) {
+		return judged.outcomeUnknown()
+	}
+	return isAbandoned(err)
+}
+
+// isAbandoned tells whether the program itself has ended a call.
+func isAbandoned(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrClosed)
 }
 
 // uncertainty tells whether an attempt of a call may have made a change. Later attempts do not reset it.
@@ -25,8 +37,10 @@ type uncertainty struct {
 }
 
 // record notes a failed attempt.
-func (u *uncertainty) record(started instant, d *delivery, reason Reason) {
-	if !u.exists && (d.changeMade.Load() || d.changeSent.Load() && !reason.promisesNoChange()) {
+func (u *uncertainty) record(started instant, d *delivery, f *failure) {
+	// An old agent has no reason for a method that it does not know.
+	isRefused := f.Reason.promisesNoChange() || f.Reason == "" && f.Code == codes.Unimplemented
+	if !u.exists && (d.changeMade.Load() || d.changeSent.Load() && !isRefused) {
 		u.exists, u.since = true, started
 	}
 }
@@ -64,7 +78,10 @@ func withUnknownOutcome(err error) error {
 			err.Message, err.Reason = "a retry was refused: "+err.Error(), ErrOutcomeUnknown
 		}
 	default:
-		return unknownError{err}
+		// Programs compare these values with ==.
+		if !isAbandoned(err) {
+			return unknownError{err}
+		}
 	}
 	return err
 }
@@ -76,8 +93,6 @@ func withKnownOutcome(err error) error {
 		err.unknown = false
 	case *DeadlineError:
 		err.unknown = false
-	case unknownError:
-		return err.cause
 	}
 	return err
 }
@@ -112,7 +127,7 @@ func (o outcome) callReason(reason Reason) Reason {
 	return reason
 }
 
-// unknownError adds an unknown outcome to an error value, such as [context.Canceled].
+// unknownError adds an unknown outcome to an error without a struct, such as that for [ErrConnectionLost].
 type unknownError struct{ cause error }
 
 func (e unknownError) Error() string        { return outcome{unknown: true}.callText(e.cause.Error()) }

@@ -101,12 +101,35 @@ func TestAbandonedChangeHasUnknownOutcome(t *testing.T) {
 				time.AfterFunc(time.Second, end)
 			}
 			_, err := client.Values.Put(ctx, "a", nil)
-			expectOutcome(t, err, class, "", true)
+			if class == context.DeadlineExceeded {
+				expectOutcome(t, err, class, "", true)
+			} else if err != class || !OutcomeUnknown(err) {
+				t.Errorf("%#v; expected exactly %v, with an unknown outcome", err, class)
+			}
 		})
 	}
 }
 
-func TestWithdrawnWaitHasKnownOutcome(t *testing.T) {
+func TestUnimplementedCoversOnlyItsAttempt(t *testing.T) {
+	for first, unknown := range map[error]bool{errNoQuorum: false, errCut: true} {
+		synctest.Test(t, func(t *testing.T) {
+			client, _ := failingClient(t, first, status.Error(codes.Unimplemented, ""))
+			if _, err := client.Values.Put(t.Context(), "a", nil); err == nil || OutcomeUnknown(err) != unknown {
+				t.Error(first, err)
+			}
+		})
+	}
+}
+
+func TestOpenRangeWithoutPrefixIsNotDeleted(t *testing.T) {
+	client, _ := failingClient(t, errCut)
+	for _, paths := range []Range{{Start: "m"}, {End: "m"}} {
+		_, err := client.Values.DeleteRange(t.Context(), paths)
+		expectOutcome(t, err, ErrOptions, "", false)
+	}
+}
+
+func TestCanceledWaitReturnsErrorOfContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lock := sessionOf(t, connectTo(t, Options{}, &voter{})).Lock("x", LockOptions{})
 		ctx, cancel := context.WithCancel(t.Context())

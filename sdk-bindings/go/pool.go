@@ -212,7 +212,7 @@ func runPlan[T any](ctx context.Context, p *pool, plan *plan, invoke func(contex
 		}
 		failure := failed(stubs.Endpoint, err)
 		failure.isUnsent = delivery.isUnsent()
-		plan.uncertainty.record(started, delivery, failure.Reason)
+		plan.uncertainty.record(started, delivery, &failure)
 		if err := p.over(ctx); err != nil {
 			return none, err
 		}

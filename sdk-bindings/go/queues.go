@@ -197,7 +197,7 @@ func (q *queues) outcome(ctx context.Context, one *entry, known <-chan struct{})
 		case <-known:
 		case <-timer.C:
 			// The release continues in the background.
-			return withUnknownOutcome(ctx.Err())
+			return ctx.Err()
 		}
 	}
 	q.lock.Lock()

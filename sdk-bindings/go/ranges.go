@@ -86,8 +86,12 @@ func (v *Values) DeletePrefix(ctx context.Context, prefix string, conditions ...
 	return v.deleteRange(ctx, Range{Prefix: prefix}, false, conditions)
 }
 
-// DeleteRange is [Values.DeletePrefix] for a range.
+// DeleteRange is [Values.DeletePrefix] for a range. A range without a prefix needs both bounds, or the call fails with
+// [ErrOptions].
 func (v *Values) DeleteRange(ctx context.Context, paths Range, conditions ...*v1.ValueCondition) (*v1.DeleteValuesResponse, error) {
+	if paths.Prefix == "" && (paths.Start == "" || paths.End == "") {
+		return nil, &OptionsError{Text: "a range to delete needs a prefix or both bounds"}
+	}
 	return v.deleteRange(ctx, paths, false, conditions)
 }
 
