@@ -417,7 +417,8 @@ def patience(args: Args) -> Args:
 
 def path_range(args: Args) -> Args:
     """The arguments for a range of values."""
-    return {"prefix": args.get("prefix", ""), "start": args.get("start", ""), "end": args.get("end_before", "")}
+    bounds = {name: args[key] for name, key in (("start", "start"), ("end", "end_before")) if key in args}
+    return {"prefix": args.get("prefix", ""), **bounds}
 
 
 def lease_shown(lease: v1.ValueLease) -> Result:

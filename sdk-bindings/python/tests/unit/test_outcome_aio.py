@@ -32,6 +32,8 @@ def connect(agent: Scripted, rounds: int) -> Client:
         ([CUT], errors.Unavailable, None, True),
         ([CUT, NO_QUORUM, NO_QUORUM], errors.Unavailable, "OUTCOME_UNKNOWN", True),
         ([(StatusCode.UNAVAILABLE, "OUTCOME_UNKNOWN"), NO_QUORUM], errors.Unavailable, "OUTCOME_UNKNOWN", True),
+        ([(StatusCode.UNIMPLEMENTED, "")], errors.Refused, None, False),
+        ([CUT, (StatusCode.UNIMPLEMENTED, "")], errors.Refused, None, True),
         ([FULL], errors.LimitReached, "LIMIT_REACHED", False),
         ([CUT, FULL], errors.OutcomeUnknown, "OUTCOME_UNKNOWN", True),
         ([CUT, (StatusCode.ABORTED, "VALUE_CHANGED")], errors.ValueChanged, "VALUE_CHANGED", False),
@@ -50,7 +52,8 @@ def test_error_covers_all_attempts(
                     await client.values.put("a", b"")
         assert (caught.value.reason, caught.value.outcome_unknown) == (reason, unknown)
         text = "".join(traceback.format_exception(caught.value))
-        assert ("the change may have been made" in text, "nothing was changed" in text) == (unknown, not unknown)
+        assert ("the change may have been made" in text) == unknown
+        assert ("nothing was changed" in text) == (reason is not None and not unknown)
 
     run(scenario, [])
 

@@ -126,6 +126,10 @@ async def old_agent_gives_no_wrong_result(_: list[str]) -> None:
                 await client.values.put("a", b"", lease=1)
             with pytest.raises(errors.OptionsError):
                 await client.values.delete_prefix("")
+            with pytest.raises(errors.OptionsError, match="is empty"):
+                await client.values.delete_prefix("log/", end="")
+            with pytest.raises(errors.OptionsError):
+                await client.values.delete_prefix("", end="m")
 
 
 async def first_in_period_sends_period_and_age(_: list[str]) -> None:

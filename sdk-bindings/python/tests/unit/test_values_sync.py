@@ -122,6 +122,10 @@ def old_agent_gives_no_wrong_result(_: list[str]) -> None:
                 client.values.put("a", b"", lease=1)
             with pytest.raises(errors.OptionsError):
                 client.values.delete_prefix("")
+            with pytest.raises(errors.OptionsError, match="is empty"):
+                client.values.delete_prefix("log/", end="")
+            with pytest.raises(errors.OptionsError):
+                client.values.delete_prefix("", end="m")
 
 
 def first_in_period_sends_period_and_age(_: list[str]) -> None:

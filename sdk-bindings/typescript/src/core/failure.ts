@@ -107,7 +107,9 @@ export class Failure {
 
   /** Whether an agent may have carried out the request. */
   get isUncertain(): boolean {
-    return this.wasSent || UNCERTAIN.has(this.answer.reason ?? "");
+    // An old agent has no reason for a method that it does not know.
+    const isUnanswered = this.wasSent && this.answer.code !== Code.Unimplemented;
+    return isUnanswered || UNCERTAIN.has(this.answer.reason ?? "");
   }
 
   /** The error to throw if this attempt ends the call. */

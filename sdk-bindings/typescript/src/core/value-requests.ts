@@ -83,7 +83,7 @@ export interface ValueListOptions extends ValueReadOptions, PathRange {
 
 /** Options for deleting the values of a prefix. */
 export interface DeletePrefixOptions extends PathRange {
-  /** Confirms the deletion of all values. Required if the prefix, `start` and `end` are empty. */
+  /** Confirms an empty prefix, which is otherwise refused, also with `start` or `end`. */
   readonly all?: boolean | undefined;
   /** Up to 128 conditions. */
   readonly conditions?: readonly ValueCondition[] | undefined;
@@ -97,7 +97,7 @@ export interface ValueWatchOptions extends CursorOptions {
   readonly withPrevious?: boolean | undefined;
   /**
    * Without `cursor`: starts with the changes after this revision, instead of a snapshot. The watch fails with
-   * {@link RevisionCompacted} if the history no longer has them.
+   * {@link RevisionCompacted} if the history no longer has them. Agents before 0.4.0 send a snapshot.
    */
   readonly afterRevision?: bigint | undefined;
 }

@@ -105,8 +105,11 @@ export class Values extends Service {
       conditions: (options.conditions ?? []).map(condition),
       requestId: requestId(),
     });
-    if (!(prefix || request.startPath || request.endPath || request.all)) {
-      throw new OptionsError("an empty prefix deletes all values: confirm that with the option all");
+    if (options.start === "" || options.end === "") {
+      throw new OptionsError("start or end is empty: leave it out to delete without that bound");
+    }
+    if (!(prefix || request.all)) {
+      throw new OptionsError("an empty prefix matches all values: confirm that with the option all");
     }
     return this.pool.ask((stubs, how) => stubs.values.deleteValues(request, how));
   }

@@ -53,6 +53,8 @@ for (const [what, errors, name, reason, outcomeUnknown] of [
     undefined,
     true,
   ],
+  ["an unknown method", [error(Code.Unimplemented)], "Refused", undefined, false],
+  ["a cut, then an unknown method", [CUT, error(Code.Unimplemented)], "Refused", undefined, true],
   ["a limit", [FULL], "LimitReached", "LIMIT_REACHED", false],
   ["a cut, then a limit", [CUT, FULL], "OutcomeUnknown", "OUTCOME_UNKNOWN", true],
   ["a failed condition", [CUT, error(Code.Aborted, "VALUE_CHANGED")], "ValueChanged", "VALUE_CHANGED", false],

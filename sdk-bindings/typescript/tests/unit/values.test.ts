@@ -139,6 +139,8 @@ scenario("options that an old agent ignores give no wrong result", async ({ valu
   await assert.rejects(values.put("a", "", { ttlMs: 1000 }), /stored without expiry/);
   await assert.rejects(values.put("a", "", { lease: 1n }), q.AgentTooOld);
   await assert.rejects(values.deletePrefix(""), q.OptionsError);
+  await assert.rejects(values.deletePrefix("log/", { end: "" }), q.OptionsError);
+  await assert.rejects(values.deletePrefix("", { end: "m" }), q.OptionsError);
   const paths = [];
   for await (const { path } of values.list("", { start: PATHS[1], end: PATHS[3] })) paths.push(path);
   assert.deepEqual(paths, PATHS.slice(1, 3));

@@ -120,8 +120,8 @@ class Values(Service):
         self,
         prefix: str,
         *,
-        start: str = "",
-        end: str = "",
+        start: str | None = None,
+        end: str | None = None,
         all: bool = False,  # noqa: A002
         conditions: Iterable[v1.ValueCondition] = (),
     ) -> v1.DeleteValuesResponse:
@@ -129,21 +129,23 @@ class Values(Service):
 
         Args:
             prefix: The prefix.
-            start: As for :meth:`list`.
-            end: As for :meth:`list`.
-            all: Confirms the deletion of all values. Required if ``prefix``, ``start`` and ``end`` are empty.
+            start: As for :meth:`list`, but not empty.
+            end: As for :meth:`list`, but not empty.
+            all: Confirms an empty prefix, which is otherwise refused, also with ``start`` or ``end``.
             conditions: As for :meth:`put`, with the same errors.
         """
         request = v1.DeleteValuesRequest(
             prefix=a_text("prefix", prefix),
-            start_path=a_text("start", start),
-            end_path=a_text("end", end),
+            start_path="" if start is None else a_text("start", start),
+            end_path="" if end is None else a_text("end", end),
             all=all,
             conditions=some_conditions(conditions),
             request_id=request_id(),
         )
-        if not (prefix or start or end or all):
-            raise OptionsError("an empty prefix deletes all values: confirm that with all=True")
+        if "" in (start, end):
+            raise OptionsError("start or end is empty: leave it out to delete without that bound")
+        if not (prefix or all):
+            raise OptionsError("an empty prefix matches all values: confirm that with all=True")
         return await self._pool.ask(lambda stubs, timeout: stubs.values.DeleteValues(request, timeout=timeout))
 
     async def change(
@@ -265,6 +267,7 @@ class Values(Service):
             with_previous: Sends the ``previous`` value with each change.
             after_revision: Without ``cursor``: starts with the changes after this revision, instead of a snapshot. The
                 watch raises :class:`~quorate.errors.RevisionCompacted` if the history no longer has them.
+                Agents before 0.4.0 send a snapshot.
         """
         prefix = a_text("prefix", prefix)
         revision = a_number("after_revision", after_revision)

@@ -88,7 +88,9 @@ class Failure:
     @property
     def is_uncertain(self) -> bool:
         """Whether an agent may have carried out the request."""
-        return self.was_sent or self.answer.reason in UNCERTAIN
+        # An old agent has no reason for a method that it does not know.
+        is_unanswered = self.was_sent and self.answer.code is not grpc.StatusCode.UNIMPLEMENTED
+        return is_unanswered or self.answer.reason in UNCERTAIN
 
     def refused(self) -> Refused:
         """The error to raise if this attempt ends the call."""

@@ -48,10 +48,7 @@ final class Delivery implements ClientInterceptor {
 
     /** Whether an attempt that failed may have made a change. A refusal covers only its last request. */
     boolean isUncertain(Failure failure) {
-        return change
-                && !isUnsent()
-                && (followsChange
-                        || !Uncertainty.promisesNoChange(failure.tried().reason()));
+        return change && !isUnsent() && (followsChange || !failure.promisesNoChange());
     }
 
     @Override

@@ -100,6 +100,13 @@ final class Failure {
         return FINAL.contains(code);
     }
 
+    /** Whether an agent has refused the request. An old agent has no reason for a method that it does not know. */
+    boolean promisesNoChange() {
+        return answer.reason().isEmpty()
+                ? answer.code() == Status.Code.UNIMPLEMENTED
+                : Uncertainty.promisesNoChange(answer.reason());
+    }
+
     /** Whether an agent may have carried out the request. */
     boolean wasSent() {
         return answer.reason().isEmpty() && connected;

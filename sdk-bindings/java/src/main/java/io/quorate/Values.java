@@ -2,6 +2,7 @@ package io.quorate;
 
 import com.google.protobuf.ByteString;
 import io.quorate.QuorateException.AgentTooOld;
+import io.quorate.QuorateException.BadOptions;
 import io.quorate.QuorateException.ValueChanged;
 import io.quorate.v1.ChangeValuesRequest;
 import io.quorate.v1.ChangeValuesResponse;
@@ -239,7 +240,7 @@ public final class Values {
     /**
      * As {@link #deletePrefix}, for a range.
      *
-     * @param range the paths, with a prefix or a bound
+     * @param range the paths, with a prefix or both bounds
      * @param conditions up to 128 conditions; see {@link Conditions}
      * @return the revision, and how many values were deleted
      */
@@ -250,11 +251,15 @@ public final class Values {
     /**
      * As {@link #deleteRange(PathRange, ValueCondition...)}, without blocking.
      *
-     * @param range the paths, with a prefix or a bound
+     * @param range the paths, with a prefix or both bounds
      * @param conditions up to 128 conditions; see {@link Conditions}
      * @return completes with the revision, and how many values were deleted
      */
     public CompletableFuture<DeleteValuesResponse> deleteRangeAsync(PathRange range, ValueCondition... conditions) {
+        // The agent refuses an empty prefix only if there is no bound.
+        if (range.prefix().isEmpty() && range.start().isEmpty() != range.end().isEmpty()) {
+            throw new BadOptions("a range to delete needs a prefix or both bounds");
+        }
         return deleteMany(
                 DeleteValuesRequest.newBuilder()
                         .setPrefix(range.prefix())

@@ -12,6 +12,7 @@ import io.grpc.Status.Code;
 import io.grpc.StatusException;
 import io.grpc.stub.StreamObserver;
 import io.quorate.QuorateException.AgentTooOld;
+import io.quorate.QuorateException.BadOptions;
 import io.quorate.QuorateException.Closed;
 import io.quorate.QuorateException.Interrupted;
 import io.quorate.QuorateException.OutcomeUnknown;
@@ -85,6 +86,19 @@ final class OutcomeTest {
         expect(put(noQuorum(), noQuorum()), Unavailable.class, "QUORUM_LOST", false);
         expect(put(cut(), refusal(Code.ABORTED, "VALUE_CHANGED")), ValueChanged.class, "VALUE_CHANGED", false);
         expect(put(cut(), refusal(Code.INVALID_ARGUMENT, "BAD_REQUEST")), Refused.class, "BAD_REQUEST", false);
+    }
+
+    @Test
+    void unimplementedCoversOnlyItsAttempt() throws InterruptedException {
+        StatusException unimplemented = Code.UNIMPLEMENTED.toStatus().asException();
+        expect(put(unimplemented), Refused.class, "", false);
+        expect(put(cut(), unimplemented), Refused.class, "", true);
+    }
+
+    @Test
+    void openRangeWithoutPrefixIsNotDeleted() {
+        assertThrows(BadOptions.class, () -> values.deleteRange(PathRange.between("", "m")));
+        assertThrows(BadOptions.class, () -> values.deleteRange(PathRange.between("m", "")));
     }
 
     @Test
