@@ -325,6 +325,7 @@ dependencies: node-modules
 
 seeds: programs
 	$(BIN)/quorate-sim --checked
+	$(BIN)/quorate-sim --values
 
 mutants:
 	needs history
