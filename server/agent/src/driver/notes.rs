@@ -19,6 +19,8 @@ const REFUSED_FOR: Duration = Duration::from_secs(60);
 
 /// Marks refusals of an evicted node among the problems. No member refuses the node any longer once one accepts it.
 const EVICTED: &str = "evicted ";
+/// The prefix of the keys of refusals because of the name of this node.
+const NAME_TAKEN: &str = "name taken at ";
 
 /// Writes notes, and what the same peers give reason for again and again once in a while only.
 #[derive(Debug)]
@@ -47,6 +49,9 @@ impl Notes {
             Note::LinkUp { peer } => {
                 info!(peer = %peer.name, "link up");
                 self.problems.end_all(Subject::Refused, EVICTED);
+                // A node with a new id is refused until the link to its old id is down. A real conflict is reported again.
+                self.problems.end_all(Subject::Refused, NAME_TAKEN);
+                self.problems.end_all(Subject::Peer, &format!("{} at ", peer.name));
             }
             Note::LinkDown { peer, loss } => info!(peer = %peer.name, %loss, "link down"),
             Note::Refused { peer, remote, reason, text } => {
@@ -69,7 +74,11 @@ impl Notes {
                     let host = remote.rsplit_once(':').filter(|_| *reason == Refusal::Evicted);
                     let remote = host.map_or(remote.as_str(), |(host, _)| host).to_owned();
                     let text = format!("{remote} refuses this node: {text}");
-                    let which = if *reason == Refusal::Evicted { format!("{EVICTED}{remote}") } else { remote };
+                    let which = match reason {
+                        Refusal::Evicted => format!("{EVICTED}{remote}"),
+                        Refusal::NameTaken => format!("{NAME_TAKEN}{remote}"),
+                        _ => remote,
+                    };
                     self.problems.begin_for(REFUSED_FOR, Subject::Refused, &which, text);
                 }
             }
