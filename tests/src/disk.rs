@@ -44,7 +44,11 @@ impl SmallDisk {
     }
 
     /// Where its content can be reached from outside.
-    fn folder(&self) -> PathBuf {
+    ///
+    /// # Panics
+    /// If the data folder has a relative path.
+    #[must_use]
+    pub fn folder(&self) -> PathBuf {
         let root = PathBuf::from(format!("/proc/{}/root", self.holder.id()));
         root.join(self.data.strip_prefix("/").expect("an absolute path"))
     }

@@ -7,7 +7,7 @@ use quorate_agent::{
     admission::join,
     agent::{self, Runtimes},
     cli::{self, Command, ConfigCommand, RunArgs},
-    config::Config,
+    config::{Config, memory::memory_limit},
     definition::UNIT,
     dev,
     ended::{self, ENDED},
@@ -28,6 +28,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const RUNNER: &str = "runner";
 /// By how much the nice value of what must not wait is below the usual one.
 const AHEAD: i32 = 10;
+/// Up to this memory limit in bytes, the allocator returns freed memory at once.
+const LOW_MEMORY: usize = 256 * 1024 * 1024;
+const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 
 fn main() -> ExitCode {
     // A process that was started by OWN_PROGRAM has the name "exe" until here.
@@ -79,6 +82,10 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
         let description = Description::of(&Config::load(given)?);
         println!("{}", serde_json::to_string(&description).map_err(AgentError::runtime)?);
         return Ok(());
+    }
+    // mimalloc keeps freed memory for a second, which is tens of megabytes under large writes. It reads its options before `main`.
+    if memory_limit() <= LOW_MEMORY && std::env::var_os(PURGE_DELAY).is_none() {
+        return Err(start_again_with(Path::new(OWN_PROGRAM), &[(PURGE_DELAY, "0")]));
     }
     quorate_processes::runner::pass_nothing_on();
     if let Some(pid) = args.die_with_parent {
@@ -135,10 +142,14 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
 
 /// A program takes the place of this one, with the same arguments; returns why it could not.
 fn start_again(program: &Path) -> AgentError {
+    start_again_with(program, &[])
+}
+
+fn start_again_with(program: &Path, variables: &[(&str, &str)]) -> AgentError {
     let mut args = std::env::args_os();
     let name = args.next().unwrap_or_default();
     logging::flush();
-    let failed = std::process::Command::new(program).arg0(name).args(args).exec();
+    let failed = std::process::Command::new(program).arg0(name).args(args).envs(variables.iter().copied()).exec();
     AgentError::Runtime(format!("cannot start {}: {failed}", program.display()))
 }
 

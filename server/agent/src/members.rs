@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::join_all, stream};
 use quorate_core::types::NodeName;
 use quorate_proto::store::v1::ProgramRequest;
 use tokio::time::{sleep, timeout};
 
 use crate::{
     driver::Handle,
-    requests::{Obstacle, RequestError, TypedRequest},
+    requests::{HasSpace, Obstacle, RequestError, TypedRequest},
 };
 
 /// Most members that are asked at once.
@@ -60,4 +60,11 @@ pub async fn can_vote(handle: &Handle, name: &NodeName) -> bool {
         }
     };
     timeout(CONFIRMATION, confirmed).await.is_ok()
+}
+
+/// Returns the number of voters that report a nearly full disk, and the number of all voters.
+pub async fn full_voters(handle: &Handle) -> (usize, usize) {
+    let voters = handle.quorum().await.map(|status| status.voters).unwrap_or_default();
+    let answers = join_all(voters.into_iter().map(|voter| handle.request(Some(voter.name), HasSpace))).await;
+    (answers.iter().filter(|answer| **answer == Ok(false)).count(), answers.len())
 }

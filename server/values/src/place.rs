@@ -45,6 +45,11 @@ impl Place {
         Self { name: spare(&self.name), ..self.clone() }
     }
 
+    /// Returns the place in which a compact copy is made.
+    pub fn rebuild(&self) -> Self {
+        Self { name: format!("{}.compact", self.name), ..self.clone() }
+    }
+
     pub fn spare_bytes(&self) -> u64 {
         self.files.as_ref().map_or(u64::MAX, Files::spare_bytes)
     }
@@ -82,9 +87,9 @@ impl Place {
         Ok(database)
     }
 
-    /// Moves the file from the spare place to this one.
-    pub fn take_spare(&self) -> Result<()> {
-        self.files.as_ref().map_or(Ok(()), |files| files.rename(&spare(&self.name), &self.name).map_err(error))
+    /// Moves the file from another place to this one.
+    pub fn take(&self, from: &Self) -> Result<()> {
+        self.files.as_ref().map_or(Ok(()), |files| files.rename(&from.name, &self.name).map_err(error))
     }
 
     fn database(&self, file: Arc<dyn StorageBackend>, verifies: bool) -> Result<Database> {

@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod damage_tests;
 mod file;
+mod rebuild;
 mod space;
 #[cfg(test)]
 mod tests;
@@ -70,8 +71,8 @@ impl Store {
     }
 
     fn at(place: Place) -> io::Result<Self> {
-        place.spare().remove();
-        let make = || place.spare().make().and_then(|database| place.take_spare().map(|()| database));
+        [place.spare(), place.rebuild()].iter().for_each(Place::remove);
+        let make = || place.spare().make().and_then(|database| place.take(&place.spare()).map(|()| database));
         let file = place.open().and_then(|known| File::load(known.map_or_else(make, Ok)?, &place));
         let file = file.map_err(|why| place.named(why))?;
         let (usage, file) = (watch::Sender::new(file.machine.usage()), Mutex::new(Some(file)));
@@ -115,6 +116,7 @@ impl Store {
         self.with_file(|file| {
             file.commit()?;
             let mut tables = Writing::begin(&file.database)?;
+            file.changed_rows = None;
             skip.into_iter().for_each(|now| file.machine.skip_revisions(now));
             file.machine.flush(&mut tables)?;
             tables.insert(Table::Meta, CLUSTERS, &clusters.concat())?;
@@ -141,7 +143,8 @@ impl Store {
     /// Applies an entry of the log. After a failure, earlier entries may have to be applied again.
     pub fn apply(&self, entry: Entry, command: Command<'_>) -> io::Result<Outcome> {
         let (outcome, unsettled) = self.with_file(|file| Ok((file.apply(entry, command)?, file.unsettled)))?;
-        if unsettled > UNSETTLED_BYTES {
+        // A cleanup replaces many scattered pages.
+        if unsettled > UNSETTLED_BYTES || matches!(command, Command::Cleanup(_)) && self.spare_bytes() == 0 {
             self.settle()?;
         }
         Ok(outcome)
@@ -235,7 +238,7 @@ impl Store {
     pub(crate) fn replace(&self, database: Database) -> io::Result<()> {
         let new = File::load(database, &self.0.place).map_err(|why| self.0.place.spare().named(why))?;
         let mut file = self.lock();
-        self.checked(self.0.place.take_spare())?;
+        self.checked(self.0.place.take(&self.0.place.spare()))?;
         self.set_file(&mut file, new);
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The tables of the core, in redb.
 
-use std::io;
+use std::{collections::BTreeSet, io};
 
 use quorate_core::values::{Row, StorageError, Table, Tables, TablesMut};
 use redb::{Key, ReadTransaction, ReadableTable, TableDefinition, TableError, WriteTransaction};
@@ -10,10 +10,28 @@ pub type Result<T> = std::result::Result<T, StorageError>;
 /// Bytes after which no further row is read ahead.
 const READ_AHEAD: usize = 256 * 1024;
 
+/// Most changed rows that are recorded.
+const CHANGED_ROWS: usize = 100_000;
+pub const ALL: [Table; 10] = [
+    Table::Meta,
+    Table::Values,
+    Table::Chunks,
+    Table::Leases,
+    Table::Changes,
+    Table::Versions,
+    Table::Requests,
+    Table::StagedValues,
+    Table::StagedChunks,
+    Table::StagedLeases,
+];
+
+/// The keys of all rows that were changed; none if they are not recorded, or are too many.
+pub type ChangedRows = Option<BTreeSet<(Table, Vec<u8>)>>;
+
 /// A transaction that reads.
 pub struct Reading(pub ReadTransaction);
 /// A transaction that writes.
-pub struct Writing(pub WriteTransaction);
+pub struct Writing(pub WriteTransaction, pub ChangedRows);
 
 /// Converts an error of redb or of the disk.
 pub fn error(why: impl Into<redb::Error>) -> StorageError {
@@ -162,7 +180,7 @@ impl Writing {
     pub fn begin(database: &redb::Database) -> Result<Self> {
         let mut write = database.begin_write().map_err(error)?;
         write.set_durability(redb::Durability::None).map_err(error)?;
-        Ok(Self(write))
+        Ok(Self(write, None))
     }
 
     /// Commits, and waits until this transaction and all before it are on the disk.
@@ -178,6 +196,10 @@ impl Writing {
         typed!(table, self.open::<K>(table).map(drop))
     }
 
+    fn record(&mut self, table: Table, key: &[u8]) {
+        self.1.take_if(|rows| rows.insert((table, key.to_vec())) && rows.len() > CHANGED_ROWS);
+    }
+
     fn open<K: KeyType>(&self, table: Table) -> Result<redb::Table<'_, K, &'static [u8]>> {
         self.0.open_table(K::definition(table)).map_err(error)
     }
@@ -185,14 +207,17 @@ impl Writing {
 
 impl TablesMut for Writing {
     fn insert(&mut self, table: Table, key: &[u8], content: &[u8]) -> Result<()> {
+        self.record(table, key);
         typed!(table, self.open::<K>(table)?.insert(K::key(key)?, content).map(drop).map_err(error))
     }
 
     fn remove(&mut self, table: Table, key: &[u8]) -> Result<()> {
+        self.record(table, key);
         typed!(table, self.open::<K>(table)?.remove(K::key(key)?).map(drop).map_err(error))
     }
 
     fn clear(&mut self, table: Table) -> Result<()> {
+        self.1 = None;
         typed!(table, self.0.delete_table(K::definition(table)).map(drop).map_err(error))
     }
 

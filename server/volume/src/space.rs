@@ -17,7 +17,7 @@ const RESERVE_FILE: &str = "reserve";
 const RESERVE: u64 = 8 * MIB;
 /// A large file is only made where it fits so many times.
 const FITS: u64 = 4;
-/// Shortest pause between two compactions. The pause is also ten times as long as the last compaction took.
+/// Shortest pause between two compactions. The pause is also as long as the last compaction took.
 const PAUSE: Duration = Duration::from_secs(2);
 
 impl Files {
@@ -98,7 +98,7 @@ impl Compaction {
 
     /// Records an attempt that began at this time, with the bytes of the file and of its data if it was made.
     pub fn record(&mut self, begun: Instant, sizes: Option<(u64, u64)>) {
-        self.not_before = Some(Instant::now() + PAUSE.max(begun.elapsed() * 10));
+        self.not_before = Some(Instant::now() + PAUSE.max(begun.elapsed()));
         self.last = sizes.unwrap_or(self.last);
     }
 }

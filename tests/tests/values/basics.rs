@@ -170,11 +170,12 @@ async fn a_job_of_three_machines_runs_once_in_a_period() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     let script = format!("echo run >> {}", log.display());
-    let job = ["once", "backup", "--every", "10s", "--", "sh", "-c", &script];
+    let mut job = ["once", "backup", "--every", "1h", "--", "sh", "-c", &script];
     let all = tokio::join!(cli.run(&job), cli.run(&job), cli.run(&job));
     assert_eq!((all.0.code, all.1.code, all.2.code), (0, 0, 0));
     let runs = || std::fs::read_to_string(&log).unwrap_or_default().lines().count();
     assert_eq!(runs(), 1);
+    job[3] = "2s";
     wait_until("the period is over", async || {
         cli.run(&job).await;
         runs() == 2

@@ -117,7 +117,8 @@ async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
     cluster.agent("n2").client().backup().await.unwrap();
     change_bits(&cluster.agent("n2").spec().data.join(FILES[0]), &content(0), &mut seeded("damage").1);
     wait_for("correct values", LIMIT, read).await;
-    cluster.agent("n2").logged(&["values.redb is damaged", "joins as a new one"]).await;
+    // The log repairs pages that were not synced yet. For older pages, the node joins as a new one.
+    cluster.agent("n2").logged(&["resolved", "values.redb is damaged"]).await;
     cluster.quorum_all().await;
     wait_for("correct values", LIMIT, read).await;
 }

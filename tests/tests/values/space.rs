@@ -24,8 +24,10 @@ fn under(prefix: &str) -> v1::DeleteValuesRequest {
 
 #[tokio::test]
 async fn d5_values_fit_their_bounds_and_their_space_returns() {
-    // The cache that a memory limit of 64 MiB gives.
-    let cluster = start(plan(1).flags(&["--cache-mib=4"])).await;
+    // The settings that a memory limit of 64 MiB gives.
+    let mut plan = plan(1).flags(&["--cache-mib=4"]);
+    plan.specs()[0].launcher = vec!["env".into(), "MIMALLOC_PURGE_DELAY=0".into()];
+    let cluster = start(plan).await;
     let (client, agent) = (client(&cluster), cluster.agent("n1"));
     for number in 0..200 {
         put_all(&client, [format!("big/{number}")], &vec![7; MIB / 2]).await;
@@ -66,6 +68,45 @@ mod as_root {
         assert_eq!(wait_for("a read", LIMIT, async || client.value("big/1").await).await.unwrap().value, value);
         wait_for("a deletion", LIMIT, async || stub(&cluster, "n1").delete_values(under("big/")).await).await;
         wait_for("a write", LIMIT, async || client.put_value("small", "1").await).await;
+    }
+
+    #[tokio::test]
+    async fn d2_start_on_a_full_disk_waits_and_sets_nothing_aside() {
+        let mut plan = plan(1);
+        let disk = SmallDisk::under(&mut plan.specs()[0], "100m");
+        let mut cluster = start(plan).await;
+        for path in ["a", "b", "c"] {
+            put_all(&client(&cluster), [path], &vec![7; MIB]).await;
+        }
+        cluster.agent("n1").sigterm();
+        cluster.agent_mut("n1").exit().await;
+        // The log has all values. The disk has room to open the files, but not to apply the log.
+        for name in ["values.redb", "reserve"] {
+            fs::remove_file(disk.folder().join(name)).unwrap();
+        }
+        fs::write(disk.folder().join("room"), vec![1; MIB]).unwrap();
+        disk.fill();
+        fs::remove_file(disk.folder().join("room")).unwrap();
+        cluster.agent_mut("n1").spec_mut().flags.push("--cache-mib=1".into());
+        cluster.agent_mut("n1").restart();
+        cluster.agent("n1").logged(&["cannot apply", "starts as soon as it can"]).await;
+        disk.free();
+        assert_eq!(all(&client(&cluster)).await.len(), 3);
+    }
+
+    #[tokio::test]
+    async fn d5_restore_stops_before_it_fills_the_disk_of_any_voter() {
+        let mut plan = plan(3);
+        let _disk = SmallDisk::under(&mut plan.specs()[2], "120m");
+        let cluster = start(plan).await;
+        let client = client(&cluster);
+        for number in 0..100 {
+            put_all(&client, [number.to_string()], &vec![7; 400_000]).await;
+        }
+        let refusal = client.restore(&client.backup().await.unwrap(), None, false).await.unwrap_err();
+        assert!(refusal.to_string().contains("free disk space"), "{refusal}");
+        let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
+        quorate_tests::wait_until("the space to return", is_healthy).await;
     }
 
     #[tokio::test]

@@ -4,8 +4,13 @@ use std::{io, path::Path, time::Duration};
 
 use quorate_consensus::OpenError;
 use quorate_core::{Durable, types::Identity};
-use tokio::{runtime::Handle as Runtime, time::sleep};
+use quorate_volume::Files;
+use tokio::{
+    runtime::Handle as Runtime,
+    time::{sleep, timeout},
+};
 
+use super::signals::Signals;
 use crate::{
     config::Config,
     consensus::Council,
@@ -33,7 +38,7 @@ pub(super) async fn until_usable(folder: &Path) {
     if !folder.exists() {
         return;
     }
-    quorate_volume::Files::from(folder).use_reserve();
+    Files::from(folder).use_reserve();
     let mut told = String::new();
     while let Err(StoreError::Io { source, action, path }) = store::try_out(folder) {
         if !may_pass(&source) {
@@ -66,8 +71,8 @@ pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems
     };
     let kept = store::renew(&config.data_dir, &config.cluster, &config.node_name, 0)?;
     let text = format!(
-        "{why}. The old data is in {} now, and the node joins as a new one. If no other node has the cluster's data, stop \
-         all agents and restore good copies",
+        "{why}. The old data is in {} now, and the node joins as a new one. If no other node has the cluster's data, \
+         restore a backup into a new cluster",
         kept.display()
     );
     problems.begin(Subject::DataFolder, SET_ASIDE, text);
@@ -83,8 +88,37 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
     // A new identity has not voted yet, whatever cluster it is to join.
     let has_voted = durable.cluster.is_some() && store.starts() > 1;
     let lease = config.quorum.lease;
-    let council =
-        Council::open(&config.data_dir, &identity, has_voted, lease, config.cache_bytes(), runtime, problems.clone())
-            .await?;
-    Ok(Opened { store, identity, durable, council })
+    let mut signals = None;
+    loop {
+        match Council::open(
+            &config.data_dir,
+            &identity,
+            has_voted,
+            lease,
+            config.cache_bytes(),
+            runtime,
+            problems.clone(),
+        )
+        .await
+        {
+            Err(OpenError::Io { source, path, action }) if may_pass(&source) => {
+                let signals = match &mut signals {
+                    Some(signals) => signals,
+                    None => {
+                        let signals = signals.insert(Signals::new()?);
+                        tracing::error!(
+                            "cannot {action} {}: {source}; the agent starts as soon as it can",
+                            path.display()
+                        );
+                        signals
+                    }
+                };
+                Files::from(&config.data_dir).use_reserve();
+                if timeout(RETRY, signals.next()).await.is_ok() {
+                    return Err(OpenError::Io { source, path, action }.into());
+                }
+            }
+            council => return Ok(Opened { council: council?, store, identity, durable }),
+        }
+    }
 }

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use quorate_values::Store;
 use tokio::time::sleep;
 
 use crate::{
     driver::Handle,
+    members::full_voters,
     problems::{Problems, Subject},
-    requests::HasSpace,
     values::read_blocking,
 };
 
@@ -22,6 +21,7 @@ pub(super) async fn watch(handle: Handle, problems: Problems) {
     let Some(values) = handle.own_values() else { return };
     let (mut usage, mut polls) = (values.store().watch(), false);
     while polls || usage.changed().await.is_ok() {
+        read_blocking(values.store(), Store::keep_reserve).await;
         let is_full = read_blocking(values.store(), Store::spare_bytes).await == 0;
         if is_full {
             problems.begin(Subject::DataFolder, PROBLEM, TEXT.to_owned());
@@ -36,8 +36,6 @@ pub(super) async fn watch(handle: Handle, problems: Problems) {
 }
 
 async fn are_voters_full(handle: &Handle) -> bool {
-    let Ok(status) = handle.quorum().await else { return false };
-    let answers = join_all(status.voters.iter().map(|voter| handle.request(Some(voter.name.clone()), HasSpace))).await;
-    let full = answers.iter().filter(|answer| **answer == Ok(false)).count();
-    full > 0 && 2 * full >= answers.len()
+    let (full, voters) = full_voters(handle).await;
+    full > 0 && 2 * full >= voters
 }

@@ -29,9 +29,9 @@ use tonic::{Code, Status, body::Body};
 use tower::{Layer, Service};
 
 use super::{services::MAX_REQUEST, shared::error::ApiError};
-use crate::{metrics::Metrics, transport::SocketInfo};
+use crate::{config::memory::memory_limit, metrics::Metrics, transport::SocketInfo};
 
-/// Most bytes that all requests hold while they are read.
+/// Most bytes that all requests hold while they are read, unless the memory limit is low.
 const ROOM: usize = 64 * 1024 * 1024;
 /// What a header costs beside its text.
 const HEADER_COST: usize = 64;
@@ -58,7 +58,8 @@ pub struct IntakeLayer {
 impl IntakeLayer {
     /// One that lets a request take `patience` until it has been read.
     pub fn new(metrics: &Metrics, patience: Duration) -> Self {
-        Self { room: Room { held: Arc::default(), metrics: metrics.clone() }, patience }
+        let limit = (memory_limit() / 8).clamp(2 * MAX_CHANGE_BYTES, ROOM);
+        Self { room: Room { limit, held: Arc::default(), metrics: metrics.clone() }, patience }
     }
 }
 
@@ -128,6 +129,7 @@ pub(super) fn unreadable(status: &Status) -> Option<Status> {
 /// The room that all requests share.
 #[derive(Clone, Debug)]
 struct Room {
+    limit: usize,
     held: Arc<AtomicUsize>,
     metrics: Metrics,
 }
@@ -155,11 +157,11 @@ impl Share {
     fn grow(&mut self, bytes: usize) -> Result<(), Status> {
         self.bytes += bytes;
         let held = self.room.held.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        if held <= ROOM {
+        if held <= self.room.limit {
             return Ok(());
         }
         let what = "bytes of requests that are being read";
-        Err(self.room.refuse("room", ApiError::LimitReached { what, limit: Some(ROOM) }))
+        Err(self.room.refuse("room", ApiError::LimitReached { what, limit: Some(self.room.limit) }))
     }
 
     fn shrink(&mut self, bytes: usize) {
@@ -275,7 +277,7 @@ mod tests {
     use crate::metrics::Metrics;
 
     fn room() -> Room {
-        Room { held: std::sync::Arc::default(), metrics: Metrics::new("1.0", "c", "n1") }
+        Room { limit: ROOM, held: std::sync::Arc::default(), metrics: Metrics::new("1.0", "c", "n1") }
     }
 
     #[test]

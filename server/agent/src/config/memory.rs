@@ -13,13 +13,18 @@ impl Config {
         if self.limits.cache_mib > 0 {
             return self.limits.cache_mib.saturating_mul(MIB);
         }
-        let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        (memory_limit(&groups, Path::new("/sys/fs/cgroup")) / 16).clamp(2 * MIB, 48 * MIB)
+        (memory_limit() / 16).clamp(2 * MIB, 48 * MIB)
     }
 }
 
+/// Returns the memory limit of this process in bytes, which is very large if it has none.
+#[must_use]
+pub fn memory_limit() -> usize {
+    lowest_limit(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), Path::new("/sys/fs/cgroup"))
+}
+
 /// Returns the lowest limit of the process's control group and those above it, in version 1 or 2.
-fn memory_limit(groups: &str, root: &Path) -> usize {
+fn lowest_limit(groups: &str, root: &Path) -> usize {
     let of_group = |line: &str| {
         let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
         let files: &[&str] =
@@ -45,7 +50,7 @@ mod tests {
             fs::write(path, text).unwrap();
         }
         let limits = ["0::/a/b\n", "3:cpu:/a\n4:memory:/outside/container\n", "0::/c\n"]
-            .map(|groups| memory_limit(groups, root.path()));
+            .map(|groups| lowest_limit(groups, root.path()));
         assert_eq!(limits, [700, 500, usize::MAX]);
     }
 }

@@ -18,7 +18,7 @@ mod check;
 mod draft;
 mod hosts;
 mod log_filter;
-mod memory;
+pub mod memory;
 mod model;
 mod origin;
 mod quorum;

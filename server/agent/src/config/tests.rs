@@ -299,6 +299,7 @@ fn every_flag_reaches_its_key() {
         "--busy-poll=on",
         "--history=22",
         "--max-nodes=23",
+        "--cache-mib=5",
         "--max-watchers=24",
         "--max-connections=25",
         "--event-buffer=26",

@@ -42,7 +42,7 @@ use crate::{
     bulk::{self, Bulk},
     error::{Error, OpenError},
     event::{Event, State},
-    ids::Voter,
+    ids::{ClusterUid, Voter},
     limits::MAX_MESSAGE,
     machine::Machine,
     net::{
@@ -190,8 +190,10 @@ impl<M: Machine> Consensus<M> {
             life: Mutex::new(false),
             voting: Mutex::new(()),
         };
-        if let Some(cluster) = cluster {
-            inner.start(cluster).await.map_err(|what| OpenError::Damaged { path: inner.disk.path().into(), what })?;
+        if let Some(cluster) = cluster
+            && let Err(what) = inner.start(cluster).await
+        {
+            return Err(inner.start_error(cluster, what).await);
         }
         // Only other voters can commit an entry that this log lacks.
         let is_alone = |running: &Arc<Running<M>>| matches!(&running.state(inner.me.id).voters[..], [set] if set.keys().eq([&inner.me.id]));
@@ -319,6 +321,16 @@ impl<M: Machine> Consensus<M> {
 impl<M: Machine> Inner<M> {
     fn running(&self) -> Option<Arc<Running<M>>> {
         self.running.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the error of a failed start. A disk that is full or fails is no damage: the caller would set intact files aside.
+    async fn start_error(&self, cluster: ClusterUid, what: String) -> OpenError {
+        let of_bulk = bulk::with(&self.bulk, self.options.blocking, move |bulk| bulk.begin(cluster)).await.err();
+        let path = self.disk.path().into();
+        match self.disk.first_error().or(of_bulk).filter(|why| why.kind() != std::io::ErrorKind::InvalidData) {
+            Some(source) => OpenError::Io { action: "apply", path, source },
+            None => OpenError::Damaged { path, what },
+        }
     }
 
     /// Closes the files, which may write to them.

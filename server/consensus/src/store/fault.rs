@@ -41,6 +41,9 @@ impl Fault {
                 io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData => damaged(path, source.to_string()),
                 _ => OpenError::Io { action: "open", path, source },
             },
+            Self::Redb(why @ Redb::PreviousIo) => {
+                OpenError::Io { action: "open", path, source: io::Error::other(why.to_string()) }
+            }
             Self::Redb(other) => damaged(path, other.to_string()),
         }
     }

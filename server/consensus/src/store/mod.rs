@@ -112,8 +112,7 @@ impl Pace {
 /// Why the database refuses everything.
 struct Failure {
     why: String,
-    /// Whether something may not have reached the disk although the system takes it for written.
-    unsure: bool,
+    kind: io::ErrorKind,
 }
 
 /// How long writes have taken since the start.
@@ -156,6 +155,11 @@ impl Disk {
     /// What failed, if something did.
     pub(crate) fn failure(&self) -> Option<String> {
         lock(&self.failed).as_ref().map(|failure| failure.why.clone())
+    }
+
+    /// Returns the same with its kind.
+    pub(crate) fn first_error(&self) -> Option<io::Error> {
+        lock(&self.failed).as_ref().map(|failure| io::Error::new(failure.kind, failure.why.clone()))
     }
 
     /// How long writes take.
@@ -362,8 +366,7 @@ impl Disk {
         let why = fault.during(action, &self.path);
         if !closed {
             // Only the first one says what happened; those after it say that the database refuses.
-            let unsure = why.kind() != io::ErrorKind::StorageFull;
-            lock(&self.failed).get_or_insert_with(|| Failure { why: why.to_string(), unsure });
+            lock(&self.failed).get_or_insert_with(|| Failure { why: why.to_string(), kind: why.kind() });
         }
         why
     }

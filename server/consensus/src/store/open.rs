@@ -169,7 +169,8 @@ impl Disk {
     pub(crate) fn mend(&self) -> Result<(), OpenError> {
         self.close();
         self.source.folder().into_iter().for_each(Files::use_reserve);
-        let unsure = lock(&self.failed).as_ref().is_some_and(|failure| failure.unsure);
+        // After other failures, the system may take something for written that has not reached the disk.
+        let unsure = self.first_error().is_some_and(|why| why.kind() != io::ErrorKind::StorageFull);
         if unsure {
             let failed = |source| OpenError::Io { action: "rewrite", path: self.path.clone(), source };
             self.source.rewrite().map_err(failed)?;

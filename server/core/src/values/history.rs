@@ -11,7 +11,7 @@ use super::{
 };
 
 /// Most rows that one log entry compacts, where a chunk of 32 KiB counts as one.
-const STEP: u64 = 4096;
+const STEP: u64 = 1024;
 /// Bytes that a change takes beside its paths and its content.
 const OVERHEAD: u64 = 96;
 /// Bytes after the path in a key of `Versions`.
@@ -23,6 +23,11 @@ fn version_key(path: &[u8], revision: u64) -> Vec<u8> {
 
 fn size(path: &[u8], before: Option<&Record>) -> u64 {
     OVERHEAD + 2 * path.len() as u64 + before.map_or(0, |record| record.size(&[]))
+}
+
+/// Returns the bytes that a change adds to the disk. Chunks stay where they are.
+pub fn new_bytes(path: &[u8], before: Option<&Record>) -> u64 {
+    size(path, before) - before.map_or(0, |record| record.chunk_bytes)
 }
 
 /// Decodes a row of `Changes`.

@@ -165,3 +165,14 @@ fn a15_lease_belongs_to_its_account_and_counts_for_its_limit() {
         "a replaced value takes its lease along"
     );
 }
+
+#[test]
+fn d5_huge_deletion_ends_the_history_instead_of_copying_its_rows() {
+    let mut store = Store::default();
+    (0..9000).for_each(|number| drop(store.apply(&put(&format!("a/{number}"), &[1; 1900]))));
+    store.apply(&ValuesChange { delete_range: Some(PathRange::under("a/")), ..<_>::default() });
+    assert!(store.tables.rows(Table::Changes, &9001_u64.to_be_bytes(), usize::MAX).unwrap().len() < 4500);
+    assert_eq!(store.reader().since(9000, 0), Ok(Since::Forgotten));
+    store.clean_up(0);
+    assert_eq!((store.machine.usage().history_bytes, store.tables.rows(Table::Chunks, &[], 1)), (0, Ok(vec![])));
+}

@@ -13,19 +13,23 @@ use super::{
 };
 use crate::types::WallTime;
 
+/// Most bytes that one revision adds to the history. A larger deletion ends the history instead, so that it needs no disk space (D5).
+const HISTORY_BYTES: u64 = 4 * 1024 * 1024;
+
 pub struct Transaction<'a> {
     machine: &'a mut Machine,
     tables: &'a mut dyn TablesMut,
     /// The first changes, for watches.
     changes: Vec<Changed>,
     count: u32,
+    history_bytes: u64,
     /// Leases that have lost a value.
     reduced_leases: BTreeSet<u64>,
 }
 
 impl<'a> Transaction<'a> {
     pub fn new(machine: &'a mut Machine, tables: &'a mut dyn TablesMut) -> Self {
-        Self { machine, tables, changes: Vec::new(), count: 0, reduced_leases: BTreeSet::new() }
+        Self { machine, tables, changes: Vec::new(), count: 0, history_bytes: 0, reduced_leases: BTreeSet::new() }
     }
 
     pub fn run(mut self, change: &ValuesChange, time: WallTime) -> Result<Outcome> {
@@ -93,7 +97,13 @@ impl<'a> Transaction<'a> {
     /// Moves the current version into the history, and out of the counts and its lease.
     fn supersede(&mut self, path: &[u8], before: Option<&Record>) -> Result<()> {
         if self.has_history(path) {
-            history::push(self.tables, &mut self.machine.head, path, before)?;
+            self.history_bytes += history::new_bytes(path, before);
+            if self.history_bytes <= HISTORY_BYTES {
+                history::push(self.tables, &mut self.machine.head, path, before)?;
+            } else {
+                self.machine.head.oldest = self.machine.head.revision + 1;
+                before.iter().try_for_each(|record| record.remove_chunks(self.tables))?;
+            }
         }
         let Some(before) = before else { return Ok(()) };
         self.machine.head.count -= 1;

@@ -11,7 +11,7 @@ use redb::{Database, ReadableDatabase};
 
 use crate::{
     place::Place,
-    tables::{Reading, Result, Writing, error},
+    tables::{ChangedRows, Reading, Result, Writing, error},
 };
 
 /// Bytes of changes in one transaction.
@@ -25,6 +25,8 @@ pub struct File {
     batch_bytes: u64,
     /// Bytes that were changed, and may not be on the disk.
     pub unsettled: u64,
+    /// The record for a rebuild. An open transaction has it instead.
+    pub changed_rows: ChangedRows,
     pub machine: Machine,
     pub database: Arc<Database>,
 }
@@ -32,11 +34,19 @@ pub struct File {
 impl File {
     pub fn load(database: Database, place: &Place) -> Result<Self> {
         let machine = Machine::load(&Reading(database.begin_read().map_err(error)?), place.cache_bytes / 3)?;
-        Ok(Self { batch: None, batch_bytes: 0, unsettled: 0, machine, database: Arc::new(database) })
+        Ok(Self {
+            batch: None,
+            batch_bytes: 0,
+            unsettled: 0,
+            changed_rows: None,
+            machine,
+            database: Arc::new(database),
+        })
     }
 
     pub fn apply(&mut self, entry: Entry, command: Command<'_>) -> Result<Outcome> {
         let mut batch = self.batch.take().map_or_else(|| Writing::begin(&self.database), Ok)?;
+        batch.1 = batch.1.or(self.changed_rows.take());
         let outcome = self.machine.apply(&mut batch, entry, command)?;
         self.batch = Some(batch);
         let bytes = match command {
@@ -56,6 +66,7 @@ impl File {
         let Some(mut batch) = self.batch.take() else { return Ok(()) };
         self.batch_bytes = 0;
         self.machine.flush(&mut batch)?;
+        self.changed_rows = batch.1;
         batch.0.commit().map_err(error)
     }
 

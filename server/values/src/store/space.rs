@@ -8,13 +8,13 @@ use std::{
 
 use quorate_core::values::Usage;
 
-use super::{FILE, Store};
+use super::{FILE, Store, rebuild::Rebuild};
 use crate::tables::error;
 
 /// Bytes that a value, a lease or a response takes beside its path and its content.
 const ROW_BYTES: u64 = 96;
-/// From so many bytes of values on, the node keeps a reserve for deleting them.
-const RESERVE_FROM: u64 = 1024 * 1024;
+/// From so many bytes on, a compaction in place would keep callers waiting for too long.
+const REBUILD_FROM: u64 = 8 * 1024 * 1024;
 /// Time for which a compaction waits for readers. A backup or a copy for a peer postpones it.
 const READERS: Duration = Duration::from_millis(100);
 
@@ -26,19 +26,20 @@ impl Store {
         self.0.place.spare_bytes()
     }
 
+    /// Makes the reserve for deletions, if there is room. Blocks.
+    pub fn keep_reserve(&self) {
+        self.0.place.files.iter().for_each(quorate_volume::Files::keep_reserve);
+    }
+
     /// Gives up the reserve if the disk is full. Blocks.
     pub fn use_reserve(&self) {
         self.0.place.files.iter().for_each(quorate_volume::Files::use_reserve);
     }
 
-    /// Returns unused space to the file system, if there is much. Returns false if that must be tried again later. Blocks, and reads
-    /// and changes wait meanwhile.
+    /// Returns unused space to the file system, if there is much. Returns false if that must be tried again later. Blocks.
     pub fn reclaim_space(&self) -> io::Result<bool> {
         let Some(files) = &self.0.place.files else { return Ok(true) };
         let Usage { count, bytes, history_bytes, staged_bytes, leases, requests, .. } = self.usage();
-        if bytes >= RESERVE_FROM {
-            files.keep_reserve();
-        }
         let data = bytes + history_bytes + staged_bytes + (count + leases + requests) * ROW_BYTES;
         let mut rule = self.0.compaction.lock().unwrap_or_else(PoisonError::into_inner);
         let is_needed = rule.is_needed(files.disk_bytes(FILE), data, files.spare_bytes() == 0);
@@ -46,6 +47,12 @@ impl Store {
             return Ok(!is_needed);
         }
         let begun = Instant::now();
+        if data >= REBUILD_FROM && files.spare_bytes() > 2 * data {
+            let is_done =
+                Rebuild::begin(self).and_then(|rebuild| rebuild.copy_all().and_then(|()| rebuild.finish())).is_ok();
+            rule.record(begun, is_done.then(|| (files.disk_bytes(FILE), data)));
+            return Ok(false);
+        }
         self.0.is_compacting.store(true, Ordering::SeqCst);
         let compacted = self.with_file(|file| {
             file.commit()?;

@@ -309,3 +309,35 @@ fn the_values_of_an_account_are_counted_after_a_restart_a_copy_and_a_restore() {
         assert_eq!((all(&store).into_values().collect::<Vec<_>>().concat(), store.usage().bytes), (b"423".to_vec(), 6));
     }
 }
+
+#[test]
+fn d5_rebuild_keeps_concurrent_changes_and_gives_way_to_a_restore() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, twin) = (Store::open(folder.path(), CACHE).unwrap(), Store::in_memory().unwrap());
+    let change = |index: u64| {
+        let content = Some(vec![index as u8; index as usize * 37 % 9000]).filter(|_| !index.is_multiple_of(5));
+        let change = ValuesChange {
+            id: Some(index.to_string().into()),
+            ..set(&format!("v/{}", index % 97), content.as_deref())
+        };
+        assert_eq!(apply(&store, index, &change), apply(&twin, index, &change));
+    };
+    (1..300).for_each(change);
+    let (reader, rebuild) = (store.view().unwrap(), super::rebuild::Rebuild::begin(&store).unwrap());
+    rebuild.copy_all().unwrap();
+    (300..350).for_each(change);
+    thread::scope(|scope| {
+        scope.spawn(|| (350..900).for_each(change));
+        rebuild.finish().unwrap();
+    });
+    assert!(reader.get(&path("v/1")).unwrap().is_some());
+
+    let rebuild = super::rebuild::Rebuild::begin(&store).unwrap();
+    [&store, &twin].into_iter().for_each(|store| stage(store, 900, 1, 0, &[]).unwrap());
+    rebuild.finish().unwrap_err();
+    store.settle().unwrap();
+    store.close();
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+    let rows = |store: Store| store.pieces().unwrap().map(Result::unwrap);
+    assert!(rows(Store::open(folder.path(), CACHE).unwrap()).eq(rows(twin)));
+}

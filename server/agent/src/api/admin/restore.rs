@@ -22,10 +22,13 @@ use crate::{
         Proposal,
         backup::{self, Backup, DISCARD},
     },
+    members::full_voters,
 };
 
 /// How long the next message of a restore may take.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// Pieces between two checks of the disks. Every voter must apply the pieces before it can apply the entry that discards them.
+const SPACE_CHECK: u64 = 4;
 
 /// A restore that comes in.
 #[derive(Debug)]
@@ -76,18 +79,21 @@ impl Restore {
         let backup = self.check(&head, &context.about.cluster, here)?;
         let rules = &backup.database.rules;
         context.check_features(rules.features).await?;
-        if !self.dry_run {
-            context.start_value_history(rules.features.contains(Features::VALUE_HISTORY)).await?;
-        }
-        let mut staging = Staging { context, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0 };
+        let needs_history = rules.features.contains(Features::VALUE_HISTORY);
+        let mut staging = Staging { context, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, needs_history };
+        // The last piece waits for the end of the file, so a small file that is damaged adds nothing to the log.
+        let mut last = None;
         while let Some(Part::Piece(piece)) = self.next_part().await? {
             check_piece(&piece).map_err(|why| bad_backup(format!("it is damaged: {why}")))?;
-            if !self.dry_run {
+            if let Some(piece) = last.replace(piece).filter(|_| !self.dry_run) {
                 staging.add(piece).await?;
             }
         }
         let values = self.decoder.finish().map_err(bad_backup)?.value_count;
         if !self.dry_run {
+            if let Some(piece) = last {
+                staging.add(piece).await?;
+            }
             context.use_features(rules.features).await?;
             for piece in backup::restoring(&head, staging.restore_id, (backup.uid == here, values.is_some())) {
                 propose(context, piece).await?;
@@ -133,6 +139,7 @@ struct Staging<'a> {
     context: &'a Context,
     restore_id: u64,
     pieces: u64,
+    needs_history: bool,
 }
 
 impl Staging<'_> {
@@ -141,10 +148,9 @@ impl Staging<'_> {
     }
 
     async fn add(&mut self, piece: Vec<u8>) -> Result<(), ApiError> {
-        if let Some(values) = self.context.handle.own_values()
-            && self.pieces > 0
-            && !values.take_space(piece.len()).await
-        {
+        if self.pieces == 0 {
+            self.context.start_value_history(self.needs_history).await?;
+        } else if self.pieces.is_multiple_of(SPACE_CHECK) && full_voters(&self.context.handle).await.0 > 0 {
             return Err(ApiError::DISK_FULL);
         }
         self.pieces += 1;

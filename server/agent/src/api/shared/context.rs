@@ -17,9 +17,12 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map, relay::Relay};
+use super::{
+    coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map, memory::MemoryBudget, relay::Relay,
+};
 use crate::{
     access::{Gate, Permit, WatchPlace},
+    config::memory::memory_limit,
     driver::Handle,
     metrics::Metrics,
     problems::Problems,
@@ -84,6 +87,8 @@ pub struct Context {
     /// Anybody may watch quorum, so these streams must not take the places of others.
     quorum_watchers: Arc<Semaphore>,
     max_watchers: usize,
+    /// The memory for large changes of values.
+    pub memory: MemoryBudget,
     /// The bits of features that the cluster is known to use.
     pub(super) features: AtomicU64,
 }
@@ -126,6 +131,7 @@ impl Context {
             watchers,
             quorum_watchers,
             max_watchers,
+            memory: MemoryBudget::new(memory_limit()),
             features: AtomicU64::default(),
         }
     }

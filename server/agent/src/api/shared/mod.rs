@@ -15,6 +15,7 @@ pub mod follower;
 pub mod implicit;
 pub mod leader;
 pub mod map;
+pub mod memory;
 pub mod news;
 pub mod page;
 pub mod present;

@@ -51,6 +51,7 @@ impl Context {
         if write.change.needs_history() || !self.uses(Features::VALUE_HISTORY) {
             Box::pin(self.start_value_history(write.change.needs_history())).await?;
         }
+        let _turn = self.memory.admit(write.change.bytes()).await?;
         write.change.is_late = age.saturating_add(begun.elapsed()) >= RETRY_WINDOW;
         receipt(self.ask_leader(write).await?)
     }

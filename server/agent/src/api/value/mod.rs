@@ -177,6 +177,7 @@ impl ValueService for Values {
         if ![0, revision].contains(&request.revision) {
             return Err(ApiError::BadPageToken.into());
         }
+        let _memory = self.0.memory.admit_page().await;
         let query = Query { range, after, count, paths_only: request.paths_only, revision, ..Query::default() };
         let sight = Permit::current().sight();
         let page =

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use quorate_core::{
     access::Sight,
     types::{Epoch, Features, Revision},
-    values::{Feed, FeedMessage, Page, Query, Since},
+    values::{Feed, FeedMessage, Page, Query},
 };
 use quorate_proto::v1::{
     Bookmark, ResponseHeader, SnapshotReason, ValueDeleted, ValueSnapshot, WatchValuesRequest, WatchValuesResponse,
     watch_values_response::Message,
 };
-use tokio::time::Instant;
+use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 use super::{message::value, request::check_own, visible::at_revision};
 use crate::{
@@ -39,6 +39,8 @@ pub struct ValueWatch {
     reason: SnapshotReason,
     changes: Changes,
     quiet_at: Instant,
+    /// The memory of the last page, until the transport has taken it.
+    page_permit: Option<OwnedSemaphorePermit>,
     _watcher: Watcher,
 }
 
@@ -58,7 +60,7 @@ impl ValueWatch {
             None => {
                 let probe = Query { revision, count: 1, paths_only: true, ..Query::default() };
                 at_revision(revision, context.read_values(probe, false).await?)?;
-                (Some(revision), SnapshotReason::Lagged)
+                (Some(revision), SnapshotReason::HistoryDropped)
             }
             Some(Point { origin: Epoch(0), revision, told }) if told == mark(&sight) => {
                 (Some(revision.0), SnapshotReason::HistoryDropped)
@@ -73,7 +75,7 @@ impl ValueWatch {
         }
         let (feed, changes) = (Feed::new(prefix.clone(), path, at), Changes::under(&prefix));
         let (_watcher, context, quiet_at) = (context.watcher()?, Arc::clone(context), Instant::now() + QUIET);
-        Ok(Self { context, prefix, with_previous, sight, feed, reason, changes, quiet_at, _watcher })
+        Ok(Self { context, prefix, with_previous, sight, feed, reason, changes, quiet_at, page_permit: None, _watcher })
     }
 
     /// Reads a page; none if its revision is compacted.
@@ -86,7 +88,9 @@ impl ValueWatch {
 
     /// Gives the feed its next input.
     async fn advance(&mut self) -> Result<(), ApiError> {
+        self.page_permit = None;
         if let Some(query) = self.feed.query() {
+            self.page_permit = self.context.memory.admit_page().await;
             let page = self.read(query).await?;
             self.feed.on_page(page);
             self.changes.reset();
@@ -104,9 +108,6 @@ impl ValueWatch {
             self.feed.restart();
             return Ok(());
         }
-        if since != Since::Forgotten {
-            self.reason = SnapshotReason::Lagged;
-        }
         self.feed.on_changes(at, since, |path| sight.shows(path.as_str()), Instant::now() >= self.quiet_at);
         Ok(())
     }
@@ -122,7 +123,7 @@ impl ValueWatch {
             FeedMessage::Snapshot { page, first } => {
                 let values = page.values.iter().map(|(path, found)| value(path, found)).collect();
                 let snapshot = ValueSnapshot { reason: self.reason.into(), values, more: page.more, first };
-                self.reason = if page.more { self.reason } else { SnapshotReason::Lagged };
+                self.reason = if page.more { self.reason } else { SnapshotReason::HistoryDropped };
                 (page.revision, Message::Snapshot(snapshot))
             }
             FeedMessage::Change(changed) => {

@@ -1,0 +1,78 @@
+//! Bounds the memory of large changes and pages of values, under a memory limit (D5).
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit},
+    time::timeout,
+};
+
+use super::error::ApiError;
+
+/// A smaller change takes no more memory than any other call.
+const SMALL_BYTES: usize = 16 * 1024;
+/// Bytes of the memory limit for each page under way.
+const LIMIT_PER_PAGE: usize = 32 * 1024 * 1024;
+/// Longest wait for a page. Clients that do not read their pages must not stop the others.
+const PAGE_WAIT: Duration = Duration::from_secs(2);
+
+/// The memory that calls may hold.
+#[derive(Debug)]
+pub struct MemoryBudget {
+    /// For all accepted changes.
+    accepted: Semaphore,
+    accepted_limit: usize,
+    /// For those on their way through the log, which makes several copies of each.
+    active: Semaphore,
+    pages: Arc<Semaphore>,
+}
+
+impl MemoryBudget {
+    /// Returns the bounds under a memory limit in bytes.
+    #[must_use]
+    pub fn new(memory_limit: usize) -> Self {
+        let share =
+            |part: usize| (memory_limit / part).clamp(quorate_core::values::MAX_CHANGE_BYTES, Semaphore::MAX_PERMITS);
+        Self {
+            accepted: Semaphore::new(share(8)),
+            accepted_limit: share(8),
+            active: Semaphore::new(share(64)),
+            pages: Arc::new(Semaphore::new(memory_limit.div_ceil(LIMIT_PER_PAGE))),
+        }
+    }
+
+    /// Waits for the turn of a page of a list or snapshot, which lasts until the result is dropped.
+    pub async fn admit_page(&self) -> Option<OwnedSemaphorePermit> {
+        timeout(PAGE_WAIT, self.pages.clone().acquire_owned()).await.ok()?.ok()
+    }
+
+    /// Waits for the turn of a change of so many bytes, which lasts until the result is dropped.
+    ///
+    /// # Errors
+    /// [`ApiError::LimitReached`] if too many bytes wait already.
+    pub async fn admit(&self, bytes: usize) -> Result<Option<[SemaphorePermit<'_>; 2]>, ApiError> {
+        if bytes < SMALL_BYTES {
+            return Ok(None);
+        }
+        let full = || ApiError::LimitReached { what: "bytes of changes under way", limit: Some(self.accepted_limit) };
+        let accepted = self.accepted.try_acquire_many(bytes as u32).map_err(|_| full())?;
+        Ok(Some([accepted, self.active.acquire_many(bytes as u32).await.map_err(|_| full())?]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::MemoryBudget;
+
+    #[test]
+    fn d5_large_changes_wait_and_then_are_refused_while_small_ones_pass() {
+        let memory = MemoryBudget::new(32 << 20);
+        let (first, mut second) = (memory.admit(2 << 20).now_or_never(), Box::pin(memory.admit(2 << 20)));
+        assert!(matches!(first, Some(Ok(_))) && second.as_mut().now_or_never().is_none());
+        assert!(matches!([1 << 20, 100].map(|bytes| memory.admit(bytes).now_or_never()), [Some(Err(_)), Some(Ok(_))]));
+        drop(first);
+        assert!(matches!(second.now_or_never(), Some(Ok(_))));
+    }
+}
