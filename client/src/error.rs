@@ -9,7 +9,9 @@ use thiserror::Error;
 use tonic::{Code, ConnectError, Status};
 
 use crate::reason::Reason;
-use crate::uncertainty::{MAY_BE_MADE, leaves_outcome_open};
+
+/// Part of the text of every error with an unknown outcome.
+pub(crate) const MAY_BE_MADE: &str = "the change may have been made";
 
 /// Why a call or a watch failed. [`outcome_unknown`](Self::outcome_unknown) says whether it may have changed something.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -57,23 +59,6 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the call changes something and may have done so, or may still do so, although it failed. False for reads.
-    ///
-    /// The outcome of a call whose future is dropped is unknown too.
-    pub fn outcome_unknown(&self) -> bool {
-        match self {
-            Self::Lost(_) => true,
-            Self::Refused(refusal) => {
-                // Other refusals can quote the request, and with it any text.
-                leaves_outcome_open(refusal) && refusal.message.contains(MAY_BE_MADE)
-            }
-            Self::Unavailable { tried } | Self::Deadline { tried, .. } => {
-                tried.last().is_some_and(|last| last.cause == Cause::OutcomeUnknown)
-            }
-            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } | Self::Unsupported(_) => false,
-        }
-    }
-
     /// Whether an agent refused the call, and no attempt has taken effect.
     pub(crate) fn is_certain_refusal(&self) -> bool {
         matches!(self, Self::Refused(_)) && !self.outcome_unknown()

@@ -34,6 +34,7 @@ mod backup;
 mod barrier;
 mod cache;
 mod client;
+mod clock;
 mod election;
 mod error;
 mod held;

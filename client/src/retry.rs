@@ -8,12 +8,12 @@ use tonic::{Code, Response, Status};
 use tracing::Instrument;
 
 use crate::attempt::Attempt;
+use crate::clock::Moment;
 use crate::error::{Cause, Error, Refusal, Tried, TriedList};
 use crate::observe;
 use crate::pool::Pool;
 use crate::reason::Reason;
 use crate::rotation::Step;
-use crate::session::clock::Moment;
 use crate::staleness::{Requirement, SEARCH};
 use crate::uncertainty;
 use crate::watch::GOOD_AFTER;

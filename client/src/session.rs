@@ -1,6 +1,5 @@
 //! Sessions: what a program holds in the cluster rests on one.
 
-pub(crate) mod clock;
 mod keep;
 mod options;
 mod pending;
@@ -18,12 +17,12 @@ use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use tonic::Response;
 
-use self::clock::Moment;
 use self::keep::{Keeper, Standing};
 pub use self::options::SessionOptions;
 use self::pending::Pending;
 use self::turns::Turns;
 use crate::client::Client;
+use crate::clock::Moment;
 use crate::error::{Error, stream_ended};
 use crate::request::request_id;
 

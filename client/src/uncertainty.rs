@@ -6,11 +6,27 @@
 use quorate_tls::Fault;
 use tonic::Code;
 
-use crate::error::{Cause, Error, Refusal, Tried};
+use crate::error::{Cause, Error, MAY_BE_MADE, Refusal, Tried};
 use crate::reason::Reason;
 
-/// Part of the text of every error with an unknown outcome.
-pub(crate) const MAY_BE_MADE: &str = "the change may have been made";
+impl Error {
+    /// Whether the call changes something and may have done so, or may still do so, although it failed. False for reads.
+    ///
+    /// The outcome of a call whose future is dropped is unknown too.
+    pub fn outcome_unknown(&self) -> bool {
+        match self {
+            Self::Lost(_) => true,
+            Self::Refused(refusal) => {
+                // Other refusals can quote the request, and with it any text.
+                leaves_outcome_open(refusal) && refusal.message.contains(MAY_BE_MADE)
+            }
+            Self::Unavailable { tried } | Self::Deadline { tried, .. } => {
+                tried.last().is_some_and(|last| last.cause == Cause::OutcomeUnknown)
+            }
+            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } | Self::Unsupported(_) => false,
+        }
+    }
+}
 
 /// Whether a method only reads or renews.
 pub(crate) fn is_read_only(method: &str) -> bool {
@@ -31,7 +47,7 @@ pub(crate) fn is_uncertain(cause: &Cause) -> bool {
 }
 
 /// Whether a refusal makes no promise about its own attempt.
-pub(crate) fn leaves_outcome_open(refusal: &Refusal) -> bool {
+fn leaves_outcome_open(refusal: &Refusal) -> bool {
     match &refusal.reason {
         Some(reason) => matches!(reason, Reason::OutcomeUnknown | Reason::Internal | Reason::RequestForgotten),
         None => refusal.code != Code::Unimplemented,

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tonic::{Status, Streaming};
 
-use super::clock::Moment;
+use crate::clock::Moment;
 use crate::error::{Cause, Error, Refusal, stream_ended};
 use crate::pool::Pool;
 use crate::rotation::{Rotation, Step};

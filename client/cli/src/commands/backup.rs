@@ -43,7 +43,7 @@ pub fn verify(mut out: Output, path: &Path) -> Result<(), Failure> {
         out.warn("stale_backup", text::STALE);
     }
     if summary.value_count.is_none() {
-        out.warn("values_kept", text::VALUES_KEPT);
+        out.warn("values_kept", text::NO_VALUES_WARNING);
     }
     let verified = json::VerifiedBackup::from(summary);
     Ok(out.show(&verified, |_| text::verified(&verified))?)

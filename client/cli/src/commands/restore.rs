@@ -42,7 +42,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
         Err(_) => {}
     }
     if answer.values_kept {
-        app.out.warn("values_kept", text::VALUES_KEPT);
+        app.out.warn("values_kept", text::NO_VALUES_WARNING);
     }
     if !args.dry_run {
         confirm(&history::restore_question(&answer), args.yes)?;

@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Time for which a request for changes waits for one.
-const PATIENCE: Duration = Duration::from_secs(1);
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time between two attempts to learn the outcome of a fenced write.
 const PAUSE: Duration = Duration::from_millis(50);
 const NOT_LEADER: RequestError = RequestError::NotDone(Obstacle::NotLeader);
@@ -113,7 +113,7 @@ impl<M: Machine> Local<M> {
                 )
             }
             ValuesRequest::ChangesAfter(after) => {
-                ValuesResponse::ChangesAfter(changes_after(&self.store, after.0, PATIENCE).await.map_err(unreadable)?)
+                ValuesResponse::ChangesAfter(changes_after(&self.store, after.0, POLL_TIMEOUT).await.map_err(unreadable)?)
             }
             ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
             ValuesRequest::HasSpace(_) => {

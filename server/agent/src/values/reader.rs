@@ -26,11 +26,11 @@ pub async fn read_blocking<T: Send + 'static>(store: &Store, read: impl FnOnce(&
     }
 }
 
-/// Returns the changes after a revision, and waits up to `patience` if there are none.
+/// Returns the changes after a revision, and waits up to `limit` if there are none.
 ///
 /// # Errors
 /// Those of the store.
-pub async fn changes_after(store: &Store, revision: u64, patience: Duration) -> io::Result<Since> {
+pub async fn changes_after(store: &Store, revision: u64, limit: Duration) -> io::Result<Since> {
     let since = async || match store.try_since(revision, CHANGE_BYTES) {
         Some(since) => Ok(since),
         None => read_blocking(store, move |store| store.since(revision, CHANGE_BYTES)).await,
@@ -40,7 +40,7 @@ pub async fn changes_after(store: &Store, revision: u64, patience: Duration) -> 
     if known != Since::Changes(Vec::new()) {
         return Ok(known);
     }
-    let _ = timeout(patience, store.watch().wait_for(|usage| usage.revision > seen)).await;
+    let _ = timeout(limit, store.watch().wait_for(|usage| usage.revision > seen)).await;
     since().await
 }
 

@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use crate::{
-    api::shared::{context::Context, deadline::in_time, error::ApiError, retry::PATIENCE},
+    api::shared::{context::Context, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT},
     clock::wall,
     consensus::backup::{self, Backup},
     values::read_blocking,
@@ -83,7 +83,8 @@ async fn values(context: &Context) -> Result<(Option<Arc<View>>, u64, bool), Api
         let revision = latest.await.ok()?.revision;
         store.watch().wait_for(|usage| usage.revision >= revision).await.ok().map(drop)
     };
-    let stale = context.handle.readiness().stale.is_some() || in_time(PATIENCE, catch_up).await.flatten().is_none();
+    let stale =
+        context.handle.readiness().stale.is_some() || in_time(LEADER_TIMEOUT, catch_up).await.flatten().is_none();
     let view = read_blocking(&store, Store::view).await.map_err(|_| STALE)?;
     let revision = view.revision();
     Ok((Some(Arc::new(view)), revision, stale))

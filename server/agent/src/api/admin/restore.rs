@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// How long the next message of a restore may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Pieces between two checks of the disks. Every voter must apply the pieces before it can apply the entry that discards them.
 const SPACE_CHECK: u64 = 4;
 
@@ -52,7 +52,7 @@ impl Restore {
 
     async fn receive(&mut self) -> Result<Option<RestoreRequest>, Status> {
         let late = |_| ApiError::bad_request("chunk", "the next chunk did not arrive within 1 min");
-        Ok(timeout(PATIENCE, self.messages.message())
+        Ok(timeout(IDLE_TIMEOUT, self.messages.message())
             .await
             .map_err(late)??
             .inspect(|message| self.decoder.push(&message.chunk)))

@@ -6,7 +6,7 @@ use quorate_core::{
 };
 use quorate_proto::{store::v1::ReadPiece, v1::ResponseHeader};
 
-use super::{context::Context, deadline::in_time, error::ApiError, retry::PATIENCE};
+use super::{context::Context, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT};
 use crate::{
     access::Permit,
     clock::wall,
@@ -77,7 +77,7 @@ impl Context {
         read: impl Future<Output = Result<Database, ApiError>>,
     ) -> Result<Database, ApiError> {
         self.check_cluster()?;
-        let database = in_time(PATIENCE, read).await.ok_or(ApiError::QuorumLost)??;
+        let database = in_time(LEADER_TIMEOUT, read).await.ok_or(ApiError::QuorumLost)??;
         self.gate.rules.offer(&database.rules.access);
         Permit::current().review(0).await?;
         Ok(database)

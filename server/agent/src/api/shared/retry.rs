@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Time for which a request is repeated. It covers a change of the leader.
-pub const PATIENCE: Duration = Duration::from_secs(3);
+pub const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two attempts.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -35,7 +35,8 @@ impl Context {
         request: R,
         is_final: fn(&R::Response) -> bool,
     ) -> Result<R::Response, ApiError> {
-        let (end, permit, mut effect) = (Instant::now() + patience(PATIENCE), Permit::current(), Certainty::NoEffect);
+        let (end, permit, mut effect) =
+            (Instant::now() + patience(LEADER_TIMEOUT), Permit::current(), Certainty::NoEffect);
         let result = loop {
             let author = permit.signature();
             let known_rules = author.as_ref().map_or(0, |author| author.rules_revision);

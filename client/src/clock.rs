@@ -18,12 +18,12 @@ impl Moment {
     }
 
     /// That much later.
-    pub(super) fn after(self, time: Duration) -> Self {
+    pub(crate) fn after(self, time: Duration) -> Self {
         Self(self.0.saturating_add(time))
     }
 
     /// How long it is until then; zero when it has passed.
-    pub(super) fn left(self) -> Duration {
+    pub(crate) fn left(self) -> Duration {
         self.0.saturating_sub(elapsed())
     }
 }
