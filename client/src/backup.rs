@@ -65,7 +65,8 @@ impl Client {
     /// says whether it would be accepted.
     ///
     /// `from_cluster` must name the cluster (a UUID) whose backup it is when that is not this one. Blocks until it is
-    /// durable. Repeated when needed. Reasons: `BAD_REQUEST`, `BAD_BACKUP`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`, `CONFLICT`.
+    /// durable. An attempt that may have taken effect is not repeated, since that would discard later changes.
+    /// Reasons: `BAD_REQUEST`, `BAD_BACKUP`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`, `CONFLICT`.
     pub async fn restore(
         &self,
         file: &[u8],
@@ -107,7 +108,13 @@ impl Client {
     /// An agent may take as long as it needs, and may be too busy for other calls: a restore that is repeated for that would only make it
     /// busier. That the agent is gone shows at the connection.
     fn patient(&self, is_read_only: bool) -> Limits {
-        Limits { rounds: self.pool.options().rounds as usize, looks: false, is_read_only, ..Limits::NONE }
+        Limits {
+            rounds: self.pool.options().rounds as usize,
+            looks: false,
+            is_read_only,
+            ends_when_uncertain: !is_read_only,
+            ..Limits::NONE
+        }
     }
 }
 

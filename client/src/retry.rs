@@ -42,12 +42,20 @@ pub(crate) struct Limits {
     pub(crate) looks: bool,
     /// Whether the call changes nothing, whatever the name of its method says.
     pub(crate) is_read_only: bool,
+    /// Whether an attempt that may have taken effect ends the call. Unlike [`Safety::AtMostOnce`], this repeats refused attempts.
+    pub(crate) ends_when_uncertain: bool,
 }
 
 impl Limits {
     /// As long as it takes: it is looked meanwhile whether the agent is still there.
-    pub(crate) const NONE: Self =
-        Self { deadline: None, share: None, rounds: usize::MAX, looks: true, is_read_only: false };
+    pub(crate) const NONE: Self = Self {
+        deadline: None,
+        share: None,
+        rounds: usize::MAX,
+        looks: true,
+        is_read_only: false,
+        ends_when_uncertain: false,
+    };
 
     fn is_endless(&self) -> bool {
         self.deadline.is_none() && self.rounds == Self::NONE.rounds
@@ -108,6 +116,7 @@ impl Pool {
             rounds: options.rounds as usize,
             looks: false,
             is_read_only: false,
+            ends_when_uncertain: false,
         }
     }
 
@@ -251,7 +260,8 @@ impl Call<'_> {
     /// Takes note of a failed attempt; returns the error when it ends the call.
     fn end(&mut self, index: usize, cause: Cause) -> Option<Error> {
         let tried = self.pool.tried(index, cause);
-        match (&tried.cause, self.safety) {
+        let is_last = self.limits.ends_when_uncertain && uncertainty::is_uncertain(&tried.cause);
+        match (&tried.cause, if is_last { Safety::AtMostOnce } else { self.safety }) {
             (Cause::Refused(refusal), _) if refusal.reason == Some(Reason::Stale) => {}
             (Cause::Refused(refusal), Safety::Idempotent) if may_pass(refusal) => {}
             (Cause::Refused(refusal), _) => return Some(Error::Refused(refusal.clone())),

@@ -90,3 +90,14 @@ async fn slow_attempts_of_restore_use_up_its_rounds() {
     let error = client.restore_from(slow, None, false).await.unwrap_err();
     assert_eq!(error.reason(), Some(&Reason::QuorumLost));
 }
+
+#[tokio::test]
+async fn c2_restore_is_not_repeated_after_uncertain_attempt() {
+    for answer in [cut(), refuse(Code::Unavailable, "OUTCOME_UNKNOWN")] {
+        let agent = MockAgent::start("n1").await;
+        agent.answer([no_quorum(), answer]);
+        let client = Client::new(options(&[&agent.address]).rounds(3)).unwrap();
+        assert!(client.restore(b"a", None, false).await.unwrap_err().outcome_unknown());
+        assert_eq!(agent.restored().len(), 2);
+    }
+}
