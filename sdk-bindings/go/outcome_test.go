@@ -148,7 +148,7 @@ func TestRetryKeepsIDAndHasAgeAfterUncertainAttempt(t *testing.T) {
 		if first.RequestAge != nil || second.RequestAge != nil || third.RequestAge == nil || first.RequestId != third.RequestId {
 			t.Error(first, second, third)
 		}
-		if condition := first.Conditions[0]; condition.GetPeriod().AsDuration() != time.Hour || condition.GetOlderThan() == nil {
+		if condition := first.Conditions[0]; first.GetPeriod().AsDuration() != time.Hour || condition.GetOlderThan() == nil {
 			t.Error(condition)
 		}
 	})

@@ -166,9 +166,13 @@ func (v *Values) Change(
 // Errors: those of [Values.Put], except [ErrValueChanged]. If the outcome is unknown, read the value to see who was
 // first.
 func (v *Values) FirstInPeriod(ctx context.Context, path string, period time.Duration, who string) (bool, error) {
-	condition := IfOlderThan(path, almost(period))
-	condition.Period = durationpb.New(period)
-	_, err := v.Put(ctx, path, []byte(who), condition)
+	id, conditions := requestID(), []*v1.ValueCondition{IfOlderThan(path, almost(period))}
+	_, err := ask(ctx, v.pool, func(ctx context.Context, stubs *Stubs) (*v1.PutValueResponse, error) {
+		return stubs.Values.PutValue(ctx, &v1.PutValueRequest{
+			Path: path, Value: []byte(who), Conditions: conditions, Period: durationpb.New(period),
+			RequestId: id, RequestAge: requestAge(ctx),
+		})
+	})
 	if errors.Is(err, ErrValueChanged) {
 		return false, nil
 	}

@@ -102,21 +102,23 @@ fn shown(v1::Value { path, value, modified_revision, lease_id, .. }: &v1::Value)
 
 fn transaction(args: &Args) -> v1::ChangeValuesRequest {
     let map = |name| args.get(name).and_then(Value::as_object).into_iter().flatten();
-    let put = map("put").map(|(path, value)| v1::ValueEdit {
-        path: path.clone(),
-        edit: Some(Edit::Put(value.as_str().unwrap_or_default().into())),
-        lease_id: lease_id(args),
+    let put = map("put").map(|(path, value)| {
+        let value = value.as_str().unwrap_or_default().into();
+        let edit = match lease_id(args) {
+            0 => Edit::Put(value),
+            lease_id => Edit::PutLeased(v1::LeasedValue { value, lease_id }),
+        };
+        v1::ValueEdit { path: path.clone(), edit: Some(edit) }
     });
     let paths = args.get("delete").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
-    let deleted =
-        paths.map(|path| v1::ValueEdit { path: path.to_owned(), edit: Some(Edit::Delete(true)), lease_id: 0 });
+    let deleted = paths.map(|path| v1::ValueEdit { path: path.to_owned(), edit: Some(Edit::Delete(true)) });
     let conditions =
         map("revisions").map(|(path, at)| condition(path, Condition::ModifiedRevision(at.as_u64().unwrap_or(0))));
     v1::ChangeValuesRequest { conditions: conditions.collect(), edits: put.chain(deleted).collect(), ..<_>::default() }
 }
 
 fn condition(path: &str, condition: Condition) -> v1::ValueCondition {
-    v1::ValueCondition { path: path.to_owned(), condition: Some(condition), period: None }
+    v1::ValueCondition { path: path.to_owned(), condition: Some(condition) }
 }
 
 fn range(args: &Args) -> ValueRange {

@@ -235,7 +235,6 @@ impl Worker {
         let began = self.shared.recorder.now();
         let expected = self.rng.bool().then(|| self.modified.get(&path).copied().unwrap_or(0));
         let conditions = expected.map(|revision| ValueCondition {
-            period: None,
             path: path.clone(),
             condition: Some(Condition::ModifiedRevision(revision)),
         });

@@ -4,17 +4,23 @@ use quorate::v1::{self, value_condition::Condition, value_edit::Edit};
 
 /// The edit that sets a value.
 pub fn put(path: impl Into<String>, value: impl Into<Vec<u8>>) -> v1::ValueEdit {
-    v1::ValueEdit { path: path.into(), edit: Some(Edit::Put(value.into())), lease_id: 0 }
+    v1::ValueEdit { path: path.into(), edit: Some(Edit::Put(value.into())) }
+}
+
+/// Returns the edit that sets a value, with a lease if there is one.
+pub fn put_leased(path: String, value: impl Into<Vec<u8>>, lease: Option<u64>) -> v1::ValueEdit {
+    let Some(lease_id) = lease else { return put(path, value) };
+    v1::ValueEdit { path, edit: Some(Edit::PutLeased(v1::LeasedValue { value: value.into(), lease_id })) }
 }
 
 /// The edit that deletes a value.
 pub fn delete(path: impl Into<String>) -> v1::ValueEdit {
-    v1::ValueEdit { path: path.into(), edit: Some(Edit::Delete(true)), lease_id: 0 }
+    v1::ValueEdit { path: path.into(), edit: Some(Edit::Delete(true)) }
 }
 
 /// The condition that a value was last changed at a revision; 0 for a value that is not there.
 pub fn changed_at(path: &str, revision: u64) -> v1::ValueCondition {
-    v1::ValueCondition { path: path.to_owned(), condition: Some(Condition::ModifiedRevision(revision)), period: None }
+    v1::ValueCondition { path: path.to_owned(), condition: Some(Condition::ModifiedRevision(revision)) }
 }
 
 /// The condition that a name is held under a token, which is written EPOCH.COUNTER.
@@ -24,5 +30,5 @@ pub fn held_under(path: &str, token: &str) -> Result<v1::ValueCondition, String>
         Some(v1::Token { epoch: epoch.parse().ok()?, counter: counter.parse().ok()? })
     };
     let token = read().ok_or_else(|| format!("{token:?} is not a token such as 7.42"))?;
-    Ok(v1::ValueCondition { path: path.to_owned(), condition: Some(Condition::HeldUnder(token)), period: None })
+    Ok(v1::ValueCondition { path: path.to_owned(), condition: Some(Condition::HeldUnder(token)) })
 }

@@ -86,7 +86,7 @@ impl Client {
 
     /// Sets and deletes several values: all of them, when all conditions hold, or none. The request id is filled in here.
     ///
-    /// As [`put_value_if`](Self::put_value_if), and `LEASE_NOT_FOUND` for the `lease_id` of an edit.
+    /// As [`put_value_if`](Self::put_value_if), and `LEASE_NOT_FOUND` for an edit with a lease.
     pub async fn change_values(&self, request: v1::ChangeValuesRequest) -> Result<v1::ChangeValuesResponse, Error> {
         let message = v1::ChangeValuesRequest { request_id: request_id(), ..request };
         self.ask_by(|a| a.change_values(&message)).await
@@ -98,7 +98,10 @@ impl Client {
     /// Periods go by the clock, as [`new_period`] says, so a late run does not cancel the next one. If the job fails, delete the
     /// value: then the next caller is the first. As [`put_value`](Self::put_value).
     pub async fn first_in_period(&self, path: &str, period: Duration, who: &str) -> Result<bool, Error> {
-        match self.put_value_if(path, who, vec![new_period(path, period)]).await {
+        let v1::ChangeValuesRequest { conditions, period, .. } = new_period(path, period);
+        let request =
+            v1::PutValueRequest { path: path.into(), value: who.into(), conditions, period, ..<_>::default() };
+        match self.put_value_with(request).await {
             Ok(_) => Ok(true),
             Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(false),
             Err(error) => Err(error),
@@ -106,14 +109,15 @@ impl Client {
     }
 }
 
-/// Returns the condition that a value does not exist, or was last changed in another period.
+/// Returns a transaction without edits. Its condition is that a value does not exist, or was last changed in another period.
 ///
 /// Periods count from 1970 in UTC. For clocks that differ, a period begins a tenth early (30 s at most), and the last change must be
 /// a tenth of a period old (1 min at most). A cluster with agents before 0.4.0 counts the period from the last change instead.
-pub fn new_period(path: &str, period: Duration) -> v1::ValueCondition {
+pub fn new_period(path: &str, period: Duration) -> v1::ChangeValuesRequest {
     let older_than = Condition::OlderThan(to_wire(period - (period / 10).min(Duration::from_secs(60))));
     let period = (!period.is_zero()).then(|| to_wire(period));
-    v1::ValueCondition { path: path.to_owned(), condition: Some(older_than), period }
+    let conditions = vec![v1::ValueCondition { path: path.to_owned(), condition: Some(older_than) }];
+    v1::ChangeValuesRequest { conditions, period, ..<_>::default() }
 }
 
 impl Held {
@@ -121,6 +125,6 @@ impl Held {
     /// nothing.
     pub fn condition(&self) -> v1::ValueCondition {
         let condition = Some(Condition::HeldUnder(self.token()));
-        v1::ValueCondition { path: self.path().to_owned(), condition, period: None }
+        v1::ValueCondition { path: self.path().to_owned(), condition }
     }
 }

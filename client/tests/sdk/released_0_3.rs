@@ -80,6 +80,9 @@ async fn calls(client: &Client, session: &Session) -> Result<(), Error> {
     let _: v1::PutValueResponse = client.put_value_if("a", "a", vec![v1::ValueCondition::default()]).await?;
     let _: v1::DeleteValueResponse = client.delete_value("a").await?;
     let _: v1::ChangeValuesResponse = client.change_values(v1::ChangeValuesRequest::default()).await?;
+    // Programs name all fields of these two messages.
+    let _ = v1::ValueEdit { path: String::new(), edit: None };
+    let _ = v1::ValueCondition { path: String::new(), condition: None };
     let _: v1::ListValuesResponse = client.values("a").await?;
     let _: v1::ListValuesResponse = client.value_paths("a").await?;
     let _: bool = client.first_in_period("a", SECOND, "a").await?;

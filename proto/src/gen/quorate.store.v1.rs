@@ -2188,7 +2188,7 @@ pub struct ValuesRequest {
     #[prost(message, optional, tag = "5")]
     pub author: ::core::option::Option<Author>,
     /// The request.
-    #[prost(oneof = "values_request::Kind", tags = "2, 3, 4, 6, 7")]
+    #[prost(oneof = "values_request::Kind", tags = "2, 3, 4, 6, 7, 8")]
     pub kind: ::core::option::Option<values_request::Kind>,
 }
 /// Nested message and enum types in `ValuesRequest`.
@@ -2211,6 +2211,9 @@ pub mod values_request {
         /// Asks any voter whether its disk has space for more values.
         #[prost(bool, tag = "7")]
         HasSpace(bool),
+        /// Asks any member where its log ends.
+        #[prost(bool, tag = "8")]
+        LogEnd(bool),
     }
 }
 impl ::prost::Name for ValuesRequest {
@@ -2291,7 +2294,7 @@ pub struct ValuesAnswer {
     #[prost(uint64, tag = "1")]
     pub revision: u64,
     /// The response.
-    #[prost(oneof = "values_answer::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "values_answer::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: ::core::option::Option<values_answer::Kind>,
 }
 /// Nested message and enum types in `ValuesAnswer`.
@@ -2326,6 +2329,9 @@ pub mod values_answer {
         /// True if the disk has space for more values.
         #[prost(bool, tag = "10")]
         HasSpace(bool),
+        /// The last entry of the log.
+        #[prost(message, tag = "11")]
+        LogEnd(super::LogPosition),
     }
 }
 impl ::prost::Name for ValuesAnswer {
@@ -2336,6 +2342,26 @@ impl ::prost::Name for ValuesAnswer {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.ValuesAnswer".into()
+    }
+}
+/// The position of a log entry; zeros for none.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogPosition {
+    /// Term of the leader that made the entry.
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    /// Index of the entry.
+    #[prost(uint64, tag = "2")]
+    pub index: u64,
+}
+impl ::prost::Name for LogPosition {
+    const NAME: &'static str = "LogPosition";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.LogPosition".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.LogPosition".into()
     }
 }
 /// A page of values.

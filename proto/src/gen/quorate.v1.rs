@@ -517,7 +517,8 @@ pub enum ErrorReason {
     /// why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
     /// agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
     /// does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-    /// disabled), "agent" (the session belongs to an agent) or "ends_quorum" (the remaining nodes would lose quorum).
+    /// disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum) or
+    /// "behind" (the member in "node_name" has later changes).
     ClusterState = 13,
     /// INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
     /// says which. Nothing was changed. Do not retry.
@@ -6230,7 +6231,7 @@ pub mod quorum_service_client {
         /// by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
         /// BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         /// get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-        /// therefore has no copy.
+        /// therefore has no copy, or another member has later changes.
         pub async fn force_new_cluster(
             &mut self,
             request: impl tonic::IntoRequest<super::ForceNewClusterRequest>,
@@ -6346,7 +6347,7 @@ pub mod quorum_service_server {
         /// by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
         /// BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         /// get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-        /// therefore has no copy.
+        /// therefore has no copy, or another member has later changes.
         async fn force_new_cluster(
             &self,
             request: tonic::Request<super::ForceNewClusterRequest>,
@@ -11419,12 +11420,6 @@ pub struct ValueCondition {
     /// Path of a value. With `held_under`: path of a lock, election or name.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
-    /// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-    /// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-    /// `value-history` applies `older_than` instead.
-    #[prost(message, optional, tag = "5")]
-    pub period: ::core::option::Option<::prost_types::Duration>,
     /// The condition; required.
     #[prost(oneof = "value_condition::Condition", tags = "2, 3, 4")]
     pub condition: ::core::option::Option<value_condition::Condition>,
@@ -11452,11 +11447,8 @@ pub struct ValueEdit {
     /// Path of the value.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field.
-    #[prost(uint64, tag = "4")]
-    pub lease_id: u64,
     /// The change; required.
-    #[prost(oneof = "value_edit::Edit", tags = "2, 3")]
+    #[prost(oneof = "value_edit::Edit", tags = "2, 3, 4")]
     pub edit: ::core::option::Option<value_edit::Edit>,
 }
 /// Nested message and enum types in `ValueEdit`.
@@ -11470,7 +11462,20 @@ pub mod value_edit {
         /// True to delete the value.
         #[prost(bool, tag = "3")]
         Delete(bool),
+        /// Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST.
+        #[prost(message, tag = "4")]
+        PutLeased(super::LeasedValue),
     }
+}
+/// The content of a value that is deleted when its lease ends.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeasedValue {
+    /// Content: at most 1 MiB.
+    #[prost(bytes = "vec", tag = "1")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// Id of the lease; 0 for none.
+    #[prost(uint64, tag = "2")]
+    pub lease_id: u64,
 }
 /// Request message for GetValue.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11519,6 +11524,12 @@ pub struct PutValueRequest {
     /// Time to live, in place of `lease_id`: 1 s to 365 days. The value gets a new lease, which ends with its last value.
     #[prost(message, optional, tag = "6")]
     pub ttl: ::core::option::Option<::prost_types::Duration>,
+    /// Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
+    /// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+    /// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+    /// `value-history` applies `older_than` instead.
+    #[prost(message, optional, tag = "7")]
+    pub period: ::core::option::Option<::prost_types::Duration>,
     /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
     /// repeats the first response, or fails with REQUEST_FORGOTTEN.
     #[prost(message, optional, tag = "14")]
@@ -11576,6 +11587,9 @@ pub struct ChangeValuesRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
+    /// Replaces each condition `older_than`, as in PutValueRequest.
+    #[prost(message, optional, tag = "4")]
+    pub period: ::core::option::Option<::prost_types::Duration>,
     /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
     /// repeats the first response, or fails with REQUEST_FORGOTTEN.
     #[prost(message, optional, tag = "14")]
@@ -16838,8 +16852,9 @@ pub mod admin_service_client {
         /// cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
         /// data of a lost one. A backup of a cluster with another name is always refused.
         ///
-        /// Blocks until a majority of the voters has stored everything on disk. Safe to retry: the same data is restored
-        /// again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
+        /// Blocks until a majority of the voters has stored everything on disk. A retry restores the data again, and so
+        /// discards the changes since the first attempt: after an unknown outcome, look for the restore in the history first.
+        /// Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
         /// cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
         pub async fn restore(
             &mut self,
@@ -17000,8 +17015,9 @@ pub mod admin_service_server {
         /// cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
         /// data of a lost one. A backup of a cluster with another name is always refused.
         ///
-        /// Blocks until a majority of the voters has stored everything on disk. Safe to retry: the same data is restored
-        /// again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
+        /// Blocks until a majority of the voters has stored everything on disk. A retry restores the data again, and so
+        /// discards the changes since the first attempt: after an unknown outcome, look for the restore in the history first.
+        /// Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
         /// cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
         async fn restore(
             &self,

@@ -192,12 +192,7 @@ type ValueCondition struct {
 	//	*ValueCondition_ModifiedRevision
 	//	*ValueCondition_OlderThan
 	//	*ValueCondition_HeldUnder
-	Condition isValueCondition_Condition `protobuf_oneof:"condition"`
-	// With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
-	// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-	// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-	// `value-history` applies `older_than` instead.
-	Period        *durationpb.Duration `protobuf:"bytes,5,opt,name=period,proto3" json:"period,omitempty"`
+	Condition     isValueCondition_Condition `protobuf_oneof:"condition"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -273,13 +268,6 @@ func (x *ValueCondition) GetHeldUnder() *Token {
 	return nil
 }
 
-func (x *ValueCondition) GetPeriod() *durationpb.Duration {
-	if x != nil {
-		return x.Period
-	}
-	return nil
-}
-
 type isValueCondition_Condition interface {
 	isValueCondition_Condition()
 }
@@ -317,9 +305,8 @@ type ValueEdit struct {
 	//
 	//	*ValueEdit_Put
 	//	*ValueEdit_Delete
-	Edit isValueEdit_Edit `protobuf_oneof:"edit"`
-	// With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field.
-	LeaseId       uint64 `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	//	*ValueEdit_PutLeased
+	Edit          isValueEdit_Edit `protobuf_oneof:"edit"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -386,11 +373,13 @@ func (x *ValueEdit) GetDelete() bool {
 	return false
 }
 
-func (x *ValueEdit) GetLeaseId() uint64 {
+func (x *ValueEdit) GetPutLeased() *LeasedValue {
 	if x != nil {
-		return x.LeaseId
+		if x, ok := x.Edit.(*ValueEdit_PutLeased); ok {
+			return x.PutLeased
+		}
 	}
-	return 0
+	return nil
 }
 
 type isValueEdit_Edit interface {
@@ -407,9 +396,71 @@ type ValueEdit_Delete struct {
 	Delete bool `protobuf:"varint,3,opt,name=delete,proto3,oneof"`
 }
 
+type ValueEdit_PutLeased struct {
+	// Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST.
+	PutLeased *LeasedValue `protobuf:"bytes,4,opt,name=put_leased,json=putLeased,proto3,oneof"`
+}
+
 func (*ValueEdit_Put) isValueEdit_Edit() {}
 
 func (*ValueEdit_Delete) isValueEdit_Edit() {}
+
+func (*ValueEdit_PutLeased) isValueEdit_Edit() {}
+
+// The content of a value that is deleted when its lease ends.
+type LeasedValue struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Content: at most 1 MiB.
+	Value []byte `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
+	// Id of the lease; 0 for none.
+	LeaseId       uint64 `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeasedValue) Reset() {
+	*x = LeasedValue{}
+	mi := &file_quorate_v1_value_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeasedValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeasedValue) ProtoMessage() {}
+
+func (x *LeasedValue) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_value_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeasedValue.ProtoReflect.Descriptor instead.
+func (*LeasedValue) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LeasedValue) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *LeasedValue) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
 
 // Request message for GetValue.
 type GetValueRequest struct {
@@ -428,7 +479,7 @@ type GetValueRequest struct {
 
 func (x *GetValueRequest) Reset() {
 	*x = GetValueRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[4]
+	mi := &file_quorate_v1_value_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -440,7 +491,7 @@ func (x *GetValueRequest) String() string {
 func (*GetValueRequest) ProtoMessage() {}
 
 func (x *GetValueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[4]
+	mi := &file_quorate_v1_value_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -453,7 +504,7 @@ func (x *GetValueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetValueRequest.ProtoReflect.Descriptor instead.
 func (*GetValueRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetValueRequest) GetPath() string {
@@ -497,7 +548,7 @@ type GetValueResponse struct {
 
 func (x *GetValueResponse) Reset() {
 	*x = GetValueResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[5]
+	mi := &file_quorate_v1_value_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +560,7 @@ func (x *GetValueResponse) String() string {
 func (*GetValueResponse) ProtoMessage() {}
 
 func (x *GetValueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[5]
+	mi := &file_quorate_v1_value_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +573,7 @@ func (x *GetValueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetValueResponse.ProtoReflect.Descriptor instead.
 func (*GetValueResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetValueResponse) GetHeader() *ResponseHeader {
@@ -554,6 +605,11 @@ type PutValueRequest struct {
 	LeaseId uint64 `protobuf:"varint,5,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// Time to live, in place of `lease_id`: 1 s to 365 days. The value gets a new lease, which ends with its last value.
 	Ttl *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
+	// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+	// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+	// `value-history` applies `older_than` instead.
+	Period *durationpb.Duration `protobuf:"bytes,7,opt,name=period,proto3" json:"period,omitempty"`
 	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
 	// repeats the first response, or fails with REQUEST_FORGOTTEN.
 	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
@@ -563,7 +619,7 @@ type PutValueRequest struct {
 
 func (x *PutValueRequest) Reset() {
 	*x = PutValueRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[6]
+	mi := &file_quorate_v1_value_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +631,7 @@ func (x *PutValueRequest) String() string {
 func (*PutValueRequest) ProtoMessage() {}
 
 func (x *PutValueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[6]
+	mi := &file_quorate_v1_value_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +644,7 @@ func (x *PutValueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutValueRequest.ProtoReflect.Descriptor instead.
 func (*PutValueRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutValueRequest) GetPath() string {
@@ -633,6 +689,13 @@ func (x *PutValueRequest) GetTtl() *durationpb.Duration {
 	return nil
 }
 
+func (x *PutValueRequest) GetPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
 func (x *PutValueRequest) GetRequestAge() *durationpb.Duration {
 	if x != nil {
 		return x.RequestAge
@@ -655,7 +718,7 @@ type PutValueResponse struct {
 
 func (x *PutValueResponse) Reset() {
 	*x = PutValueResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[7]
+	mi := &file_quorate_v1_value_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +730,7 @@ func (x *PutValueResponse) String() string {
 func (*PutValueResponse) ProtoMessage() {}
 
 func (x *PutValueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[7]
+	mi := &file_quorate_v1_value_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +743,7 @@ func (x *PutValueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutValueResponse.ProtoReflect.Descriptor instead.
 func (*PutValueResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PutValueResponse) GetHeader() *ResponseHeader {
@@ -722,7 +785,7 @@ type DeleteValueRequest struct {
 
 func (x *DeleteValueRequest) Reset() {
 	*x = DeleteValueRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[8]
+	mi := &file_quorate_v1_value_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +797,7 @@ func (x *DeleteValueRequest) String() string {
 func (*DeleteValueRequest) ProtoMessage() {}
 
 func (x *DeleteValueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[8]
+	mi := &file_quorate_v1_value_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +810,7 @@ func (x *DeleteValueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteValueRequest.ProtoReflect.Descriptor instead.
 func (*DeleteValueRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteValueRequest) GetPath() string {
@@ -791,7 +854,7 @@ type DeleteValueResponse struct {
 
 func (x *DeleteValueResponse) Reset() {
 	*x = DeleteValueResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[9]
+	mi := &file_quorate_v1_value_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +866,7 @@ func (x *DeleteValueResponse) String() string {
 func (*DeleteValueResponse) ProtoMessage() {}
 
 func (x *DeleteValueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[9]
+	mi := &file_quorate_v1_value_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +879,7 @@ func (x *DeleteValueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteValueResponse.ProtoReflect.Descriptor instead.
 func (*DeleteValueResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteValueResponse) GetHeader() *ResponseHeader {
@@ -842,6 +905,8 @@ type ChangeValuesRequest struct {
 	Edits []*ValueEdit `protobuf:"bytes,2,rep,name=edits,proto3" json:"edits,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Replaces each condition `older_than`, as in PutValueRequest.
+	Period *durationpb.Duration `protobuf:"bytes,4,opt,name=period,proto3" json:"period,omitempty"`
 	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
 	// repeats the first response, or fails with REQUEST_FORGOTTEN.
 	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
@@ -851,7 +916,7 @@ type ChangeValuesRequest struct {
 
 func (x *ChangeValuesRequest) Reset() {
 	*x = ChangeValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[10]
+	mi := &file_quorate_v1_value_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +928,7 @@ func (x *ChangeValuesRequest) String() string {
 func (*ChangeValuesRequest) ProtoMessage() {}
 
 func (x *ChangeValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[10]
+	mi := &file_quorate_v1_value_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +941,7 @@ func (x *ChangeValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeValuesRequest.ProtoReflect.Descriptor instead.
 func (*ChangeValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeValuesRequest) GetConditions() []*ValueCondition {
@@ -898,6 +963,13 @@ func (x *ChangeValuesRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ChangeValuesRequest) GetPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.Period
+	}
+	return nil
 }
 
 func (x *ChangeValuesRequest) GetRequestAge() *durationpb.Duration {
@@ -922,7 +994,7 @@ type ChangeValuesResponse struct {
 
 func (x *ChangeValuesResponse) Reset() {
 	*x = ChangeValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[11]
+	mi := &file_quorate_v1_value_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1006,7 @@ func (x *ChangeValuesResponse) String() string {
 func (*ChangeValuesResponse) ProtoMessage() {}
 
 func (x *ChangeValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[11]
+	mi := &file_quorate_v1_value_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1019,7 @@ func (x *ChangeValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeValuesResponse.ProtoReflect.Descriptor instead.
 func (*ChangeValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeValuesResponse) GetHeader() *ResponseHeader {
@@ -998,7 +1070,7 @@ type ListValuesRequest struct {
 
 func (x *ListValuesRequest) Reset() {
 	*x = ListValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[12]
+	mi := &file_quorate_v1_value_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1082,7 @@ func (x *ListValuesRequest) String() string {
 func (*ListValuesRequest) ProtoMessage() {}
 
 func (x *ListValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[12]
+	mi := &file_quorate_v1_value_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1095,7 @@ func (x *ListValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListValuesRequest.ProtoReflect.Descriptor instead.
 func (*ListValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListValuesRequest) GetPrefix() string {
@@ -1104,7 +1176,7 @@ type ListValuesResponse struct {
 
 func (x *ListValuesResponse) Reset() {
 	*x = ListValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[13]
+	mi := &file_quorate_v1_value_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1188,7 @@ func (x *ListValuesResponse) String() string {
 func (*ListValuesResponse) ProtoMessage() {}
 
 func (x *ListValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[13]
+	mi := &file_quorate_v1_value_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1201,7 @@ func (x *ListValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListValuesResponse.ProtoReflect.Descriptor instead.
 func (*ListValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListValuesResponse) GetHeader() *ResponseHeader {
@@ -1176,7 +1248,7 @@ type WatchValuesRequest struct {
 
 func (x *WatchValuesRequest) Reset() {
 	*x = WatchValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[14]
+	mi := &file_quorate_v1_value_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1260,7 @@ func (x *WatchValuesRequest) String() string {
 func (*WatchValuesRequest) ProtoMessage() {}
 
 func (x *WatchValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[14]
+	mi := &file_quorate_v1_value_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1273,7 @@ func (x *WatchValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchValuesRequest.ProtoReflect.Descriptor instead.
 func (*WatchValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchValuesRequest) GetPrefix() string {
@@ -1271,7 +1343,7 @@ type WatchValuesResponse struct {
 
 func (x *WatchValuesResponse) Reset() {
 	*x = WatchValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[15]
+	mi := &file_quorate_v1_value_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1355,7 @@ func (x *WatchValuesResponse) String() string {
 func (*WatchValuesResponse) ProtoMessage() {}
 
 func (x *WatchValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[15]
+	mi := &file_quorate_v1_value_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1368,7 @@ func (x *WatchValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchValuesResponse.ProtoReflect.Descriptor instead.
 func (*WatchValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchValuesResponse) GetHeader() *ResponseHeader {
@@ -1412,7 +1484,7 @@ type ValueSnapshot struct {
 
 func (x *ValueSnapshot) Reset() {
 	*x = ValueSnapshot{}
-	mi := &file_quorate_v1_value_proto_msgTypes[16]
+	mi := &file_quorate_v1_value_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1496,7 @@ func (x *ValueSnapshot) String() string {
 func (*ValueSnapshot) ProtoMessage() {}
 
 func (x *ValueSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[16]
+	mi := &file_quorate_v1_value_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1509,7 @@ func (x *ValueSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueSnapshot.ProtoReflect.Descriptor instead.
 func (*ValueSnapshot) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ValueSnapshot) GetReason() SnapshotReason {
@@ -1481,7 +1553,7 @@ type ValueDeleted struct {
 
 func (x *ValueDeleted) Reset() {
 	*x = ValueDeleted{}
-	mi := &file_quorate_v1_value_proto_msgTypes[17]
+	mi := &file_quorate_v1_value_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1565,7 @@ func (x *ValueDeleted) String() string {
 func (*ValueDeleted) ProtoMessage() {}
 
 func (x *ValueDeleted) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[17]
+	mi := &file_quorate_v1_value_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1578,7 @@ func (x *ValueDeleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueDeleted.ProtoReflect.Descriptor instead.
 func (*ValueDeleted) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ValueDeleted) GetPath() string {
@@ -1547,7 +1619,7 @@ type DeleteValuesRequest struct {
 
 func (x *DeleteValuesRequest) Reset() {
 	*x = DeleteValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[18]
+	mi := &file_quorate_v1_value_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1631,7 @@ func (x *DeleteValuesRequest) String() string {
 func (*DeleteValuesRequest) ProtoMessage() {}
 
 func (x *DeleteValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[18]
+	mi := &file_quorate_v1_value_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1644,7 @@ func (x *DeleteValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteValuesRequest.ProtoReflect.Descriptor instead.
 func (*DeleteValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteValuesRequest) GetPrefix() string {
@@ -1639,7 +1711,7 @@ type DeleteValuesResponse struct {
 
 func (x *DeleteValuesResponse) Reset() {
 	*x = DeleteValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[19]
+	mi := &file_quorate_v1_value_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1723,7 @@ func (x *DeleteValuesResponse) String() string {
 func (*DeleteValuesResponse) ProtoMessage() {}
 
 func (x *DeleteValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[19]
+	mi := &file_quorate_v1_value_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1736,7 @@ func (x *DeleteValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteValuesResponse.ProtoReflect.Descriptor instead.
 func (*DeleteValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeleteValuesResponse) GetHeader() *ResponseHeader {
@@ -1709,7 +1781,7 @@ type CountValuesRequest struct {
 
 func (x *CountValuesRequest) Reset() {
 	*x = CountValuesRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[20]
+	mi := &file_quorate_v1_value_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1793,7 @@ func (x *CountValuesRequest) String() string {
 func (*CountValuesRequest) ProtoMessage() {}
 
 func (x *CountValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[20]
+	mi := &file_quorate_v1_value_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1806,7 @@ func (x *CountValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountValuesRequest.ProtoReflect.Descriptor instead.
 func (*CountValuesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CountValuesRequest) GetPrefix() string {
@@ -1792,7 +1864,7 @@ type CountValuesResponse struct {
 
 func (x *CountValuesResponse) Reset() {
 	*x = CountValuesResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[21]
+	mi := &file_quorate_v1_value_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1876,7 @@ func (x *CountValuesResponse) String() string {
 func (*CountValuesResponse) ProtoMessage() {}
 
 func (x *CountValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[21]
+	mi := &file_quorate_v1_value_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1889,7 @@ func (x *CountValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountValuesResponse.ProtoReflect.Descriptor instead.
 func (*CountValuesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CountValuesResponse) GetHeader() *ResponseHeader {
@@ -1850,7 +1922,7 @@ type GrantLeaseRequest struct {
 
 func (x *GrantLeaseRequest) Reset() {
 	*x = GrantLeaseRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[22]
+	mi := &file_quorate_v1_value_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +1934,7 @@ func (x *GrantLeaseRequest) String() string {
 func (*GrantLeaseRequest) ProtoMessage() {}
 
 func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[22]
+	mi := &file_quorate_v1_value_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +1947,7 @@ func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GrantLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GrantLeaseRequest) GetTtl() *durationpb.Duration {
@@ -1912,7 +1984,7 @@ type GrantLeaseResponse struct {
 
 func (x *GrantLeaseResponse) Reset() {
 	*x = GrantLeaseResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[23]
+	mi := &file_quorate_v1_value_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +1996,7 @@ func (x *GrantLeaseResponse) String() string {
 func (*GrantLeaseResponse) ProtoMessage() {}
 
 func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[23]
+	mi := &file_quorate_v1_value_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2009,7 @@ func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GrantLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GrantLeaseResponse) GetHeader() *ResponseHeader {
@@ -1965,7 +2037,7 @@ type RenewLeaseRequest struct {
 
 func (x *RenewLeaseRequest) Reset() {
 	*x = RenewLeaseRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[24]
+	mi := &file_quorate_v1_value_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2049,7 @@ func (x *RenewLeaseRequest) String() string {
 func (*RenewLeaseRequest) ProtoMessage() {}
 
 func (x *RenewLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[24]
+	mi := &file_quorate_v1_value_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2062,7 @@ func (x *RenewLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RenewLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RenewLeaseRequest) GetLeaseId() uint64 {
@@ -2013,7 +2085,7 @@ type RenewLeaseResponse struct {
 
 func (x *RenewLeaseResponse) Reset() {
 	*x = RenewLeaseResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[25]
+	mi := &file_quorate_v1_value_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +2097,7 @@ func (x *RenewLeaseResponse) String() string {
 func (*RenewLeaseResponse) ProtoMessage() {}
 
 func (x *RenewLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[25]
+	mi := &file_quorate_v1_value_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +2110,7 @@ func (x *RenewLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RenewLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RenewLeaseResponse) GetHeader() *ResponseHeader {
@@ -2068,7 +2140,7 @@ type GetLeaseRequest struct {
 
 func (x *GetLeaseRequest) Reset() {
 	*x = GetLeaseRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[26]
+	mi := &file_quorate_v1_value_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2152,7 @@ func (x *GetLeaseRequest) String() string {
 func (*GetLeaseRequest) ProtoMessage() {}
 
 func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[26]
+	mi := &file_quorate_v1_value_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +2165,7 @@ func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GetLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetLeaseRequest) GetLeaseId() uint64 {
@@ -2123,7 +2195,7 @@ type GetLeaseResponse struct {
 
 func (x *GetLeaseResponse) Reset() {
 	*x = GetLeaseResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[27]
+	mi := &file_quorate_v1_value_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2207,7 @@ func (x *GetLeaseResponse) String() string {
 func (*GetLeaseResponse) ProtoMessage() {}
 
 func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[27]
+	mi := &file_quorate_v1_value_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2220,7 @@ func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GetLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetLeaseResponse) GetHeader() *ResponseHeader {
@@ -2181,7 +2253,7 @@ type RevokeLeaseRequest struct {
 
 func (x *RevokeLeaseRequest) Reset() {
 	*x = RevokeLeaseRequest{}
-	mi := &file_quorate_v1_value_proto_msgTypes[28]
+	mi := &file_quorate_v1_value_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2265,7 @@ func (x *RevokeLeaseRequest) String() string {
 func (*RevokeLeaseRequest) ProtoMessage() {}
 
 func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[28]
+	mi := &file_quorate_v1_value_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2278,7 @@ func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RevokeLeaseRequest) GetLeaseId() uint64 {
@@ -2245,7 +2317,7 @@ type RevokeLeaseResponse struct {
 
 func (x *RevokeLeaseResponse) Reset() {
 	*x = RevokeLeaseResponse{}
-	mi := &file_quorate_v1_value_proto_msgTypes[29]
+	mi := &file_quorate_v1_value_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2329,7 @@ func (x *RevokeLeaseResponse) String() string {
 func (*RevokeLeaseResponse) ProtoMessage() {}
 
 func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_value_proto_msgTypes[29]
+	mi := &file_quorate_v1_value_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2342,7 @@ func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_value_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_value_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RevokeLeaseResponse) GetHeader() *ResponseHeader {
@@ -2311,22 +2383,25 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"ValueLease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x127\n" +
-	"\tremaining\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tremaining\"\x83\x02\n" +
+	"\tremaining\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tremaining\"\xd0\x01\n" +
 	"\x0eValueCondition\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12-\n" +
 	"\x11modified_revision\x18\x02 \x01(\x04H\x00R\x10modifiedRevision\x12:\n" +
 	"\n" +
 	"older_than\x18\x03 \x01(\v2\x19.google.protobuf.DurationH\x00R\tolderThan\x122\n" +
 	"\n" +
-	"held_under\x18\x04 \x01(\v2\x11.quorate.v1.TokenH\x00R\theldUnder\x121\n" +
-	"\x06period\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06periodB\v\n" +
-	"\tcondition\"p\n" +
+	"held_under\x18\x04 \x01(\v2\x11.quorate.v1.TokenH\x00R\theldUnderB\v\n" +
+	"\tcondition\"\x8f\x01\n" +
 	"\tValueEdit\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x03put\x18\x02 \x01(\fH\x00R\x03put\x12\x18\n" +
-	"\x06delete\x18\x03 \x01(\bH\x00R\x06delete\x12\x19\n" +
-	"\blease_id\x18\x04 \x01(\x04R\aleaseIdB\x06\n" +
-	"\x04edit\"\xa3\x01\n" +
+	"\x06delete\x18\x03 \x01(\bH\x00R\x06delete\x128\n" +
+	"\n" +
+	"put_leased\x18\x04 \x01(\v2\x17.quorate.v1.LeasedValueH\x00R\tputLeasedB\x06\n" +
+	"\x04edit\">\n" +
+	"\vLeasedValue\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\fR\x05value\x12\x19\n" +
+	"\blease_id\x18\x02 \x01(\x04R\aleaseId\"\xa3\x01\n" +
 	"\x0fGetValueRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
 	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12\x1a\n" +
@@ -2334,7 +2409,7 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"o\n" +
 	"\x10GetValueResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
-	"\x05value\x18\x02 \x01(\v2\x11.quorate.v1.ValueR\x05value\"\x9a\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x11.quorate.v1.ValueR\x05value\"\xcd\x02\n" +
 	"\x0fPutValueRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12:\n" +
@@ -2344,7 +2419,8 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x12\x19\n" +
 	"\blease_id\x18\x05 \x01(\x04R\aleaseId\x12+\n" +
-	"\x03ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12:\n" +
+	"\x03ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x121\n" +
+	"\x06period\x18\a \x01(\v2\x19.google.protobuf.DurationR\x06period\x12:\n" +
 	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"requestAge\"\x8e\x01\n" +
 	"\x10PutValueResponse\x122\n" +
@@ -2362,14 +2438,15 @@ const file_quorate_v1_value_proto_rawDesc = "" +
 	"requestAge\"c\n" +
 	"\x13DeleteValueResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x18\n" +
-	"\adeleted\x18\x02 \x01(\bR\adeleted\"\xd9\x01\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\"\x8c\x02\n" +
 	"\x13ChangeValuesRequest\x12:\n" +
 	"\n" +
 	"conditions\x18\x01 \x03(\v2\x1a.quorate.v1.ValueConditionR\n" +
 	"conditions\x12+\n" +
 	"\x05edits\x18\x02 \x03(\v2\x15.quorate.v1.ValueEditR\x05edits\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\x12:\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x121\n" +
+	"\x06period\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06period\x12:\n" +
 	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"requestAge\"\x80\x01\n" +
 	"\x14ChangeValuesResponse\x122\n" +
@@ -2508,122 +2585,125 @@ func file_quorate_v1_value_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_value_proto_rawDescData
 }
 
-var file_quorate_v1_value_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_quorate_v1_value_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_quorate_v1_value_proto_goTypes = []any{
 	(*Value)(nil),                 // 0: quorate.v1.Value
 	(*ValueLease)(nil),            // 1: quorate.v1.ValueLease
 	(*ValueCondition)(nil),        // 2: quorate.v1.ValueCondition
 	(*ValueEdit)(nil),             // 3: quorate.v1.ValueEdit
-	(*GetValueRequest)(nil),       // 4: quorate.v1.GetValueRequest
-	(*GetValueResponse)(nil),      // 5: quorate.v1.GetValueResponse
-	(*PutValueRequest)(nil),       // 6: quorate.v1.PutValueRequest
-	(*PutValueResponse)(nil),      // 7: quorate.v1.PutValueResponse
-	(*DeleteValueRequest)(nil),    // 8: quorate.v1.DeleteValueRequest
-	(*DeleteValueResponse)(nil),   // 9: quorate.v1.DeleteValueResponse
-	(*ChangeValuesRequest)(nil),   // 10: quorate.v1.ChangeValuesRequest
-	(*ChangeValuesResponse)(nil),  // 11: quorate.v1.ChangeValuesResponse
-	(*ListValuesRequest)(nil),     // 12: quorate.v1.ListValuesRequest
-	(*ListValuesResponse)(nil),    // 13: quorate.v1.ListValuesResponse
-	(*WatchValuesRequest)(nil),    // 14: quorate.v1.WatchValuesRequest
-	(*WatchValuesResponse)(nil),   // 15: quorate.v1.WatchValuesResponse
-	(*ValueSnapshot)(nil),         // 16: quorate.v1.ValueSnapshot
-	(*ValueDeleted)(nil),          // 17: quorate.v1.ValueDeleted
-	(*DeleteValuesRequest)(nil),   // 18: quorate.v1.DeleteValuesRequest
-	(*DeleteValuesResponse)(nil),  // 19: quorate.v1.DeleteValuesResponse
-	(*CountValuesRequest)(nil),    // 20: quorate.v1.CountValuesRequest
-	(*CountValuesResponse)(nil),   // 21: quorate.v1.CountValuesResponse
-	(*GrantLeaseRequest)(nil),     // 22: quorate.v1.GrantLeaseRequest
-	(*GrantLeaseResponse)(nil),    // 23: quorate.v1.GrantLeaseResponse
-	(*RenewLeaseRequest)(nil),     // 24: quorate.v1.RenewLeaseRequest
-	(*RenewLeaseResponse)(nil),    // 25: quorate.v1.RenewLeaseResponse
-	(*GetLeaseRequest)(nil),       // 26: quorate.v1.GetLeaseRequest
-	(*GetLeaseResponse)(nil),      // 27: quorate.v1.GetLeaseResponse
-	(*RevokeLeaseRequest)(nil),    // 28: quorate.v1.RevokeLeaseRequest
-	(*RevokeLeaseResponse)(nil),   // 29: quorate.v1.RevokeLeaseResponse
-	(*timestamppb.Timestamp)(nil), // 30: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
-	(*Token)(nil),                 // 32: quorate.v1.Token
-	(Consistency)(0),              // 33: quorate.v1.Consistency
-	(*ResponseHeader)(nil),        // 34: quorate.v1.ResponseHeader
-	(*Bookmark)(nil),              // 35: quorate.v1.Bookmark
-	(SnapshotReason)(0),           // 36: quorate.v1.SnapshotReason
+	(*LeasedValue)(nil),           // 4: quorate.v1.LeasedValue
+	(*GetValueRequest)(nil),       // 5: quorate.v1.GetValueRequest
+	(*GetValueResponse)(nil),      // 6: quorate.v1.GetValueResponse
+	(*PutValueRequest)(nil),       // 7: quorate.v1.PutValueRequest
+	(*PutValueResponse)(nil),      // 8: quorate.v1.PutValueResponse
+	(*DeleteValueRequest)(nil),    // 9: quorate.v1.DeleteValueRequest
+	(*DeleteValueResponse)(nil),   // 10: quorate.v1.DeleteValueResponse
+	(*ChangeValuesRequest)(nil),   // 11: quorate.v1.ChangeValuesRequest
+	(*ChangeValuesResponse)(nil),  // 12: quorate.v1.ChangeValuesResponse
+	(*ListValuesRequest)(nil),     // 13: quorate.v1.ListValuesRequest
+	(*ListValuesResponse)(nil),    // 14: quorate.v1.ListValuesResponse
+	(*WatchValuesRequest)(nil),    // 15: quorate.v1.WatchValuesRequest
+	(*WatchValuesResponse)(nil),   // 16: quorate.v1.WatchValuesResponse
+	(*ValueSnapshot)(nil),         // 17: quorate.v1.ValueSnapshot
+	(*ValueDeleted)(nil),          // 18: quorate.v1.ValueDeleted
+	(*DeleteValuesRequest)(nil),   // 19: quorate.v1.DeleteValuesRequest
+	(*DeleteValuesResponse)(nil),  // 20: quorate.v1.DeleteValuesResponse
+	(*CountValuesRequest)(nil),    // 21: quorate.v1.CountValuesRequest
+	(*CountValuesResponse)(nil),   // 22: quorate.v1.CountValuesResponse
+	(*GrantLeaseRequest)(nil),     // 23: quorate.v1.GrantLeaseRequest
+	(*GrantLeaseResponse)(nil),    // 24: quorate.v1.GrantLeaseResponse
+	(*RenewLeaseRequest)(nil),     // 25: quorate.v1.RenewLeaseRequest
+	(*RenewLeaseResponse)(nil),    // 26: quorate.v1.RenewLeaseResponse
+	(*GetLeaseRequest)(nil),       // 27: quorate.v1.GetLeaseRequest
+	(*GetLeaseResponse)(nil),      // 28: quorate.v1.GetLeaseResponse
+	(*RevokeLeaseRequest)(nil),    // 29: quorate.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),   // 30: quorate.v1.RevokeLeaseResponse
+	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 32: google.protobuf.Duration
+	(*Token)(nil),                 // 33: quorate.v1.Token
+	(Consistency)(0),              // 34: quorate.v1.Consistency
+	(*ResponseHeader)(nil),        // 35: quorate.v1.ResponseHeader
+	(*Bookmark)(nil),              // 36: quorate.v1.Bookmark
+	(SnapshotReason)(0),           // 37: quorate.v1.SnapshotReason
 }
 var file_quorate_v1_value_proto_depIdxs = []int32{
-	30, // 0: quorate.v1.Value.modified_time:type_name -> google.protobuf.Timestamp
-	31, // 1: quorate.v1.ValueLease.ttl:type_name -> google.protobuf.Duration
-	31, // 2: quorate.v1.ValueLease.remaining:type_name -> google.protobuf.Duration
-	31, // 3: quorate.v1.ValueCondition.older_than:type_name -> google.protobuf.Duration
-	32, // 4: quorate.v1.ValueCondition.held_under:type_name -> quorate.v1.Token
-	31, // 5: quorate.v1.ValueCondition.period:type_name -> google.protobuf.Duration
-	33, // 6: quorate.v1.GetValueRequest.consistency:type_name -> quorate.v1.Consistency
-	34, // 7: quorate.v1.GetValueResponse.header:type_name -> quorate.v1.ResponseHeader
+	31, // 0: quorate.v1.Value.modified_time:type_name -> google.protobuf.Timestamp
+	32, // 1: quorate.v1.ValueLease.ttl:type_name -> google.protobuf.Duration
+	32, // 2: quorate.v1.ValueLease.remaining:type_name -> google.protobuf.Duration
+	32, // 3: quorate.v1.ValueCondition.older_than:type_name -> google.protobuf.Duration
+	33, // 4: quorate.v1.ValueCondition.held_under:type_name -> quorate.v1.Token
+	4,  // 5: quorate.v1.ValueEdit.put_leased:type_name -> quorate.v1.LeasedValue
+	34, // 6: quorate.v1.GetValueRequest.consistency:type_name -> quorate.v1.Consistency
+	35, // 7: quorate.v1.GetValueResponse.header:type_name -> quorate.v1.ResponseHeader
 	0,  // 8: quorate.v1.GetValueResponse.value:type_name -> quorate.v1.Value
 	2,  // 9: quorate.v1.PutValueRequest.conditions:type_name -> quorate.v1.ValueCondition
-	31, // 10: quorate.v1.PutValueRequest.ttl:type_name -> google.protobuf.Duration
-	31, // 11: quorate.v1.PutValueRequest.request_age:type_name -> google.protobuf.Duration
-	34, // 12: quorate.v1.PutValueResponse.header:type_name -> quorate.v1.ResponseHeader
-	2,  // 13: quorate.v1.DeleteValueRequest.conditions:type_name -> quorate.v1.ValueCondition
-	31, // 14: quorate.v1.DeleteValueRequest.request_age:type_name -> google.protobuf.Duration
-	34, // 15: quorate.v1.DeleteValueResponse.header:type_name -> quorate.v1.ResponseHeader
-	2,  // 16: quorate.v1.ChangeValuesRequest.conditions:type_name -> quorate.v1.ValueCondition
-	3,  // 17: quorate.v1.ChangeValuesRequest.edits:type_name -> quorate.v1.ValueEdit
-	31, // 18: quorate.v1.ChangeValuesRequest.request_age:type_name -> google.protobuf.Duration
-	34, // 19: quorate.v1.ChangeValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	33, // 20: quorate.v1.ListValuesRequest.consistency:type_name -> quorate.v1.Consistency
-	34, // 21: quorate.v1.ListValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 22: quorate.v1.ListValuesResponse.values:type_name -> quorate.v1.Value
-	34, // 23: quorate.v1.WatchValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	16, // 24: quorate.v1.WatchValuesResponse.snapshot:type_name -> quorate.v1.ValueSnapshot
-	0,  // 25: quorate.v1.WatchValuesResponse.put:type_name -> quorate.v1.Value
-	17, // 26: quorate.v1.WatchValuesResponse.deleted:type_name -> quorate.v1.ValueDeleted
-	35, // 27: quorate.v1.WatchValuesResponse.bookmark:type_name -> quorate.v1.Bookmark
-	0,  // 28: quorate.v1.WatchValuesResponse.previous:type_name -> quorate.v1.Value
-	36, // 29: quorate.v1.ValueSnapshot.reason:type_name -> quorate.v1.SnapshotReason
-	0,  // 30: quorate.v1.ValueSnapshot.values:type_name -> quorate.v1.Value
-	2,  // 31: quorate.v1.DeleteValuesRequest.conditions:type_name -> quorate.v1.ValueCondition
-	31, // 32: quorate.v1.DeleteValuesRequest.request_age:type_name -> google.protobuf.Duration
-	34, // 33: quorate.v1.DeleteValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	33, // 34: quorate.v1.CountValuesRequest.consistency:type_name -> quorate.v1.Consistency
-	34, // 35: quorate.v1.CountValuesResponse.header:type_name -> quorate.v1.ResponseHeader
-	31, // 36: quorate.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
-	31, // 37: quorate.v1.GrantLeaseRequest.request_age:type_name -> google.protobuf.Duration
-	34, // 38: quorate.v1.GrantLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
-	1,  // 39: quorate.v1.GrantLeaseResponse.lease:type_name -> quorate.v1.ValueLease
-	34, // 40: quorate.v1.RenewLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
-	1,  // 41: quorate.v1.RenewLeaseResponse.lease:type_name -> quorate.v1.ValueLease
-	34, // 42: quorate.v1.GetLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
-	1,  // 43: quorate.v1.GetLeaseResponse.lease:type_name -> quorate.v1.ValueLease
-	31, // 44: quorate.v1.RevokeLeaseRequest.request_age:type_name -> google.protobuf.Duration
-	34, // 45: quorate.v1.RevokeLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 46: quorate.v1.ValueService.GetValue:input_type -> quorate.v1.GetValueRequest
-	6,  // 47: quorate.v1.ValueService.PutValue:input_type -> quorate.v1.PutValueRequest
-	8,  // 48: quorate.v1.ValueService.DeleteValue:input_type -> quorate.v1.DeleteValueRequest
-	10, // 49: quorate.v1.ValueService.ChangeValues:input_type -> quorate.v1.ChangeValuesRequest
-	18, // 50: quorate.v1.ValueService.DeleteValues:input_type -> quorate.v1.DeleteValuesRequest
-	20, // 51: quorate.v1.ValueService.CountValues:input_type -> quorate.v1.CountValuesRequest
-	22, // 52: quorate.v1.ValueService.GrantLease:input_type -> quorate.v1.GrantLeaseRequest
-	24, // 53: quorate.v1.ValueService.RenewLease:input_type -> quorate.v1.RenewLeaseRequest
-	26, // 54: quorate.v1.ValueService.GetLease:input_type -> quorate.v1.GetLeaseRequest
-	28, // 55: quorate.v1.ValueService.RevokeLease:input_type -> quorate.v1.RevokeLeaseRequest
-	12, // 56: quorate.v1.ValueService.ListValues:input_type -> quorate.v1.ListValuesRequest
-	14, // 57: quorate.v1.ValueService.WatchValues:input_type -> quorate.v1.WatchValuesRequest
-	5,  // 58: quorate.v1.ValueService.GetValue:output_type -> quorate.v1.GetValueResponse
-	7,  // 59: quorate.v1.ValueService.PutValue:output_type -> quorate.v1.PutValueResponse
-	9,  // 60: quorate.v1.ValueService.DeleteValue:output_type -> quorate.v1.DeleteValueResponse
-	11, // 61: quorate.v1.ValueService.ChangeValues:output_type -> quorate.v1.ChangeValuesResponse
-	19, // 62: quorate.v1.ValueService.DeleteValues:output_type -> quorate.v1.DeleteValuesResponse
-	21, // 63: quorate.v1.ValueService.CountValues:output_type -> quorate.v1.CountValuesResponse
-	23, // 64: quorate.v1.ValueService.GrantLease:output_type -> quorate.v1.GrantLeaseResponse
-	25, // 65: quorate.v1.ValueService.RenewLease:output_type -> quorate.v1.RenewLeaseResponse
-	27, // 66: quorate.v1.ValueService.GetLease:output_type -> quorate.v1.GetLeaseResponse
-	29, // 67: quorate.v1.ValueService.RevokeLease:output_type -> quorate.v1.RevokeLeaseResponse
-	13, // 68: quorate.v1.ValueService.ListValues:output_type -> quorate.v1.ListValuesResponse
-	15, // 69: quorate.v1.ValueService.WatchValues:output_type -> quorate.v1.WatchValuesResponse
-	58, // [58:70] is the sub-list for method output_type
-	46, // [46:58] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	32, // 10: quorate.v1.PutValueRequest.ttl:type_name -> google.protobuf.Duration
+	32, // 11: quorate.v1.PutValueRequest.period:type_name -> google.protobuf.Duration
+	32, // 12: quorate.v1.PutValueRequest.request_age:type_name -> google.protobuf.Duration
+	35, // 13: quorate.v1.PutValueResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 14: quorate.v1.DeleteValueRequest.conditions:type_name -> quorate.v1.ValueCondition
+	32, // 15: quorate.v1.DeleteValueRequest.request_age:type_name -> google.protobuf.Duration
+	35, // 16: quorate.v1.DeleteValueResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 17: quorate.v1.ChangeValuesRequest.conditions:type_name -> quorate.v1.ValueCondition
+	3,  // 18: quorate.v1.ChangeValuesRequest.edits:type_name -> quorate.v1.ValueEdit
+	32, // 19: quorate.v1.ChangeValuesRequest.period:type_name -> google.protobuf.Duration
+	32, // 20: quorate.v1.ChangeValuesRequest.request_age:type_name -> google.protobuf.Duration
+	35, // 21: quorate.v1.ChangeValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	34, // 22: quorate.v1.ListValuesRequest.consistency:type_name -> quorate.v1.Consistency
+	35, // 23: quorate.v1.ListValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 24: quorate.v1.ListValuesResponse.values:type_name -> quorate.v1.Value
+	35, // 25: quorate.v1.WatchValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	17, // 26: quorate.v1.WatchValuesResponse.snapshot:type_name -> quorate.v1.ValueSnapshot
+	0,  // 27: quorate.v1.WatchValuesResponse.put:type_name -> quorate.v1.Value
+	18, // 28: quorate.v1.WatchValuesResponse.deleted:type_name -> quorate.v1.ValueDeleted
+	36, // 29: quorate.v1.WatchValuesResponse.bookmark:type_name -> quorate.v1.Bookmark
+	0,  // 30: quorate.v1.WatchValuesResponse.previous:type_name -> quorate.v1.Value
+	37, // 31: quorate.v1.ValueSnapshot.reason:type_name -> quorate.v1.SnapshotReason
+	0,  // 32: quorate.v1.ValueSnapshot.values:type_name -> quorate.v1.Value
+	2,  // 33: quorate.v1.DeleteValuesRequest.conditions:type_name -> quorate.v1.ValueCondition
+	32, // 34: quorate.v1.DeleteValuesRequest.request_age:type_name -> google.protobuf.Duration
+	35, // 35: quorate.v1.DeleteValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	34, // 36: quorate.v1.CountValuesRequest.consistency:type_name -> quorate.v1.Consistency
+	35, // 37: quorate.v1.CountValuesResponse.header:type_name -> quorate.v1.ResponseHeader
+	32, // 38: quorate.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	32, // 39: quorate.v1.GrantLeaseRequest.request_age:type_name -> google.protobuf.Duration
+	35, // 40: quorate.v1.GrantLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	1,  // 41: quorate.v1.GrantLeaseResponse.lease:type_name -> quorate.v1.ValueLease
+	35, // 42: quorate.v1.RenewLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	1,  // 43: quorate.v1.RenewLeaseResponse.lease:type_name -> quorate.v1.ValueLease
+	35, // 44: quorate.v1.GetLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	1,  // 45: quorate.v1.GetLeaseResponse.lease:type_name -> quorate.v1.ValueLease
+	32, // 46: quorate.v1.RevokeLeaseRequest.request_age:type_name -> google.protobuf.Duration
+	35, // 47: quorate.v1.RevokeLeaseResponse.header:type_name -> quorate.v1.ResponseHeader
+	5,  // 48: quorate.v1.ValueService.GetValue:input_type -> quorate.v1.GetValueRequest
+	7,  // 49: quorate.v1.ValueService.PutValue:input_type -> quorate.v1.PutValueRequest
+	9,  // 50: quorate.v1.ValueService.DeleteValue:input_type -> quorate.v1.DeleteValueRequest
+	11, // 51: quorate.v1.ValueService.ChangeValues:input_type -> quorate.v1.ChangeValuesRequest
+	19, // 52: quorate.v1.ValueService.DeleteValues:input_type -> quorate.v1.DeleteValuesRequest
+	21, // 53: quorate.v1.ValueService.CountValues:input_type -> quorate.v1.CountValuesRequest
+	23, // 54: quorate.v1.ValueService.GrantLease:input_type -> quorate.v1.GrantLeaseRequest
+	25, // 55: quorate.v1.ValueService.RenewLease:input_type -> quorate.v1.RenewLeaseRequest
+	27, // 56: quorate.v1.ValueService.GetLease:input_type -> quorate.v1.GetLeaseRequest
+	29, // 57: quorate.v1.ValueService.RevokeLease:input_type -> quorate.v1.RevokeLeaseRequest
+	13, // 58: quorate.v1.ValueService.ListValues:input_type -> quorate.v1.ListValuesRequest
+	15, // 59: quorate.v1.ValueService.WatchValues:input_type -> quorate.v1.WatchValuesRequest
+	6,  // 60: quorate.v1.ValueService.GetValue:output_type -> quorate.v1.GetValueResponse
+	8,  // 61: quorate.v1.ValueService.PutValue:output_type -> quorate.v1.PutValueResponse
+	10, // 62: quorate.v1.ValueService.DeleteValue:output_type -> quorate.v1.DeleteValueResponse
+	12, // 63: quorate.v1.ValueService.ChangeValues:output_type -> quorate.v1.ChangeValuesResponse
+	20, // 64: quorate.v1.ValueService.DeleteValues:output_type -> quorate.v1.DeleteValuesResponse
+	22, // 65: quorate.v1.ValueService.CountValues:output_type -> quorate.v1.CountValuesResponse
+	24, // 66: quorate.v1.ValueService.GrantLease:output_type -> quorate.v1.GrantLeaseResponse
+	26, // 67: quorate.v1.ValueService.RenewLease:output_type -> quorate.v1.RenewLeaseResponse
+	28, // 68: quorate.v1.ValueService.GetLease:output_type -> quorate.v1.GetLeaseResponse
+	30, // 69: quorate.v1.ValueService.RevokeLease:output_type -> quorate.v1.RevokeLeaseResponse
+	14, // 70: quorate.v1.ValueService.ListValues:output_type -> quorate.v1.ListValuesResponse
+	16, // 71: quorate.v1.ValueService.WatchValues:output_type -> quorate.v1.WatchValuesResponse
+	60, // [60:72] is the sub-list for method output_type
+	48, // [48:60] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_value_proto_init() }
@@ -2643,8 +2723,9 @@ func file_quorate_v1_value_proto_init() {
 	file_quorate_v1_value_proto_msgTypes[3].OneofWrappers = []any{
 		(*ValueEdit_Put)(nil),
 		(*ValueEdit_Delete)(nil),
+		(*ValueEdit_PutLeased)(nil),
 	}
-	file_quorate_v1_value_proto_msgTypes[15].OneofWrappers = []any{
+	file_quorate_v1_value_proto_msgTypes[16].OneofWrappers = []any{
 		(*WatchValuesResponse_Snapshot)(nil),
 		(*WatchValuesResponse_Put)(nil),
 		(*WatchValuesResponse_Deleted)(nil),
@@ -2656,7 +2737,7 @@ func file_quorate_v1_value_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_value_proto_rawDesc), len(file_quorate_v1_value_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     driver::Handle,
-    requests::{HasSpace, Obstacle, RequestError, TypedRequest},
+    requests::{HasSpace, LogEnd, Obstacle, RequestError, TypedRequest},
 };
 
 /// Most members that are asked at once.
@@ -67,4 +67,14 @@ pub async fn full_voters(handle: &Handle) -> (usize, usize) {
     let voters = handle.quorum().await.map(|status| status.voters).unwrap_or_default();
     let answers = join_all(voters.into_iter().map(|voter| handle.request(Some(voter.name), HasSpace))).await;
     (answers.iter().filter(|answer| **answer == Ok(false)).count(), answers.len())
+}
+
+/// Returns the member with the most recent log, if that is ahead of the log of `own`. Agents before 0.4.0 do not answer.
+pub async fn member_ahead_of(handle: &Handle, own: &NodeName) -> Option<NodeName> {
+    let view = handle.view().view?;
+    let names = view.members.iter().map(|member| &member.identity.name);
+    let log_end = |name: &NodeName| handle.request(Some(name.clone()), LogEnd);
+    let answers = join_all(names.clone().map(log_end)).await;
+    let (latest, name) = answers.into_iter().map(Result::ok).zip(names).max()?;
+    (name != own && latest > log_end(own).await.ok()).then(|| name.clone())
 }

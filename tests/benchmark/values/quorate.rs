@@ -30,7 +30,7 @@ impl Cluster {
 
 impl Store for Cluster {
     async fn write(&mut self, numbers: Range<usize>) -> Result<(), String> {
-        let edit = |number| ValueEdit { path: path(number), edit: Some(Edit::Put(value(number))), lease_id: 0 };
+        let edit = |number| ValueEdit { path: path(number), edit: Some(Edit::Put(value(number))) };
         let request = ChangeValuesRequest { edits: numbers.map(edit).collect(), ..<_>::default() };
         self.client.change_values(request).await.map(drop).map_err(|why| why.to_string())
     }

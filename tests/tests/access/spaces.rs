@@ -83,10 +83,8 @@ async fn a2_nothing_reveals_what_a_get_refuses() {
             let absent = v1::ValueCondition {
                 path: path.into(),
                 condition: Some(v1::value_condition::Condition::ModifiedRevision(0)),
-                period: None,
             };
-            let edits =
-                vec![v1::ValueEdit { path: "a".into(), edit: Some(v1::value_edit::Edit::Delete(true)), lease_id: 0 }];
+            let edits = vec![v1::ValueEdit { path: "a".into(), edit: Some(v1::value_edit::Edit::Delete(true)) }];
             denied(
                 bob.change_values(v1::ChangeValuesRequest { conditions: vec![absent], edits, ..<_>::default() }).await,
             );

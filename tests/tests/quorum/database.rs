@@ -285,6 +285,10 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
     }
     cluster.minority("n4").await;
     cluster.agree(&["n4", "n5"]).await;
+    // The last leader may have sent an entry to only one of them.
+    let is_behind = cli.run(&["force-new-cluster"]).await.stderr.contains("n5 has later changes");
+    let node = if is_behind { "n5" } else { "n4" };
+    let cli = cluster.cli(&[node]);
     let wrong = cli.run(&["force-new-cluster", "--cluster-uid", "0b2a"]).await;
     assert!(wrong.code == 2 && wrong.stderr.contains(&uid), "{wrong:?}");
     let said = cli.run(&["force-new-cluster"]).await;
@@ -326,7 +330,7 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
     assert_eq!(cluster.quorum("n1").await.cluster_uid, new);
     wait_for("n5 to remember who formed it", LIMIT, async || {
         match &history(&cluster, "n5", &[HistoryKind::Forced]).await[..] {
-            [v1::HistoryRecord { kind: Some(Kind::Forced(forced)), .. }] if forced.node_name == "n4" => Ok(()),
+            [v1::HistoryRecord { kind: Some(Kind::Forced(forced)), .. }] if forced.node_name == node => Ok(()),
             records => Err(format!("{records:?}")),
         }
     })

@@ -64,3 +64,26 @@ async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_
     assert_eq!(all(survivor).await["a"], b"1");
     assert!(lost < forced && forced < put_all(survivor, ["a"], b"4").await);
 }
+
+#[tokio::test]
+async fn forced_cluster_keeps_the_changes_of_every_remaining_voter() {
+    let mut cluster = start(plan(5)).await;
+    let uid = cluster.quorum("n4").await.cluster_uid;
+    wait_until("five voters", async || cluster.voters("n4").await.len() == 5).await;
+    cluster.agent_mut("n4").kill_dash_nine();
+    cluster.quorum_all().await;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    // A voter catches up before it makes a backup. After its restart, n5 is no leader that could update n4.
+    cluster.agent("n5").client().backup().await.unwrap();
+    ["n1", "n2", "n3", "n5"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n4", "n5"].iter().for_each(|name| cluster.agent_mut(name).restart());
+    let force = async |name, dry_run| cluster.agent(name).client().force_new_cluster(&uid, dry_run).await;
+    for dry_run in [true, false] {
+        let is_refused =
+            async || force("n4", dry_run).await.is_err_and(|why| why.to_string().contains("n5 has later changes"));
+        wait_until("a refusal", is_refused).await;
+    }
+    wait_until("a forced cluster", async || force("n5", false).await.is_ok()).await;
+    cluster.quorum_all().await;
+    assert_eq!(all(cluster.agent("n4").client()).await["a"], b"1");
+}

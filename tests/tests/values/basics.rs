@@ -27,11 +27,11 @@ async fn client(cluster: &Cluster, first: &str) -> Client {
 }
 
 fn unchanged(path: &str, revision: u64) -> ValueCondition {
-    ValueCondition { path: path.into(), condition: Some(Condition::ModifiedRevision(revision)), period: None }
+    ValueCondition { path: path.into(), condition: Some(Condition::ModifiedRevision(revision)) }
 }
 
 fn put(path: &str, value: &[u8]) -> ValueEdit {
-    ValueEdit { path: path.into(), edit: Some(Edit::Put(value.into())), lease_id: 0 }
+    ValueEdit { path: path.into(), edit: Some(Edit::Put(value.into())) }
 }
 
 async fn read(client: &Client, path: &str) -> Option<Vec<u8>> {
@@ -77,7 +77,7 @@ async fn several_values_change_together_or_not_at_all() {
     let late = change(vec![unchanged("a", 0)], vec![put("b", b"2")]).await;
     assert_eq!(reason(late), Some(Reason::ValueChanged));
     assert_eq!(read(&client, "b").await.unwrap(), b"1");
-    let both = vec![ValueEdit { path: "a".into(), edit: Some(Edit::Delete(true)), lease_id: 0 }, put("b", b"3")];
+    let both = vec![ValueEdit { path: "a".into(), edit: Some(Edit::Delete(true)) }, put("b", b"3")];
     change(vec![unchanged("a", made.revision), unchanged("b", made.revision)], both).await.unwrap();
     assert_eq!((read(&client, "a").await, read(&client, "b").await), (None, Some(b"3".to_vec())));
     let twice = change(vec![], vec![put("a", b"1"), put("a", b"2")]).await;

@@ -12,7 +12,7 @@ async fn c2_retry_after_its_lock_is_gone_gets_the_first_response_in_both_formats
         let session = client(&cluster).open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
         let token = session.acquire(v1::LockClaim { path: "lock".into(), ..<_>::default() }).await.unwrap().token;
         let condition = token.map(v1::value_condition::Condition::HeldUnder);
-        let conditions = vec![v1::ValueCondition { path: "lock".into(), condition, period: None }];
+        let conditions = vec![v1::ValueCondition { path: "lock".into(), condition }];
         let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "1") };
         let first = stub(&cluster, "n1").put_value(request.clone()).await.unwrap().into_inner().modified_revision;
         session.release("lock").await.unwrap();
@@ -30,7 +30,7 @@ async fn c2_retry_after_its_lock_is_gone_gets_the_first_response_in_both_formats
 async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
     let mut cluster = start(plan(1)).await;
     let condition = Some(v1::value_condition::Condition::ModifiedRevision(1));
-    let conditions = vec![v1::ValueCondition { path: "a".into(), condition, period: None }];
+    let conditions = vec![v1::ValueCondition { path: "a".into(), condition }];
     let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "late") };
     assert_reason(stub(&cluster, "n1").put_value(request.clone()).await, "VALUE_CHANGED");
     assert_eq!(put_all(&client(&cluster), ["a"], b"1").await, 1);

@@ -41,8 +41,7 @@ pub fn put(path: &str, value: &str) -> v1::PutValueRequest {
 /// Sets these paths in one transaction, and returns its revision.
 pub async fn put_all(client: &Client, paths: impl IntoIterator<Item = impl Into<String>>, value: &[u8]) -> u64 {
     let edit = Some(v1::value_edit::Edit::Put(value.into()));
-    let edits =
-        paths.into_iter().map(|path| v1::ValueEdit { path: path.into(), edit: edit.clone(), lease_id: 0 }).collect();
+    let edits = paths.into_iter().map(|path| v1::ValueEdit { path: path.into(), edit: edit.clone() }).collect();
     client.change_values(v1::ChangeValuesRequest { edits, ..<_>::default() }).await.unwrap().revision
 }
 

@@ -136,8 +136,8 @@ async def first_in_period_sends_period_and_age(_: list[str]) -> None:
     with Scripted(v1.PutValueResponse()) as agent:
         async with Client([agent.endpoint]) as client:
             await client.values.first_in_period("a", 100, "me")
-    (condition,) = v1.PutValueRequest.FromString(agent.requests[0]).conditions
-    assert (condition.period.seconds, condition.older_than.seconds) == (100, 90)
+    request = v1.PutValueRequest.FromString(agent.requests[0])
+    assert (request.period.seconds, request.conditions[0].older_than.seconds) == (100, 90)
 
 
 @pytest.mark.parametrize(

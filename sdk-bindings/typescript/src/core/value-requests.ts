@@ -159,11 +159,16 @@ export function edits(changes: ValueChanges): v1.ValueEdit[] {
   object("put", put);
   const leaseId = revision("lease", changes.lease ?? 0n);
   return [
-    ...Object.entries(put).map(([path, value]) => edit(path, { case: "put", value: bytes(value) }, leaseId)),
+    ...Object.entries(put).map(([path, value]) => edit(path, setTo(bytes(value), leaseId))),
     ...deleted.map((path) => edit(text("path", path), { case: "delete", value: true })),
   ];
 }
 
-function edit(path: string, edit: v1.ValueEdit["edit"], leaseId = 0n): v1.ValueEdit {
-  return create(v1.ValueEditSchema, { path, edit, leaseId });
+function edit(path: string, edit: v1.ValueEdit["edit"]): v1.ValueEdit {
+  return create(v1.ValueEditSchema, { path, edit });
+}
+
+function setTo(value: Uint8Array, leaseId: bigint): v1.ValueEdit["edit"] {
+  if (!leaseId) return { case: "put", value };
+  return { case: "putLeased", value: create(v1.LeasedValueSchema, { value, leaseId }) };
 }

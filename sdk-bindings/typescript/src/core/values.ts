@@ -236,8 +236,8 @@ export class Values extends Service {
   async firstInPeriod(path: string, periodMs: number, who: Value): Promise<boolean> {
     const leftOut = Math.min(milliseconds("periodMs", periodMs) / 10, CLOCKS_MS);
     const isDue = condition({ path, olderThanMs: periodMs - leftOut });
-    isDue.period = duration(periodMs || undefined);
-    const request = { path, value: bytes(who), conditions: [isDue], requestId: requestId() };
+    const period = duration(periodMs || undefined);
+    const request = { path, value: bytes(who), conditions: [isDue], period, requestId: requestId() };
     try {
       await this.pool.ask((stubs, how) => stubs.values.putValue(request, how));
       return true;

@@ -150,5 +150,5 @@ scenario("firstInPeriod sends the period and the age", async ({ values }, { puts
   await values.firstInPeriod("a", 100_000, "me");
   const sent = puts[0]?.conditions[0];
   assert(sent?.condition.case === "olderThan");
-  assert.deepEqual([sent.period?.seconds, sent.condition.value.seconds], [100n, 90n]);
+  assert.deepEqual([puts[0]?.period?.seconds, sent.condition.value.seconds], [100n, 90n]);
 });

@@ -16,7 +16,7 @@ pub use quorate_core::request::{Obstacle, RequestError};
 use quorate_proto::store::v1::{self as pb, recovery_answer, recovery_request};
 
 pub use self::{
-    values::{Change, ChangesAfter, HasSpace, ValuesRequest, ValuesResponse},
+    values::{Change, ChangesAfter, HasSpace, LogEnd, ValuesRequest, ValuesResponse},
     wire::{decode_reply, decode_request, encode_reply, encode_request},
 };
 

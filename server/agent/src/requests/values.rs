@@ -23,6 +23,8 @@ pub enum ValuesRequest {
     Lease(LeaseQuery),
     /// Asks about the disk.
     HasSpace(HasSpace),
+    /// Asks about the log.
+    LogEnd(LogEnd),
 }
 
 /// The response to the request of the same name.
@@ -38,6 +40,8 @@ pub enum ValuesResponse {
     Lease((u64, Option<LeaseTimes>)),
     /// Whether there is space.
     HasSpace(bool),
+    /// The term and the index of the last entry.
+    LogEnd((u64, u64)),
 }
 
 /// A change, and the names that must be held for it.
@@ -56,6 +60,10 @@ pub struct ChangesAfter(pub u64);
 /// Asks any voter whether its disk has space for more values.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct HasSpace;
+
+/// Asks any member where its log ends.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct LogEnd;
 
 impl TypedRequest for Change {
     type Response = Outcome;
@@ -103,4 +111,5 @@ query! {
     ChangesAfter(ChangesAfter) -> Since, 3000;
     Lease(LeaseQuery) -> (u64, Option<LeaseTimes>), 3000;
     HasSpace(HasSpace) -> bool, 500;
+    LogEnd(LogEnd) -> (u64, u64), 2000;
 }

@@ -14,8 +14,8 @@ use quorate_proto::{
 };
 
 use super::{
-    Change, ChangesAfter, HasSpace, Obstacle, Reply, Request, RequestError, Response, ValuesRequest, ValuesResponse,
-    unexpected,
+    Change, ChangesAfter, HasSpace, LogEnd, Obstacle, Reply, Request, RequestError, Response, ValuesRequest,
+    ValuesResponse, unexpected,
 };
 use crate::wire::{WireError, values};
 
@@ -128,6 +128,7 @@ fn encode_values_request(request: ValuesRequest, author: Option<pb::Author>) -> 
         ValuesRequest::ChangesAfter(ChangesAfter(revision)) => (Kind::AfterRevision(revision), Vec::new()),
         ValuesRequest::Lease(query) => (Kind::Lease(query), Vec::new()),
         ValuesRequest::HasSpace(HasSpace) => (Kind::HasSpace(true), Vec::new()),
+        ValuesRequest::LogEnd(LogEnd) => (Kind::LogEnd(true), Vec::new()),
     };
     let held = held.into_iter().map(|(path, Token { epoch, counter })| pb::HeldName {
         path: path.to_string(),
@@ -150,6 +151,7 @@ fn decode_values_request(kind: values_request::Kind, held: Vec<pb::HeldName>) ->
         Kind::AfterRevision(revision) => ValuesRequest::ChangesAfter(ChangesAfter(revision)),
         Kind::Lease(query) => ValuesRequest::Lease(query),
         Kind::HasSpace(_) => ValuesRequest::HasSpace(HasSpace),
+        Kind::LogEnd(_) => ValuesRequest::LogEnd(LogEnd),
     })
 }
 
@@ -171,6 +173,7 @@ fn encode_values_response(response: ValuesResponse) -> pb::ValuesAnswer {
             (revision, Kind::Lease(pb::LeaseTimes { ttl_millis, remaining_millis }))
         }
         ValuesResponse::HasSpace(has) => (0, Kind::HasSpace(has)),
+        ValuesResponse::LogEnd((term, index)) => (0, Kind::LogEnd(pb::LogPosition { term, index })),
     };
     pb::ValuesAnswer { revision, kind: Some(kind) }
 }
@@ -192,6 +195,7 @@ fn decode_values_response(pb::ValuesAnswer { revision, kind }: pb::ValuesAnswer)
             ValuesResponse::Lease((revision, (!ttl.is_zero()).then_some(LeaseTimes { ttl, remaining })))
         }
         Kind::HasSpace(has) => ValuesResponse::HasSpace(has),
+        Kind::LogEnd(pb::LogPosition { term, index }) => ValuesResponse::LogEnd((term, index)),
     })
 }
 

@@ -112,10 +112,11 @@ impl<M: Machine> Local<M> {
                     read_blocking(&self.store, move |store| store.view()?.page(&query)).await.map_err(unreadable)?,
                 )
             }
-            ValuesRequest::ChangesAfter(after) => {
-                ValuesResponse::ChangesAfter(changes_after(&self.store, after.0, POLL_TIMEOUT).await.map_err(unreadable)?)
-            }
+            ValuesRequest::ChangesAfter(after) => ValuesResponse::ChangesAfter(
+                changes_after(&self.store, after.0, POLL_TIMEOUT).await.map_err(unreadable)?,
+            ),
             ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
+            ValuesRequest::LogEnd(_) => ValuesResponse::LogEnd(self.consensus()?.log_end().unwrap_or_default()),
             ValuesRequest::HasSpace(_) => {
                 ValuesResponse::HasSpace(read_blocking(&self.store, Store::spare_bytes).await > 0)
             }

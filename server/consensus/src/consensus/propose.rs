@@ -75,6 +75,12 @@ impl<M: Machine> Consensus<M> {
         self.0.running()?.leader_term()
     }
 
+    /// Returns the term and the index of the last entry in the log of this node, committed or not.
+    #[must_use]
+    pub fn log_end(&self) -> Option<(u64, u64)> {
+        self.0.running()?.log_end()
+    }
+
     pub(super) fn running_or_else(&self) -> Result<std::sync::Arc<Running<M>>, ProposeError> {
         // A node that takes part in nothing leads nothing.
         self.0.running().ok_or(ProposeError::NotLeader { leader: None })

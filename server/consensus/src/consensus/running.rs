@@ -38,6 +38,10 @@ impl<M: Machine> Running<M> {
         (metrics.state == ServerState::Leader).then_some(metrics.current_term)
     }
 
+    pub(super) fn log_end(&self) -> Option<(u64, u64)> {
+        self.raft.data_metrics().borrow_watched().last_log.as_ref().map(|id| (crate::raft::term(id), id.index))
+    }
+
     pub(crate) fn applied_index(&self) -> u64 {
         self.raft.metrics().borrow_watched().last_applied.as_ref().map_or(0, |applied| applied.index)
     }

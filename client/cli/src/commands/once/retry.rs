@@ -70,8 +70,7 @@ impl Candidate<'_> {
         if let Some(signal) = held.interruption {
             return Err(Failure::Interrupted(signal));
         }
-        let finish =
-            async || self.change(changed_at(&self.marker_path, revision), vec![delete(&self.marker_path)]).await;
+        let finish = async || self.change(self.if_marker_at(revision), vec![delete(&self.marker_path)]).await;
         let why = async { Some("its success is not recorded yet".to_owned()) };
         match held.wait_for(&what, why, while_live(&session, finish)).await {
             Err(Failure::Call(error)) => Err(Failure::Partial {
@@ -89,7 +88,7 @@ impl Candidate<'_> {
         let claimed = claim.modified_time.as_ref().and_then(system_time).unwrap_or(UNIX_EPOCH);
         if claim.value != self.who.as_bytes() && can_rewrite_claim(claimed, SystemTime::now(), self.args.every) {
             // The claim tells operators which machine ran the job.
-            return self.claim(changed_at(&self.marker_path, marker.modified_revision), due).await;
+            return self.claim(self.if_marker_at(marker.modified_revision), due).await;
         }
         Ok(Some(marker.modified_revision))
     }
@@ -102,13 +101,17 @@ impl Candidate<'_> {
         Ok(pending.filter(|it| it.marker.modified_revision >= it.claim.modified_revision))
     }
 
-    async fn claim(&self, condition: v1::ValueCondition, due: &[u8]) -> Result<Option<u64>, Error> {
-        self.change(condition, vec![put(self.claim_path, self.who), put(&self.marker_path, due)]).await
+    fn if_marker_at(&self, revision: u64) -> v1::ChangeValuesRequest {
+        v1::ChangeValuesRequest { conditions: vec![changed_at(&self.marker_path, revision)], ..<_>::default() }
+    }
+
+    async fn claim(&self, request: v1::ChangeValuesRequest, due: &[u8]) -> Result<Option<u64>, Error> {
+        self.change(request, vec![put(self.claim_path, self.who), put(&self.marker_path, due)]).await
     }
 
     /// Returns the revision of the change; none if the condition does not hold.
-    async fn change(&self, condition: v1::ValueCondition, edits: Vec<v1::ValueEdit>) -> Result<Option<u64>, Error> {
-        let request = v1::ChangeValuesRequest { conditions: vec![condition], edits, ..<_>::default() };
+    async fn change(&self, request: v1::ChangeValuesRequest, edits: Vec<v1::ValueEdit>) -> Result<Option<u64>, Error> {
+        let request = v1::ChangeValuesRequest { edits, ..request };
         match self.client.change_values(request).await {
             Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(None),
             made => Ok(Some(made?.revision)),

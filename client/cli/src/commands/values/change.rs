@@ -56,7 +56,8 @@ pub async fn delete(app: App, args: DeleteArgs) -> Result<(), Failure> {
 }
 
 pub async fn txn(app: App, args: TxnArgs) -> Result<(), Failure> {
-    let mut edits: Vec<_> = args.put.into_iter().map(|(path, value)| edits::put(path, value)).collect();
+    let mut edits: Vec<_> =
+        args.put.into_iter().map(|(path, value)| edits::put_leased(path, value, args.lease)).collect();
     // Standard input and pipes can be read only once.
     let mut contents = BTreeMap::new();
     for (path, file) in args.put_file {
@@ -65,9 +66,8 @@ pub async fn txn(app: App, args: TxnArgs) -> Result<(), Failure> {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(read(file)?),
         };
-        edits.push(edits::put(path, content.clone()));
+        edits.push(edits::put_leased(path, content.clone(), args.lease));
     }
-    edits.iter_mut().for_each(|edit| edit.lease_id = args.lease.unwrap_or_default());
     edits.extend(args.delete.into_iter().map(edits::delete));
     let mut conditions = held(&app, args.conditions).await?;
     conditions.extend(args.unchanged);

@@ -348,9 +348,12 @@ class Values(Service):
             who: Human-readable name of the caller. The value gets it if the caller is the first.
         """
         length, age = duration(period, "period"), duration(age_in_period(period))
-        condition = v1.ValueCondition(path=a_text("path", path), older_than=age, period=length)
+        condition = v1.ValueCondition(path=a_text("path", path), older_than=age)
+        request = v1.PutValueRequest(
+            path=path, value=a_text("who", who).encode(), conditions=[condition], period=length, request_id=request_id()
+        )
         try:
-            await self.put(path, a_text("who", who).encode(), conditions=[condition])
+            await self._pool.ask(lambda stubs, timeout: stubs.values.PutValue(request, timeout=timeout))
         except ValueChanged:
             return False
         return True

@@ -185,9 +185,12 @@ def edits(put: object, delete: object, lease: int = 0) -> list[v1.ValueEdit]:
     """Makes the edits for a change of several values."""
     if not isinstance(put, Mapping):
         raise TypeError(f"put is of type {type(put).__name__}: expected a mapping of paths to bytes")
+    values = {a_text("a path of put", path): some_bytes(f"put[{path!r}]", put[path]) for path in put}
     sets = [
-        v1.ValueEdit(path=a_text("a path of put", path), put=some_bytes(f"put[{path!r}]", put[path]), lease_id=lease)
-        for path in put
+        v1.ValueEdit(path=path, put_leased=v1.LeasedValue(value=value, lease_id=lease))
+        if lease
+        else v1.ValueEdit(path=path, put=value)
+        for path, value in values.items()
     ]
     return sets + [v1.ValueEdit(path=path, delete=True) for path in some_texts("delete", delete)]
 

@@ -71,8 +71,9 @@ class AdminServiceStub:
     cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
     data of a lost one. A backup of a cluster with another name is always refused.
 
-    Blocks until a majority of the voters has stored everything on disk. Safe to retry: the same data is restored
-    again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
+    Blocks until a majority of the voters has stored everything on disk. A retry restores the data again, and so
+    discards the changes since the first attempt: after an unknown outcome, look for the restore in the history first.
+    Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
     cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
     """
     GetUpgrade: _grpc.UnaryUnaryMultiCallable[_admin_pb2.GetUpgradeRequest, _admin_pb2.GetUpgradeResponse]
@@ -137,8 +138,9 @@ class AdminServiceAsyncStub(AdminServiceStub):
     cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
     data of a lost one. A backup of a cluster with another name is always refused.
 
-    Blocks until a majority of the voters has stored everything on disk. Safe to retry: the same data is restored
-    again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
+    Blocks until a majority of the voters has stored everything on disk. A retry restores the data again, and so
+    discards the changes since the first attempt: after an unknown outcome, look for the restore in the history first.
+    Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
     cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
     """
     GetUpgrade: _aio.UnaryUnaryMultiCallable[_admin_pb2.GetUpgradeRequest, _admin_pb2.GetUpgradeResponse]  # type: ignore[assignment]
@@ -230,8 +232,9 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
         data of a lost one. A backup of a cluster with another name is always refused.
 
-        Blocks until a majority of the voters has stored everything on disk. Safe to retry: the same data is restored
-        again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
+        Blocks until a majority of the voters has stored everything on disk. A retry restores the data again, and so
+        discards the changes since the first attempt: after an unknown outcome, look for the restore in the history first.
+        Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
         cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
         """
 

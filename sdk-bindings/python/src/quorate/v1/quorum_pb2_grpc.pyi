@@ -85,7 +85,7 @@ class QuorumServiceStub:
     by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
     BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
     get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-    therefore has no copy.
+    therefore has no copy, or another member has later changes.
     """
 
 @_typing.type_check_only
@@ -145,7 +145,7 @@ class QuorumServiceAsyncStub(QuorumServiceStub):
     by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
     BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
     get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-    therefore has no copy.
+    therefore has no copy, or another member has later changes.
     """
 
 class QuorumServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -238,7 +238,7 @@ class QuorumServiceServicer(metaclass=_abc_1.ABCMeta):
         by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
         BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-        therefore has no copy.
+        therefore has no copy, or another member has later changes.
         """
 
 def add_QuorumServiceServicer_to_server(servicer: QuorumServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -111,7 +111,6 @@ class ValueCondition(_message.Message):
     MODIFIED_REVISION_FIELD_NUMBER: _builtins.int
     OLDER_THAN_FIELD_NUMBER: _builtins.int
     HELD_UNDER_FIELD_NUMBER: _builtins.int
-    PERIOD_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of a value. With `held_under`: path of a lock, election or name."""
     modified_revision: _builtins.int
@@ -126,14 +125,6 @@ class ValueCondition(_message.Message):
         cannot change anything.
         """
 
-    @_builtins.property
-    def period(self) -> _duration_pb2.Duration:
-        """With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
-        Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-        (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-        `value-history` applies `older_than` instead.
-        """
-
     def __init__(
         self,
         *,
@@ -141,11 +132,10 @@ class ValueCondition(_message.Message):
         modified_revision: _builtins.int = ...,
         older_than: _duration_pb2.Duration | None = ...,
         held_under: _name_pb2.Token | None = ...,
-        period: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than", "period", b"period"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than", "path", b"path", "period", b"period"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["condition", b"condition", "held_under", b"held_under", "modified_revision", b"modified_revision", "older_than", b"older_than", "path", b"path"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_condition: _TypeAlias = _typing.Literal["modified_revision", "older_than", "held_under"]  # noqa: Y015
     _WhichOneofArgType_condition: _TypeAlias = _typing.Literal["condition", b"condition"]  # noqa: Y015
@@ -162,32 +152,60 @@ class ValueEdit(_message.Message):
     PATH_FIELD_NUMBER: _builtins.int
     PUT_FIELD_NUMBER: _builtins.int
     DELETE_FIELD_NUMBER: _builtins.int
-    LEASE_ID_FIELD_NUMBER: _builtins.int
+    PUT_LEASED_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
     put: _builtins.bytes
     """Sets the value to these bytes."""
     delete: _builtins.bool
     """True to delete the value."""
-    lease_id: _builtins.int
-    """With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field."""
+    @_builtins.property
+    def put_leased(self) -> Global___LeasedValue:
+        """Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST."""
+
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
         put: _builtins.bytes = ...,
         delete: _builtins.bool = ...,
-        lease_id: _builtins.int = ...,
+        put_leased: Global___LeasedValue | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "edit", b"edit", "put", b"put"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "edit", b"edit", "put", b"put", "put_leased", b"put_leased"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "edit", b"edit", "lease_id", b"lease_id", "path", b"path", "put", b"put"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["delete", b"delete", "edit", b"edit", "path", b"path", "put", b"put", "put_leased", b"put_leased"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_edit: _TypeAlias = _typing.Literal["put", "delete"]  # noqa: Y015
+    _WhichOneofReturnType_edit: _TypeAlias = _typing.Literal["put", "delete", "put_leased"]  # noqa: Y015
     _WhichOneofArgType_edit: _TypeAlias = _typing.Literal["edit", b"edit"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_edit) -> _WhichOneofReturnType_edit | None: ...
 
 Global___ValueEdit: _TypeAlias = ValueEdit  # noqa: Y015
+
+@_typing.final
+class LeasedValue(_message.Message):
+    """The content of a value that is deleted when its lease ends."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    VALUE_FIELD_NUMBER: _builtins.int
+    LEASE_ID_FIELD_NUMBER: _builtins.int
+    value: _builtins.bytes
+    """Content: at most 1 MiB."""
+    lease_id: _builtins.int
+    """Id of the lease; 0 for none."""
+    def __init__(
+        self,
+        *,
+        value: _builtins.bytes = ...,
+        lease_id: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["lease_id", b"lease_id", "value", b"value"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LeasedValue: _TypeAlias = LeasedValue  # noqa: Y015
 
 @_typing.final
 class GetValueRequest(_message.Message):
@@ -265,6 +283,7 @@ class PutValueRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _builtins.int
     LEASE_ID_FIELD_NUMBER: _builtins.int
     TTL_FIELD_NUMBER: _builtins.int
+    PERIOD_FIELD_NUMBER: _builtins.int
     REQUEST_AGE_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the value."""
@@ -283,6 +302,14 @@ class PutValueRequest(_message.Message):
         """Time to live, in place of `lease_id`: 1 s to 365 days. The value gets a new lease, which ends with its last value."""
 
     @_builtins.property
+    def period(self) -> _duration_pb2.Duration:
+        """Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
+        Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+        (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+        `value-history` applies `older_than` instead.
+        """
+
+    @_builtins.property
     def request_age(self) -> _duration_pb2.Duration:
         """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
         repeats the first response, or fails with REQUEST_FORGOTTEN.
@@ -297,11 +324,12 @@ class PutValueRequest(_message.Message):
         request_id: _builtins.str = ...,
         lease_id: _builtins.int = ...,
         ttl: _duration_pb2.Duration | None = ...,
+        period: _duration_pb2.Duration | None = ...,
         request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age", "ttl", b"ttl"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["period", b"period", "request_age", b"request_age", "ttl", b"ttl"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "lease_id", b"lease_id", "path", b"path", "request_age", b"request_age", "request_id", b"request_id", "ttl", b"ttl", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "lease_id", b"lease_id", "path", b"path", "period", b"period", "request_age", b"request_age", "request_id", b"request_id", "ttl", b"ttl", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -416,6 +444,7 @@ class ChangeValuesRequest(_message.Message):
     CONDITIONS_FIELD_NUMBER: _builtins.int
     EDITS_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    PERIOD_FIELD_NUMBER: _builtins.int
     REQUEST_AGE_FIELD_NUMBER: _builtins.int
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key, within a minute; use a new key for each new request."""
@@ -426,6 +455,10 @@ class ChangeValuesRequest(_message.Message):
     @_builtins.property
     def edits(self) -> _containers.RepeatedCompositeFieldContainer[Global___ValueEdit]:
         """Changes: at most 128, with 2 MiB in total, and only one for each path."""
+
+    @_builtins.property
+    def period(self) -> _duration_pb2.Duration:
+        """Replaces each condition `older_than`, as in PutValueRequest."""
 
     @_builtins.property
     def request_age(self) -> _duration_pb2.Duration:
@@ -439,11 +472,12 @@ class ChangeValuesRequest(_message.Message):
         conditions: _abc.Iterable[Global___ValueCondition] | None = ...,
         edits: _abc.Iterable[Global___ValueEdit] | None = ...,
         request_id: _builtins.str = ...,
+        period: _duration_pb2.Duration | None = ...,
         request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["period", b"period", "request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "edits", b"edits", "request_age", b"request_age", "request_id", b"request_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["conditions", b"conditions", "edits", b"edits", "period", b"period", "request_age", b"request_age", "request_id", b"request_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -10,7 +10,10 @@ use quorate_core::{
 use quorate_proto::v1::{ForceNewClusterRequest, ForceNewClusterResponse};
 use tokio::time::timeout;
 
-use crate::api::shared::{context::Context, error::ApiError, quorum};
+use crate::{
+    api::shared::{context::Context, error::ApiError, quorum},
+    members::member_ahead_of,
+};
 
 /// How long the new cluster may take until it has quorum.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -18,7 +21,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Forms the new cluster, or only says what that would mean.
 ///
 /// # Errors
-/// [`ApiError::BadRequest`] without the right confirmation, [`ApiError::ClusterState`], [`ApiError::Stopping`].
+/// [`ApiError::BadRequest`] without the right confirmation, [`ApiError::ClusterState`], [`ApiError::Behind`],
+/// [`ApiError::Stopping`].
 pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result<ForceNewClusterResponse, ApiError> {
     let before = context.handle.quorum().await?;
     let present = before.cluster.ok_or_else(ApiError::unformed)?;
@@ -26,8 +30,11 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         let problem = format!("must be the uid of the old cluster, {present}");
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
+    context.handle.may_refound().await?.map_err(refused)?;
+    if let Some(name) = member_ahead_of(&context.handle, &context.about.identity.name).await {
+        return Err(ApiError::Behind(name.to_string()));
+    }
     let cluster = if request.dry_run {
-        context.handle.may_refound().await?.map_err(refused)?;
         present
     } else {
         match context.handle.refound().await? {

@@ -177,6 +177,9 @@ pub enum ApiError {
         "this agent {0}, so it cannot tell whether the eviction ends quorum: ask another agent; end_quorum accepts the risk"
     )]
     EvictionWithoutQuorum(StaleReason),
+    /// A new cluster of this node would discard changes that the named member has. Nothing was changed.
+    #[error("{0} has later changes than this node: form the new cluster at {0}, or stop {0} to discard them")]
+    Behind(String),
     /// The departure of a member would end the quorum of the others. Nothing was changed.
     #[error(
         "without {name} the remaining nodes would lose quorum: {left} of {voters} voters remain and work, {needed} are needed; \
@@ -352,9 +355,11 @@ impl ApiError {
             Self::QuorumLost | Self::NoSeat => (Code::Unavailable, ErrorReason::QuorumLost),
             Self::OutcomeUnknown => (Code::Unavailable, ErrorReason::OutcomeUnknown),
             Self::Stale(_) | Self::EvictionWithoutQuorum(_) => (Code::Unavailable, ErrorReason::Stale),
-            Self::ClusterState { .. } | Self::EndsQuorum { .. } | Self::TooOld { .. } | Self::CannotRestart { .. } => {
-                (Code::FailedPrecondition, ErrorReason::ClusterState)
-            }
+            Self::ClusterState { .. }
+            | Self::Behind(_)
+            | Self::EndsQuorum { .. }
+            | Self::TooOld { .. }
+            | Self::CannotRestart { .. } => (Code::FailedPrecondition, ErrorReason::ClusterState),
             Self::BadBackup(_) => (Code::InvalidArgument, ErrorReason::BadBackup),
             Self::Conflict(_) => (Code::Aborted, ErrorReason::Conflict),
             Self::Access(AccessError::Denied { .. }) => (Code::PermissionDenied, ErrorReason::AccessDenied),
@@ -401,6 +406,7 @@ impl ApiError {
             Self::TooOld { name, features } => {
                 vec![("state", "too_old".to_owned()), ("node_name", name.clone()), ("feature", features.to_string())]
             }
+            Self::Behind(name) => vec![("state", "behind".to_owned()), ("node_name", name.clone())],
             Self::EndsQuorum { name, .. } => vec![("state", "ends_quorum".to_owned()), ("node_name", name.clone())],
             Self::CannotRestart { name, .. } => {
                 vec![("state", "cannot_restart".to_owned()), ("node_name", name.clone())]

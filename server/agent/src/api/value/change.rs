@@ -9,10 +9,9 @@ use quorate_core::{
     },
     wire::Denial,
 };
-use quorate_proto::v1::ValueCondition;
 use tokio::time::Instant;
 
-use super::request::add_conditions;
+use super::request::{Conditions, add_conditions};
 use crate::{
     api::shared::{
         context::Context,
@@ -33,7 +32,7 @@ impl Context {
     pub(super) async fn change_values(
         &self,
         change: ValuesChange,
-        conditions: Vec<ValueCondition>,
+        conditions: Conditions,
         id: &str,
         age: Option<prost_types::Duration>,
     ) -> Result<Receipt, ApiError> {

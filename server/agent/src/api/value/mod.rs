@@ -76,7 +76,7 @@ impl ValueService for Values {
     }
 
     async fn put_value(&self, request: Request<v1::PutValueRequest>) -> Reply<v1::PutValueResponse> {
-        let v1::PutValueRequest { path, value, conditions, request_id, lease_id, ttl, request_age } =
+        let v1::PutValueRequest { path, value, conditions, request_id, lease_id, ttl, period, request_age } =
             request.into_inner();
         if ttl.is_some() && lease_id != 0 {
             return Err(ApiError::bad_request("ttl", "must not be set together with lease_id").into());
@@ -84,8 +84,10 @@ impl ValueService for Values {
         let edit =
             Edit { path: claimable("path", &path)?, value: Some(request::content("value", value)?), lease: lease_id };
         let change = ValuesChange { edits: vec![edit], grant: ttl.map(request::grant).transpose()?, ..<_>::default() };
-        let Receipt { revision, lease, .. } =
-            self.0.change_values(change, conditions, &request_id, request_age).await?;
+        let Receipt { revision, lease, .. } = self
+            .0
+            .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
+            .await?;
         let header = self.header(revision);
         Ok(Response::new(v1::PutValueResponse { header, modified_revision: revision, lease_id: lease.max(lease_id) }))
     }
@@ -94,7 +96,7 @@ impl ValueService for Values {
         let v1::DeleteValueRequest { path, conditions, request_id, request_age } = request.into_inner();
         let edits = vec![Edit { path: claimable("path", &path)?, value: None, lease: 0 }];
         let change = ValuesChange { edits, ..<_>::default() };
-        let receipt = self.0.change_values(change, conditions, &request_id, request_age).await?;
+        let receipt = self.0.change_values(change, conditions.into(), &request_id, request_age).await?;
         Ok(Response::new(v1::DeleteValueResponse {
             header: self.header(receipt.revision),
             deleted: receipt.changed > 0,
@@ -102,10 +104,12 @@ impl ValueService for Values {
     }
 
     async fn change_values(&self, request: Request<v1::ChangeValuesRequest>) -> Reply<v1::ChangeValuesResponse> {
-        let v1::ChangeValuesRequest { conditions, edits, request_id, request_age } = request.into_inner();
+        let v1::ChangeValuesRequest { conditions, edits, request_id, period, request_age } = request.into_inner();
         let change = ValuesChange { edits: request::edits(edits)?, ..<_>::default() };
-        let Receipt { revision, changed, .. } =
-            self.0.change_values(change, conditions, &request_id, request_age).await?;
+        let Receipt { revision, changed, .. } = self
+            .0
+            .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
+            .await?;
         Ok(Response::new(v1::ChangeValuesResponse { header: self.header(revision), revision, changed }))
     }
 
@@ -122,7 +126,7 @@ impl ValueService for Values {
         require(Need::UseAll(range.prefix.clone()))?;
         let change = ValuesChange { delete_range: Some(range), ..<_>::default() };
         let Receipt { revision, changed, .. } =
-            self.0.change_values(change, conditions, &request_id, request_age).await?;
+            self.0.change_values(change, conditions.into(), &request_id, request_age).await?;
         Ok(Response::new(v1::DeleteValuesResponse { header: self.header(revision), revision, deleted: changed }))
     }
 
@@ -139,7 +143,7 @@ impl ValueService for Values {
         let v1::GrantLeaseRequest { ttl, request_id, request_age } = request.into_inner();
         let grant = request::grant(ttl.unwrap_or_default())?;
         let change = ValuesChange { grant: Some(grant), ..<_>::default() };
-        let receipt = self.0.change_values(change, Vec::new(), &request_id, request_age).await?;
+        let receipt = self.0.change_values(change, Vec::new().into(), &request_id, request_age).await?;
         let age = request_age.and_then(|age| age.try_into().ok()).unwrap_or_default();
         let lease =
             message::lease(receipt.lease, LeaseTimes { ttl: grant.ttl, remaining: grant.ttl.saturating_sub(age) });
@@ -160,7 +164,7 @@ impl ValueService for Values {
         let v1::RevokeLeaseRequest { lease_id, request_id, request_age } = request.into_inner();
         let change = ValuesChange { revoke: Some(request::lease_id(lease_id)?), ..<_>::default() };
         let Receipt { revision, changed, .. } =
-            self.0.change_values(change, Vec::new(), &request_id, request_age).await?;
+            self.0.change_values(change, Vec::new().into(), &request_id, request_age).await?;
         Ok(Response::new(v1::RevokeLeaseResponse { header: self.header(revision), revision, deleted: changed }))
     }
 

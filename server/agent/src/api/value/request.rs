@@ -24,8 +24,21 @@ pub fn check_own(path: &str) -> Result<(), ApiError> {
     if path.starts_with(OWN) { require(Need::Right(Right::Root)) } else { Ok(()) }
 }
 
+/// The conditions of a request.
+pub struct Conditions {
+    pub all: Vec<v1::ValueCondition>,
+    /// The period that replaces each `older_than`.
+    pub period: Option<prost_types::Duration>,
+}
+
+impl From<Vec<v1::ValueCondition>> for Conditions {
+    fn from(all: Vec<v1::ValueCondition>) -> Self {
+        Self { all, period: None }
+    }
+}
+
 /// Adds conditions on values, and the names that must be held.
-pub fn add_conditions(write: &mut Change, all: Vec<v1::ValueCondition>) -> Result<(), ApiError> {
+pub fn add_conditions(write: &mut Change, Conditions { all, period }: Conditions) -> Result<(), ApiError> {
     use value_condition::Condition as Kind;
     if all.len() > MAX_EDITS {
         return Err(ApiError::bad_request(
@@ -33,12 +46,15 @@ pub fn add_conditions(write: &mut Change, all: Vec<v1::ValueCondition>) -> Resul
             format!("has {} entries; at most {MAX_EDITS} are allowed", all.len()),
         ));
     }
-    for v1::ValueCondition { path: text, condition, period } in all {
+    let period = period.map(|period| span("period", period)).transpose()?;
+    if period.is_some() && !all.iter().any(|one| matches!(one.condition, Some(Kind::OlderThan(_)))) {
+        return Err(ApiError::bad_request("period", "needs a condition with older_than"));
+    }
+    for v1::ValueCondition { path: text, condition } in all {
         let path = readable("conditions.path", &text)?;
         if !matches!(condition, Some(Kind::HeldUnder(_))) {
             check_own(&text)?;
         }
-        let period = period.map(|period| span("conditions.period", period)).transpose()?;
         match condition.ok_or_else(|| ApiError::bad_request("conditions.condition", "is missing"))? {
             Kind::OlderThan(age) => {
                 write.change.conditions.push(Condition::OlderThan {
@@ -47,7 +63,6 @@ pub fn add_conditions(write: &mut Change, all: Vec<v1::ValueCondition>) -> Resul
                     period,
                 });
             }
-            _ if period.is_some() => return Err(ApiError::bad_request("conditions.period", "needs older_than")),
             Kind::ModifiedRevision(revision) => write.change.conditions.push(Condition::Modified { path, revision }),
             Kind::HeldUnder(token) => {
                 write.held.push((path, Token { epoch: Epoch(token.epoch), counter: token.counter }))
@@ -62,15 +77,19 @@ pub fn edits(all: Vec<v1::ValueEdit>) -> Result<Vec<Edit>, ApiError> {
         return Err(ApiError::bad_request("edits", format!("has {} entries; 1 to {MAX_EDITS} are allowed", all.len())));
     }
     let mut seen = BTreeSet::new();
-    let edit = |v1::ValueEdit { path: text, edit, lease_id: lease }| {
+    let edit = |v1::ValueEdit { path: text, edit }| {
         let path = claimable("edits.path", &text)?;
         if !seen.insert(text) {
             return Err(ApiError::bad_request("edits.path", format!("{:?} appears twice", path.as_str())));
         }
         match edit {
-            Some(value_edit::Edit::Put(value)) => Ok(Edit { path, value: Some(content("edits.put", value)?), lease }),
-            Some(value_edit::Edit::Delete(true)) if lease == 0 => Ok(Edit { path, value: None, lease }),
-            Some(value_edit::Edit::Delete(true)) => Err(ApiError::bad_request("edits.lease_id", "needs put")),
+            Some(value_edit::Edit::Put(value)) => {
+                Ok(Edit { path, value: Some(content("edits.put", value)?), lease: 0 })
+            }
+            Some(value_edit::Edit::PutLeased(v1::LeasedValue { value, lease_id: lease })) => {
+                Ok(Edit { path, value: Some(content("edits.put_leased.value", value)?), lease })
+            }
+            Some(value_edit::Edit::Delete(true)) => Ok(Edit { path, value: None, lease: 0 }),
             _ => Err(ApiError::bad_request("edits.edit", "must be put, or delete with true")),
         }
     };

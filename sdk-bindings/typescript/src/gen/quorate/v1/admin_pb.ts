@@ -801,8 +801,9 @@ export const AdminService: GenService<{
    * cluster is refused unless `from_cluster_uid` names that cluster. So a new cluster on empty machines can get the
    * data of a lost one. A backup of a cluster with another name is always refused.
    *
-   * Blocks until a majority of the voters has stored everything on disk. Safe to retry: the same data is restored
-   * again. Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
+   * Blocks until a majority of the voters has stored everything on disk. A retry restores the data again, and so
+   * discards the changes since the first attempt: after an unknown outcome, look for the restore in the history first.
+   * Errors: BAD_REQUEST; BAD_BACKUP if the file is not a backup, or is damaged, of a later version or of another
    * cluster; QUORUM_LOST, OUTCOME_UNKNOWN; CONFLICT if another restore interfered, and nothing was changed.
    *
    * @generated from rpc quorate.v1.AdminService.Restore

@@ -21,7 +21,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/value.proto.
  */
 export const file_quorate_v1_value: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL3ZhbHVlLnByb3RvEgpxdW9yYXRlLnYxIp4BCgVWYWx1ZRIMCgRwYXRoGAEgASgJEg0KBXZhbHVlGAIgASgMEhgKEGNyZWF0ZWRfcmV2aXNpb24YAyABKAQSGQoRbW9kaWZpZWRfcmV2aXNpb24YBCABKAQSMQoNbW9kaWZpZWRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIbGVhc2VfaWQYBiABKAQibgoKVmFsdWVMZWFzZRIKCgJpZBgBIAEoBBImCgN0dGwYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLAoJcmVtYWluaW5nGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIs0BCg5WYWx1ZUNvbmRpdGlvbhIMCgRwYXRoGAEgASgJEhsKEW1vZGlmaWVkX3JldmlzaW9uGAIgASgESAASLwoKb2xkZXJfdGhhbhgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbkgAEicKCmhlbGRfdW5kZXIYBCABKAsyES5xdW9yYXRlLnYxLlRva2VuSAASKQoGcGVyaW9kGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uQgsKCWNvbmRpdGlvbiJUCglWYWx1ZUVkaXQSDAoEcGF0aBgBIAEoCRINCgNwdXQYAiABKAxIABIQCgZkZWxldGUYAyABKAhIABIQCghsZWFzZV9pZBgEIAEoBEIGCgRlZGl0IncKD0dldFZhbHVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRIQCghyZXZpc2lvbhgDIAEoBBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCJgChBHZXRWYWx1ZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIAoFdmFsdWUYAiABKAsyES5xdW9yYXRlLnYxLlZhbHVlItwBCg9QdXRWYWx1ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRINCgV2YWx1ZRgCIAEoDBIuCgpjb25kaXRpb25zGAMgAygLMhoucXVvcmF0ZS52MS5WYWx1ZUNvbmRpdGlvbhISCgpyZXF1ZXN0X2lkGAQgASgJEhAKCGxlYXNlX2lkGAUgASgEEiYKA3R0bBgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgtyZXF1ZXN0X2FnZRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJrChBQdXRWYWx1ZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISGQoRbW9kaWZpZWRfcmV2aXNpb24YAiABKAQSEAoIbGVhc2VfaWQYAyABKAQilgEKEkRlbGV0ZVZhbHVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEi4KCmNvbmRpdGlvbnMYAiADKAsyGi5xdW9yYXRlLnYxLlZhbHVlQ29uZGl0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkSLgoLcmVxdWVzdF9hZ2UYDiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iUgoTRGVsZXRlVmFsdWVSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg8KB2RlbGV0ZWQYAiABKAgirwEKE0NoYW5nZVZhbHVlc1JlcXVlc3QSLgoKY29uZGl0aW9ucxgBIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SJAoFZWRpdHMYAiADKAsyFS5xdW9yYXRlLnYxLlZhbHVlRWRpdBISCgpyZXF1ZXN0X2lkGAMgASgJEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImUKFENoYW5nZVZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQSDwoHY2hhbmdlZBgDIAEoDSLcAQoRTGlzdFZhbHVlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRISCgpwYXRoc19vbmx5GAMgASgIEhEKCXBhZ2Vfc2l6ZRgEIAEoDRISCgpwYWdlX3Rva2VuGAUgASgJEhAKCHJldmlzaW9uGAYgASgEEhIKCnN0YXJ0X3BhdGgYByABKAkSEAoIZW5kX3BhdGgYCCABKAkSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgifAoSTGlzdFZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIQoGdmFsdWVzGAIgAygLMhEucXVvcmF0ZS52MS5WYWx1ZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAyABKAkiigEKEldhdGNoVmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSDgoGY3Vyc29yGAIgASgJEg0KBWV4YWN0GAMgASgIEhUKDXdpdGhfcHJldmlvdXMYBCABKAgSFgoOYWZ0ZXJfcmV2aXNpb24YBSABKAQSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiqQIKE1dhdGNoVmFsdWVzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIOCgZjdXJzb3IYAiABKAkSLQoIc25hcHNob3QYAyABKAsyGS5xdW9yYXRlLnYxLlZhbHVlU25hcHNob3RIABIgCgNwdXQYBCABKAsyES5xdW9yYXRlLnYxLlZhbHVlSAASKwoHZGVsZXRlZBgFIAEoCzIYLnF1b3JhdGUudjEuVmFsdWVEZWxldGVkSAASKAoIYm9va21hcmsYBiABKAsyFC5xdW9yYXRlLnYxLkJvb2ttYXJrSAASIwoIcHJldmlvdXMYByABKAsyES5xdW9yYXRlLnYxLlZhbHVlQgkKB21lc3NhZ2UiewoNVmFsdWVTbmFwc2hvdBIqCgZyZWFzb24YASABKA4yGi5xdW9yYXRlLnYxLlNuYXBzaG90UmVhc29uEiEKBnZhbHVlcxgCIAMoCzIRLnF1b3JhdGUudjEuVmFsdWUSDAoEbW9yZRgDIAEoCBINCgVmaXJzdBgEIAEoCCIuCgxWYWx1ZURlbGV0ZWQSDAoEcGF0aBgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBCLMAQoTRGVsZXRlVmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEgoKc3RhcnRfcGF0aBgCIAEoCRIQCghlbmRfcGF0aBgDIAEoCRILCgNhbGwYBCABKAgSLgoKY29uZGl0aW9ucxgFIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SEgoKcmVxdWVzdF9pZBgGIAEoCRIuCgtyZXF1ZXN0X2FnZRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJlChREZWxldGVWYWx1ZXNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgEEg8KB2RlbGV0ZWQYAyABKA0iogEKEkNvdW50VmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEgoKc3RhcnRfcGF0aBgCIAEoCRIQCghlbmRfcGF0aBgDIAEoCRIsCgtjb25zaXN0ZW5jeRgEIAEoDjIXLnF1b3JhdGUudjEuQ29uc2lzdGVuY3kSEAoIcmV2aXNpb24YBSABKAQSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiUAoTQ291bnRWYWx1ZXNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg0KBWNvdW50GAIgASgEIn8KEUdyYW50TGVhc2VSZXF1ZXN0EiYKA3R0bBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpyZXF1ZXN0X2lkGAIgASgJEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImcKEkdyYW50TGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKBWxlYXNlGAIgASgLMhYucXVvcmF0ZS52MS5WYWx1ZUxlYXNlIiUKEVJlbmV3TGVhc2VSZXF1ZXN0EhAKCGxlYXNlX2lkGAEgASgEImcKElJlbmV3TGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKBWxlYXNlGAIgASgLMhYucXVvcmF0ZS52MS5WYWx1ZUxlYXNlIjsKD0dldExlYXNlUmVxdWVzdBIQCghsZWFzZV9pZBgBIAEoBBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCJlChBHZXRMZWFzZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJQoFbGVhc2UYAiABKAsyFi5xdW9yYXRlLnYxLlZhbHVlTGVhc2UiagoSUmV2b2tlTGVhc2VSZXF1ZXN0EhAKCGxlYXNlX2lkGAEgASgEEhIKCnJlcXVlc3RfaWQYAiABKAkSLgoLcmVxdWVzdF9hZ2UYDiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iZAoTUmV2b2tlTGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgEEg8KB2RlbGV0ZWQYAyABKA0y+gcKDFZhbHVlU2VydmljZRJLCghHZXRWYWx1ZRIbLnF1b3JhdGUudjEuR2V0VmFsdWVSZXF1ZXN0GhwucXVvcmF0ZS52MS5HZXRWYWx1ZVJlc3BvbnNlIgTo4BgDEksKCFB1dFZhbHVlEhsucXVvcmF0ZS52MS5QdXRWYWx1ZVJlcXVlc3QaHC5xdW9yYXRlLnYxLlB1dFZhbHVlUmVzcG9uc2UiBOjgGAQSVAoLRGVsZXRlVmFsdWUSHi5xdW9yYXRlLnYxLkRlbGV0ZVZhbHVlUmVxdWVzdBofLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVSZXNwb25zZSIE6OAYBBJXCgxDaGFuZ2VWYWx1ZXMSHy5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1JlcXVlc3QaIC5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1Jlc3BvbnNlIgTo4BgEElcKDERlbGV0ZVZhbHVlcxIfLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVzUmVxdWVzdBogLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVzUmVzcG9uc2UiBOjgGAQSVAoLQ291bnRWYWx1ZXMSHi5xdW9yYXRlLnYxLkNvdW50VmFsdWVzUmVxdWVzdBofLnF1b3JhdGUudjEuQ291bnRWYWx1ZXNSZXNwb25zZSIE6OAYAxJRCgpHcmFudExlYXNlEh0ucXVvcmF0ZS52MS5HcmFudExlYXNlUmVxdWVzdBoeLnF1b3JhdGUudjEuR3JhbnRMZWFzZVJlc3BvbnNlIgTo4BgEElEKClJlbmV3TGVhc2USHS5xdW9yYXRlLnYxLlJlbmV3TGVhc2VSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5SZW5ld0xlYXNlUmVzcG9uc2UiBOjgGAQSSwoIR2V0TGVhc2USGy5xdW9yYXRlLnYxLkdldExlYXNlUmVxdWVzdBocLnF1b3JhdGUudjEuR2V0TGVhc2VSZXNwb25zZSIE6OAYAxJUCgtSZXZva2VMZWFzZRIeLnF1b3JhdGUudjEuUmV2b2tlTGVhc2VSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5SZXZva2VMZWFzZVJlc3BvbnNlIgTo4BgEElEKCkxpc3RWYWx1ZXMSHS5xdW9yYXRlLnYxLkxpc3RWYWx1ZXNSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5MaXN0VmFsdWVzUmVzcG9uc2UiBOjgGAMSVgoLV2F0Y2hWYWx1ZXMSHi5xdW9yYXRlLnYxLldhdGNoVmFsdWVzUmVxdWVzdBofLnF1b3JhdGUudjEuV2F0Y2hWYWx1ZXNSZXNwb25zZSIE6OAYAzABQn0KDWlvLnF1b3JhdGUudjFCClZhbHVlUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_rights]);
+  fileDesc("ChZxdW9yYXRlL3YxL3ZhbHVlLnByb3RvEgpxdW9yYXRlLnYxIp4BCgVWYWx1ZRIMCgRwYXRoGAEgASgJEg0KBXZhbHVlGAIgASgMEhgKEGNyZWF0ZWRfcmV2aXNpb24YAyABKAQSGQoRbW9kaWZpZWRfcmV2aXNpb24YBCABKAQSMQoNbW9kaWZpZWRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIbGVhc2VfaWQYBiABKAQibgoKVmFsdWVMZWFzZRIKCgJpZBgBIAEoBBImCgN0dGwYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLAoJcmVtYWluaW5nGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIqIBCg5WYWx1ZUNvbmRpdGlvbhIMCgRwYXRoGAEgASgJEhsKEW1vZGlmaWVkX3JldmlzaW9uGAIgASgESAASLwoKb2xkZXJfdGhhbhgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbkgAEicKCmhlbGRfdW5kZXIYBCABKAsyES5xdW9yYXRlLnYxLlRva2VuSABCCwoJY29uZGl0aW9uInEKCVZhbHVlRWRpdBIMCgRwYXRoGAEgASgJEg0KA3B1dBgCIAEoDEgAEhAKBmRlbGV0ZRgDIAEoCEgAEi0KCnB1dF9sZWFzZWQYBCABKAsyFy5xdW9yYXRlLnYxLkxlYXNlZFZhbHVlSABCBgoEZWRpdCIuCgtMZWFzZWRWYWx1ZRINCgV2YWx1ZRgBIAEoDBIQCghsZWFzZV9pZBgCIAEoBCJ3Cg9HZXRWYWx1ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIsCgtjb25zaXN0ZW5jeRgCIAEoDjIXLnF1b3JhdGUudjEuQ29uc2lzdGVuY3kSEAoIcmV2aXNpb24YAyABKAQSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiYAoQR2V0VmFsdWVSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiAKBXZhbHVlGAIgASgLMhEucXVvcmF0ZS52MS5WYWx1ZSKHAgoPUHV0VmFsdWVSZXF1ZXN0EgwKBHBhdGgYASABKAkSDQoFdmFsdWUYAiABKAwSLgoKY29uZGl0aW9ucxgDIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SEgoKcmVxdWVzdF9pZBgEIAEoCRIQCghsZWFzZV9pZBgFIAEoBBImCgN0dGwYBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKQoGcGVyaW9kGAcgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImsKEFB1dFZhbHVlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIZChFtb2RpZmllZF9yZXZpc2lvbhgCIAEoBBIQCghsZWFzZV9pZBgDIAEoBCKWAQoSRGVsZXRlVmFsdWVSZXF1ZXN0EgwKBHBhdGgYASABKAkSLgoKY29uZGl0aW9ucxgCIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SEgoKcmVxdWVzdF9pZBgDIAEoCRIuCgtyZXF1ZXN0X2FnZRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJSChNEZWxldGVWYWx1ZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISDwoHZGVsZXRlZBgCIAEoCCLaAQoTQ2hhbmdlVmFsdWVzUmVxdWVzdBIuCgpjb25kaXRpb25zGAEgAygLMhoucXVvcmF0ZS52MS5WYWx1ZUNvbmRpdGlvbhIkCgVlZGl0cxgCIAMoCzIVLnF1b3JhdGUudjEuVmFsdWVFZGl0EhIKCnJlcXVlc3RfaWQYAyABKAkSKQoGcGVyaW9kGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImUKFENoYW5nZVZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQSDwoHY2hhbmdlZBgDIAEoDSLcAQoRTGlzdFZhbHVlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRISCgpwYXRoc19vbmx5GAMgASgIEhEKCXBhZ2Vfc2l6ZRgEIAEoDRISCgpwYWdlX3Rva2VuGAUgASgJEhAKCHJldmlzaW9uGAYgASgEEhIKCnN0YXJ0X3BhdGgYByABKAkSEAoIZW5kX3BhdGgYCCABKAkSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgifAoSTGlzdFZhbHVlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIQoGdmFsdWVzGAIgAygLMhEucXVvcmF0ZS52MS5WYWx1ZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAyABKAkiigEKEldhdGNoVmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSDgoGY3Vyc29yGAIgASgJEg0KBWV4YWN0GAMgASgIEhUKDXdpdGhfcHJldmlvdXMYBCABKAgSFgoOYWZ0ZXJfcmV2aXNpb24YBSABKAQSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiqQIKE1dhdGNoVmFsdWVzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIOCgZjdXJzb3IYAiABKAkSLQoIc25hcHNob3QYAyABKAsyGS5xdW9yYXRlLnYxLlZhbHVlU25hcHNob3RIABIgCgNwdXQYBCABKAsyES5xdW9yYXRlLnYxLlZhbHVlSAASKwoHZGVsZXRlZBgFIAEoCzIYLnF1b3JhdGUudjEuVmFsdWVEZWxldGVkSAASKAoIYm9va21hcmsYBiABKAsyFC5xdW9yYXRlLnYxLkJvb2ttYXJrSAASIwoIcHJldmlvdXMYByABKAsyES5xdW9yYXRlLnYxLlZhbHVlQgkKB21lc3NhZ2UiewoNVmFsdWVTbmFwc2hvdBIqCgZyZWFzb24YASABKA4yGi5xdW9yYXRlLnYxLlNuYXBzaG90UmVhc29uEiEKBnZhbHVlcxgCIAMoCzIRLnF1b3JhdGUudjEuVmFsdWUSDAoEbW9yZRgDIAEoCBINCgVmaXJzdBgEIAEoCCIuCgxWYWx1ZURlbGV0ZWQSDAoEcGF0aBgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBCLMAQoTRGVsZXRlVmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEgoKc3RhcnRfcGF0aBgCIAEoCRIQCghlbmRfcGF0aBgDIAEoCRILCgNhbGwYBCABKAgSLgoKY29uZGl0aW9ucxgFIAMoCzIaLnF1b3JhdGUudjEuVmFsdWVDb25kaXRpb24SEgoKcmVxdWVzdF9pZBgGIAEoCRIuCgtyZXF1ZXN0X2FnZRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJlChREZWxldGVWYWx1ZXNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgEEg8KB2RlbGV0ZWQYAyABKA0iogEKEkNvdW50VmFsdWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEgoKc3RhcnRfcGF0aBgCIAEoCRIQCghlbmRfcGF0aBgDIAEoCRIsCgtjb25zaXN0ZW5jeRgEIAEoDjIXLnF1b3JhdGUudjEuQ29uc2lzdGVuY3kSEAoIcmV2aXNpb24YBSABKAQSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiUAoTQ291bnRWYWx1ZXNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg0KBWNvdW50GAIgASgEIn8KEUdyYW50TGVhc2VSZXF1ZXN0EiYKA3R0bBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpyZXF1ZXN0X2lkGAIgASgJEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImcKEkdyYW50TGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKBWxlYXNlGAIgASgLMhYucXVvcmF0ZS52MS5WYWx1ZUxlYXNlIiUKEVJlbmV3TGVhc2VSZXF1ZXN0EhAKCGxlYXNlX2lkGAEgASgEImcKElJlbmV3TGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKBWxlYXNlGAIgASgLMhYucXVvcmF0ZS52MS5WYWx1ZUxlYXNlIjsKD0dldExlYXNlUmVxdWVzdBIQCghsZWFzZV9pZBgBIAEoBBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCJlChBHZXRMZWFzZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJQoFbGVhc2UYAiABKAsyFi5xdW9yYXRlLnYxLlZhbHVlTGVhc2UiagoSUmV2b2tlTGVhc2VSZXF1ZXN0EhAKCGxlYXNlX2lkGAEgASgEEhIKCnJlcXVlc3RfaWQYAiABKAkSLgoLcmVxdWVzdF9hZ2UYDiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iZAoTUmV2b2tlTGVhc2VSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgEEg8KB2RlbGV0ZWQYAyABKA0y+gcKDFZhbHVlU2VydmljZRJLCghHZXRWYWx1ZRIbLnF1b3JhdGUudjEuR2V0VmFsdWVSZXF1ZXN0GhwucXVvcmF0ZS52MS5HZXRWYWx1ZVJlc3BvbnNlIgTo4BgDEksKCFB1dFZhbHVlEhsucXVvcmF0ZS52MS5QdXRWYWx1ZVJlcXVlc3QaHC5xdW9yYXRlLnYxLlB1dFZhbHVlUmVzcG9uc2UiBOjgGAQSVAoLRGVsZXRlVmFsdWUSHi5xdW9yYXRlLnYxLkRlbGV0ZVZhbHVlUmVxdWVzdBofLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVSZXNwb25zZSIE6OAYBBJXCgxDaGFuZ2VWYWx1ZXMSHy5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1JlcXVlc3QaIC5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1Jlc3BvbnNlIgTo4BgEElcKDERlbGV0ZVZhbHVlcxIfLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVzUmVxdWVzdBogLnF1b3JhdGUudjEuRGVsZXRlVmFsdWVzUmVzcG9uc2UiBOjgGAQSVAoLQ291bnRWYWx1ZXMSHi5xdW9yYXRlLnYxLkNvdW50VmFsdWVzUmVxdWVzdBofLnF1b3JhdGUudjEuQ291bnRWYWx1ZXNSZXNwb25zZSIE6OAYAxJRCgpHcmFudExlYXNlEh0ucXVvcmF0ZS52MS5HcmFudExlYXNlUmVxdWVzdBoeLnF1b3JhdGUudjEuR3JhbnRMZWFzZVJlc3BvbnNlIgTo4BgEElEKClJlbmV3TGVhc2USHS5xdW9yYXRlLnYxLlJlbmV3TGVhc2VSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5SZW5ld0xlYXNlUmVzcG9uc2UiBOjgGAQSSwoIR2V0TGVhc2USGy5xdW9yYXRlLnYxLkdldExlYXNlUmVxdWVzdBocLnF1b3JhdGUudjEuR2V0TGVhc2VSZXNwb25zZSIE6OAYAxJUCgtSZXZva2VMZWFzZRIeLnF1b3JhdGUudjEuUmV2b2tlTGVhc2VSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5SZXZva2VMZWFzZVJlc3BvbnNlIgTo4BgEElEKCkxpc3RWYWx1ZXMSHS5xdW9yYXRlLnYxLkxpc3RWYWx1ZXNSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5MaXN0VmFsdWVzUmVzcG9uc2UiBOjgGAMSVgoLV2F0Y2hWYWx1ZXMSHi5xdW9yYXRlLnYxLldhdGNoVmFsdWVzUmVxdWVzdBofLnF1b3JhdGUudjEuV2F0Y2hWYWx1ZXNSZXNwb25zZSIE6OAYAzABQn0KDWlvLnF1b3JhdGUudjFCClZhbHVlUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_rights]);
 
 /**
  * A durable value.
@@ -158,16 +158,6 @@ export type ValueCondition = Message<"quorate.v1.ValueCondition"> & {
     value: Token;
     case: "heldUnder";
   } | { case: undefined; value?: undefined };
-
-  /**
-   * With `older_than`, and in its place: the value does not exist, or was last changed in another period of this length.
-   * Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-   * (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-   * `value-history` applies `older_than` instead.
-   *
-   * @generated from field: google.protobuf.Duration period = 5;
-   */
-  period?: Duration | undefined;
 };
 
 /**
@@ -211,14 +201,15 @@ export type ValueEdit = Message<"quorate.v1.ValueEdit"> & {
      */
     value: boolean;
     case: "delete";
+  } | {
+    /**
+     * Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST.
+     *
+     * @generated from field: quorate.v1.LeasedValue put_leased = 4;
+     */
+    value: LeasedValue;
+    case: "putLeased";
   } | { case: undefined; value?: undefined };
-
-  /**
-   * With `put`: lease to which the value belongs from now on; 0 for none. Agents before 0.4.0 ignore this field.
-   *
-   * @generated from field: uint64 lease_id = 4;
-   */
-  leaseId: bigint;
 };
 
 /**
@@ -227,6 +218,34 @@ export type ValueEdit = Message<"quorate.v1.ValueEdit"> & {
  */
 export const ValueEditSchema: GenMessage<ValueEdit> = /*@__PURE__*/
   messageDesc(file_quorate_v1_value, 3);
+
+/**
+ * The content of a value that is deleted when its lease ends.
+ *
+ * @generated from message quorate.v1.LeasedValue
+ */
+export type LeasedValue = Message<"quorate.v1.LeasedValue"> & {
+  /**
+   * Content: at most 1 MiB.
+   *
+   * @generated from field: bytes value = 1;
+   */
+  value: Uint8Array;
+
+  /**
+   * Id of the lease; 0 for none.
+   *
+   * @generated from field: uint64 lease_id = 2;
+   */
+  leaseId: bigint;
+};
+
+/**
+ * Describes the message quorate.v1.LeasedValue.
+ * Use `create(LeasedValueSchema)` to create a new message.
+ */
+export const LeasedValueSchema: GenMessage<LeasedValue> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_value, 4);
 
 /**
  * Request message for GetValue.
@@ -268,7 +287,7 @@ export type GetValueRequest = Message<"quorate.v1.GetValueRequest"> & {
  * Use `create(GetValueRequestSchema)` to create a new message.
  */
 export const GetValueRequestSchema: GenMessage<GetValueRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 4);
+  messageDesc(file_quorate_v1_value, 5);
 
 /**
  * Response message for GetValue.
@@ -296,7 +315,7 @@ export type GetValueResponse = Message<"quorate.v1.GetValueResponse"> & {
  * Use `create(GetValueResponseSchema)` to create a new message.
  */
 export const GetValueResponseSchema: GenMessage<GetValueResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 5);
+  messageDesc(file_quorate_v1_value, 6);
 
 /**
  * Request message for PutValue.
@@ -347,6 +366,16 @@ export type PutValueRequest = Message<"quorate.v1.PutValueRequest"> & {
   ttl?: Duration | undefined;
 
   /**
+   * Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
+   * Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
+   * (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
+   * `value-history` applies `older_than` instead.
+   *
+   * @generated from field: google.protobuf.Duration period = 7;
+   */
+  period?: Duration | undefined;
+
+  /**
    * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
    * repeats the first response, or fails with REQUEST_FORGOTTEN.
    *
@@ -360,7 +389,7 @@ export type PutValueRequest = Message<"quorate.v1.PutValueRequest"> & {
  * Use `create(PutValueRequestSchema)` to create a new message.
  */
 export const PutValueRequestSchema: GenMessage<PutValueRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 6);
+  messageDesc(file_quorate_v1_value, 7);
 
 /**
  * Response message for PutValue.
@@ -395,7 +424,7 @@ export type PutValueResponse = Message<"quorate.v1.PutValueResponse"> & {
  * Use `create(PutValueResponseSchema)` to create a new message.
  */
 export const PutValueResponseSchema: GenMessage<PutValueResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 7);
+  messageDesc(file_quorate_v1_value, 8);
 
 /**
  * Request message for DeleteValue.
@@ -438,7 +467,7 @@ export type DeleteValueRequest = Message<"quorate.v1.DeleteValueRequest"> & {
  * Use `create(DeleteValueRequestSchema)` to create a new message.
  */
 export const DeleteValueRequestSchema: GenMessage<DeleteValueRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 8);
+  messageDesc(file_quorate_v1_value, 9);
 
 /**
  * Response message for DeleteValue.
@@ -466,7 +495,7 @@ export type DeleteValueResponse = Message<"quorate.v1.DeleteValueResponse"> & {
  * Use `create(DeleteValueResponseSchema)` to create a new message.
  */
 export const DeleteValueResponseSchema: GenMessage<DeleteValueResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 9);
+  messageDesc(file_quorate_v1_value, 10);
 
 /**
  * Request message for ChangeValues.
@@ -496,6 +525,13 @@ export type ChangeValuesRequest = Message<"quorate.v1.ChangeValuesRequest"> & {
   requestId: string;
 
   /**
+   * Replaces each condition `older_than`, as in PutValueRequest.
+   *
+   * @generated from field: google.protobuf.Duration period = 4;
+   */
+  period?: Duration | undefined;
+
+  /**
    * For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
    * repeats the first response, or fails with REQUEST_FORGOTTEN.
    *
@@ -509,7 +545,7 @@ export type ChangeValuesRequest = Message<"quorate.v1.ChangeValuesRequest"> & {
  * Use `create(ChangeValuesRequestSchema)` to create a new message.
  */
 export const ChangeValuesRequestSchema: GenMessage<ChangeValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 10);
+  messageDesc(file_quorate_v1_value, 11);
 
 /**
  * Response message for ChangeValues.
@@ -544,7 +580,7 @@ export type ChangeValuesResponse = Message<"quorate.v1.ChangeValuesResponse"> & 
  * Use `create(ChangeValuesResponseSchema)` to create a new message.
  */
 export const ChangeValuesResponseSchema: GenMessage<ChangeValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 11);
+  messageDesc(file_quorate_v1_value, 12);
 
 /**
  * Request message for ListValues.
@@ -621,7 +657,7 @@ export type ListValuesRequest = Message<"quorate.v1.ListValuesRequest"> & {
  * Use `create(ListValuesRequestSchema)` to create a new message.
  */
 export const ListValuesRequestSchema: GenMessage<ListValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 12);
+  messageDesc(file_quorate_v1_value, 13);
 
 /**
  * Response message for ListValues.
@@ -656,7 +692,7 @@ export type ListValuesResponse = Message<"quorate.v1.ListValuesResponse"> & {
  * Use `create(ListValuesResponseSchema)` to create a new message.
  */
 export const ListValuesResponseSchema: GenMessage<ListValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 13);
+  messageDesc(file_quorate_v1_value, 14);
 
 /**
  * Request message for WatchValues.
@@ -714,7 +750,7 @@ export type WatchValuesRequest = Message<"quorate.v1.WatchValuesRequest"> & {
  * Use `create(WatchValuesRequestSchema)` to create a new message.
  */
 export const WatchValuesRequestSchema: GenMessage<WatchValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 14);
+  messageDesc(file_quorate_v1_value, 15);
 
 /**
  * One message of the WatchValues stream.
@@ -789,7 +825,7 @@ export type WatchValuesResponse = Message<"quorate.v1.WatchValuesResponse"> & {
  * Use `create(WatchValuesResponseSchema)` to create a new message.
  */
 export const WatchValuesResponseSchema: GenMessage<WatchValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 15);
+  messageDesc(file_quorate_v1_value, 16);
 
 /**
  * All values whose paths have the given prefix. A large snapshot consists of several messages in a row.
@@ -831,7 +867,7 @@ export type ValueSnapshot = Message<"quorate.v1.ValueSnapshot"> & {
  * Use `create(ValueSnapshotSchema)` to create a new message.
  */
 export const ValueSnapshotSchema: GenMessage<ValueSnapshot> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 16);
+  messageDesc(file_quorate_v1_value, 17);
 
 /**
  * A value was deleted.
@@ -859,7 +895,7 @@ export type ValueDeleted = Message<"quorate.v1.ValueDeleted"> & {
  * Use `create(ValueDeletedSchema)` to create a new message.
  */
 export const ValueDeletedSchema: GenMessage<ValueDeleted> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 17);
+  messageDesc(file_quorate_v1_value, 18);
 
 /**
  * Request message for DeleteValues.
@@ -923,7 +959,7 @@ export type DeleteValuesRequest = Message<"quorate.v1.DeleteValuesRequest"> & {
  * Use `create(DeleteValuesRequestSchema)` to create a new message.
  */
 export const DeleteValuesRequestSchema: GenMessage<DeleteValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 18);
+  messageDesc(file_quorate_v1_value, 19);
 
 /**
  * Response message for DeleteValues.
@@ -958,7 +994,7 @@ export type DeleteValuesResponse = Message<"quorate.v1.DeleteValuesResponse"> & 
  * Use `create(DeleteValuesResponseSchema)` to create a new message.
  */
 export const DeleteValuesResponseSchema: GenMessage<DeleteValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 19);
+  messageDesc(file_quorate_v1_value, 20);
 
 /**
  * Request message for CountValues.
@@ -1014,7 +1050,7 @@ export type CountValuesRequest = Message<"quorate.v1.CountValuesRequest"> & {
  * Use `create(CountValuesRequestSchema)` to create a new message.
  */
 export const CountValuesRequestSchema: GenMessage<CountValuesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 20);
+  messageDesc(file_quorate_v1_value, 21);
 
 /**
  * Response message for CountValues.
@@ -1042,7 +1078,7 @@ export type CountValuesResponse = Message<"quorate.v1.CountValuesResponse"> & {
  * Use `create(CountValuesResponseSchema)` to create a new message.
  */
 export const CountValuesResponseSchema: GenMessage<CountValuesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 21);
+  messageDesc(file_quorate_v1_value, 22);
 
 /**
  * Request message for GrantLease.
@@ -1078,7 +1114,7 @@ export type GrantLeaseRequest = Message<"quorate.v1.GrantLeaseRequest"> & {
  * Use `create(GrantLeaseRequestSchema)` to create a new message.
  */
 export const GrantLeaseRequestSchema: GenMessage<GrantLeaseRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 22);
+  messageDesc(file_quorate_v1_value, 23);
 
 /**
  * Response message for GrantLease.
@@ -1106,7 +1142,7 @@ export type GrantLeaseResponse = Message<"quorate.v1.GrantLeaseResponse"> & {
  * Use `create(GrantLeaseResponseSchema)` to create a new message.
  */
 export const GrantLeaseResponseSchema: GenMessage<GrantLeaseResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 23);
+  messageDesc(file_quorate_v1_value, 24);
 
 /**
  * Request message for RenewLease.
@@ -1127,7 +1163,7 @@ export type RenewLeaseRequest = Message<"quorate.v1.RenewLeaseRequest"> & {
  * Use `create(RenewLeaseRequestSchema)` to create a new message.
  */
 export const RenewLeaseRequestSchema: GenMessage<RenewLeaseRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 24);
+  messageDesc(file_quorate_v1_value, 25);
 
 /**
  * Response message for RenewLease.
@@ -1155,7 +1191,7 @@ export type RenewLeaseResponse = Message<"quorate.v1.RenewLeaseResponse"> & {
  * Use `create(RenewLeaseResponseSchema)` to create a new message.
  */
 export const RenewLeaseResponseSchema: GenMessage<RenewLeaseResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 25);
+  messageDesc(file_quorate_v1_value, 26);
 
 /**
  * Request message for GetLease.
@@ -1183,7 +1219,7 @@ export type GetLeaseRequest = Message<"quorate.v1.GetLeaseRequest"> & {
  * Use `create(GetLeaseRequestSchema)` to create a new message.
  */
 export const GetLeaseRequestSchema: GenMessage<GetLeaseRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 26);
+  messageDesc(file_quorate_v1_value, 27);
 
 /**
  * Response message for GetLease.
@@ -1211,7 +1247,7 @@ export type GetLeaseResponse = Message<"quorate.v1.GetLeaseResponse"> & {
  * Use `create(GetLeaseResponseSchema)` to create a new message.
  */
 export const GetLeaseResponseSchema: GenMessage<GetLeaseResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 27);
+  messageDesc(file_quorate_v1_value, 28);
 
 /**
  * Request message for RevokeLease.
@@ -1247,7 +1283,7 @@ export type RevokeLeaseRequest = Message<"quorate.v1.RevokeLeaseRequest"> & {
  * Use `create(RevokeLeaseRequestSchema)` to create a new message.
  */
 export const RevokeLeaseRequestSchema: GenMessage<RevokeLeaseRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 28);
+  messageDesc(file_quorate_v1_value, 29);
 
 /**
  * Response message for RevokeLease.
@@ -1282,7 +1318,7 @@ export type RevokeLeaseResponse = Message<"quorate.v1.RevokeLeaseResponse"> & {
  * Use `create(RevokeLeaseResponseSchema)` to create a new message.
  */
 export const RevokeLeaseResponseSchema: GenMessage<RevokeLeaseResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_value, 29);
+  messageDesc(file_quorate_v1_value, 30);
 
 /**
  * Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed

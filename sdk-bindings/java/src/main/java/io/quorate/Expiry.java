@@ -7,8 +7,6 @@ import java.time.Duration;
 
 /** When a durable value is deleted: after a time to live, or with a lease. */
 public final class Expiry {
-    static final Expiry NEVER = new Expiry(PutValueRequest.newBuilder());
-
     private final PutValueRequest fields;
 
     private Expiry(PutValueRequest.Builder fields) {

@@ -1,6 +1,7 @@
 package io.quorate;
 
 import com.google.protobuf.ByteString;
+import io.quorate.v1.LeasedValue;
 import io.quorate.v1.ValueCondition;
 import io.quorate.v1.ValueEdit;
 import java.util.ArrayList;
@@ -49,7 +50,7 @@ public record ValueChanges(List<ValueEdit> edits, List<ValueCondition> condition
         }
 
         /**
-         * Sets a value that belongs to a lease. Agents before 0.4.0 ignore the lease.
+         * Sets a value that belongs to a lease. Agents before 0.4.0 refuse it.
          *
          * @param path the path of the value
          * @param value the value: at most 1 MiB
@@ -57,11 +58,12 @@ public record ValueChanges(List<ValueEdit> edits, List<ValueCondition> condition
          * @return this builder
          */
         public Builder put(String path, ByteString value, long lease) {
-            edits.add(ValueEdit.newBuilder()
-                    .setPath(path)
-                    .setPut(value)
-                    .setLeaseId(lease)
-                    .build());
+            if (lease == 0) {
+                return put(path, value);
+            }
+            LeasedValue.Builder leased =
+                    LeasedValue.newBuilder().setValue(value).setLeaseId(lease);
+            edits.add(ValueEdit.newBuilder().setPath(path).setPutLeased(leased).build());
             return this;
         }
 

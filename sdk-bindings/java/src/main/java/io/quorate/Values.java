@@ -129,7 +129,8 @@ public final class Values {
      * @return completes with the revision of the change
      */
     public CompletableFuture<Long> putAsync(String path, ByteString value, ValueCondition... conditions) {
-        return Futures.outward(set(path, value, Expiry.NEVER, conditions), answer -> answer.getModifiedRevision());
+        return Futures.outward(
+                set(path, value, PutValueRequest.newBuilder(), conditions), answer -> answer.getModifiedRevision());
     }
 
     /**
@@ -158,7 +159,7 @@ public final class Values {
      */
     public CompletableFuture<PutValueResponse> putExpiringAsync(
             String path, ByteString value, Expiry expiry, ValueCondition... conditions) {
-        return Futures.outward(set(path, value, expiry, conditions), expiry::confirm);
+        return Futures.outward(set(path, value, expiry.newRequest(), conditions), expiry::confirm);
     }
 
     /** {@return the leases, with which several values expire together} */
@@ -167,11 +168,10 @@ public final class Values {
     }
 
     private CompletableFuture<PutValueResponse> set(
-            String path, ByteString value, Expiry expiry, ValueCondition... conditions) {
+            String path, ByteString value, PutValueRequest.Builder request, ValueCondition... conditions) {
         Objects.requireNonNull(path, "path must not be null");
         Objects.requireNonNull(value, "value must not be null");
-        PutValueRequest.Builder request = expiry.newRequest()
-                .setPath(path)
+        request.setPath(path)
                 .setValue(value)
                 .addAllConditions(List.of(conditions))
                 .setRequestId(Session.requestId());
@@ -542,11 +542,10 @@ public final class Values {
      * @return completes with whether this caller is the first
      */
     public CompletableFuture<Boolean> firstInPeriodAsync(String path, Duration period, String who) {
-        ValueCondition over = Conditions.olderThan(path, leastAge(period)).toBuilder()
-                .setPeriod(Spans.toProto(period))
-                .build();
+        ValueCondition over = Conditions.olderThan(path, leastAge(period));
+        PutValueRequest.Builder request = PutValueRequest.newBuilder().setPeriod(Spans.toProto(period));
         return Futures.outward(
-                set(path, ByteString.copyFromUtf8(who), Expiry.NEVER, over),
+                set(path, ByteString.copyFromUtf8(who), request, over),
                 new Futures.Outcome<PutValueResponse, Boolean>() {
                     @Override
                     public Boolean answered(PutValueResponse answer) {

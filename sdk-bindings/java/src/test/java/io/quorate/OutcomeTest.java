@@ -142,7 +142,7 @@ final class OutcomeTest {
             PutValueRequest second = agent.puts.take().request();
             assertEquals(uncertain, second.hasRequestAge());
             assertEquals(first.request(), second.toBuilder().clearRequestAge().build());
-            assertEquals(3600, second.getConditions(0).getPeriod().getSeconds());
+            assertEquals(3600, second.getPeriod().getSeconds());
         }
     }
 
