@@ -151,7 +151,7 @@ func kindOf(err error) string {
 		return "refused"
 	case errors.Is(err, quorate.ErrUnavailable):
 		return "unavailable"
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, errNoCallback):
 		return "deadline"
 	case errors.Is(err, quorate.ErrConnectionLost):
 		return "lost"

@@ -66,6 +66,9 @@ func (p *participant) do(s step) (result, error) {
 	return result{}, nil
 }
 
+// errNoCallback is a timeout of the driver itself, not of a call.
+var errNoCallback = errors.New("the SDK made no callback in time")
+
 func nextTold(told <-chan result, s step) (result, error) {
 	limit := s.Timeout.span()
 	if limit == 0 {
@@ -75,7 +78,7 @@ func nextTold(told <-chan result, s step) (result, error) {
 	case next := <-told:
 		return next, nil
 	case <-time.After(limit):
-		return nil, context.DeadlineExceeded
+		return nil, errNoCallback
 	}
 }
 
