@@ -20,11 +20,19 @@ pub fn keep_exit_codes() -> io::Result<()> {
     signal(SignalKind::child()).map(drop)
 }
 
+/// Returns whether this process ignores SIGHUP. A handler would end that, also for its commands.
+fn ignores_hang_up() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & (1 << (Signal::HUP.as_raw() - 1)) != 0)
+}
+
 /// The signals that ask this program to end.
 pub struct Signals {
     interrupt: Stream,
     terminate: Stream,
-    hang_up: Stream,
+    /// None under `nohup`.
+    hang_up: Option<Stream>,
 }
 
 impl Signals {
@@ -33,7 +41,7 @@ impl Signals {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hang_up: signal(SignalKind::hangup())?,
+            hang_up: (!ignores_hang_up()).then(|| signal(SignalKind::hangup())).transpose()?,
         })
     }
 
@@ -42,7 +50,7 @@ impl Signals {
         tokio::select! {
             _ = self.interrupt.recv() => Signal::INT,
             _ = self.terminate.recv() => Signal::TERM,
-            _ = self.hang_up.recv() => Signal::HUP,
+            Some(()) = async { self.hang_up.as_mut()?.recv().await } => Signal::HUP,
         }
     }
 }

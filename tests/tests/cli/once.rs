@@ -75,3 +75,34 @@ async fn misleading_periods_get_warning() {
         assert_eq!((ran.stdout.as_str(), ran.stderr.starts_with("warning:")), ("ran\n", warns), "{period}");
     }
 }
+
+#[tokio::test]
+async fn job_under_nohup_ignores_sighup() {
+    let (_cluster, cli) = single().await;
+    let inner = "read _ _ _ quorate _ </proc/$PPID/stat; kill -HUP $quorate $$; echo ran";
+    let script = format!("nohup /proc/$PPID/exe once inner --every 100years --retry -- sh -c '{inner}'");
+    assert_eq!(cli.stdout(&job(&script)).await, "ran\n");
+}
+
+#[tokio::test]
+async fn import_does_not_repeat_the_job_that_made_the_export() {
+    let (_cluster, cli) = single().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, cli.stdout(&job("/proc/$PPID/exe value export")).await).unwrap();
+    let imported = cli.run(&["value", "import", file.path().to_str().unwrap()]).await;
+    assert!(imported.code == 0 && imported.stderr.contains("1 job under once/"), "{imported:?}");
+    assert_eq!(cli.stdout(&job("echo again")).await, "");
+}
+
+#[tokio::test]
+async fn waiting_machine_takes_over_after_a_restart_of_the_cluster() {
+    let (mut cluster, cli) = single().await;
+    let _first = cli.start(&job("sleep 600"));
+    wait_for_queue(&cli, 0).await;
+    let second = start(&cli, &job("echo ran"));
+    wait_for_queue(&cli, 1).await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").restart();
+    let second = second.await.unwrap();
+    assert_eq!(second.stdout, "ran\n", "{second:?}");
+}

@@ -17,6 +17,10 @@ use crate::words::clean;
 
 /// Variable of the command's environment that has the name of the job.
 const VARIABLE: &str = "QUORATE_ONCE";
+/// Prefix of the values that record jobs.
+pub const PREFIX: &str = "once/";
+/// Suffix of the value that marks a job as unfinished.
+pub const MARKER: &str = "/.pending";
 /// The lengths of `1month` and `1year` on the command line.
 const MONTH_SECONDS: u64 = 2_630_016;
 const YEAR_SECONDS: u64 = 31_557_600;
@@ -26,7 +30,7 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
     if let Some(warning) = period_warning(args.every) {
         app.out.warn("period", warning);
     }
-    let path = format!("once/{}", args.name);
+    let path = format!("{PREFIX}{}", args.name);
     let who = format!("{}, process {}", uname().nodename().to_string_lossy(), std::process::id());
     if args.retry {
         if retry::run(&app.client, &args, &path, &who).await? {

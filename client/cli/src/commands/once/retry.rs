@@ -7,18 +7,21 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate::{Client, Error, Reason, Session, new_period, v1};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout};
 
-use super::VARIABLE;
+use super::{MARKER, VARIABLE};
 use crate::args::values::OnceArgs;
 use crate::commands::held::{HeldSession, with_session};
 use crate::edits::{changed_at, delete, put};
 use crate::failure::Failure;
 use crate::fences;
+use crate::signals::Signals;
 use crate::words::{clean, system_time};
 
 /// Pause between two calls while the values are not served.
 const PAUSE: Duration = Duration::from_millis(250);
+/// Time for which a waiting machine tries to get a new session.
+const MAX_OUTAGE: Duration = Duration::from_secs(60);
 
 /// One machine's part in a job.
 struct Candidate<'a> {
@@ -37,13 +40,32 @@ struct Pending {
 
 /// Returns whether this machine ran the job.
 pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) -> Result<bool, Failure> {
-    let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}/.pending") };
+    let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}{MARKER}") };
     // The content tells the markers of two periods apart.
     let due = format!("due since {}", humantime::format_rfc3339_nanos(SystemTime::now()));
     candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
     let Some(Pending { marker, .. }) = candidate.pending().await? else { return Ok(false) };
-    with_session(client.clone(), &args.session, "", None, async |held| candidate.take_turn(held, &marker.value).await)
-        .await
+    // A machine that loses its session in the queue joins the queue again. Once the command has begun, no failure is that of a call.
+    let mut last_served = Instant::now();
+    loop {
+        let turn = async |held: &mut HeldSession| {
+            let result = candidate.take_turn(held, &marker.value).await;
+            last_served = Instant::now();
+            result
+        };
+        match with_session(client.clone(), &args.session, "", None, turn).await {
+            Err(Failure::Call(error)) if is_outage(&error) && last_served.elapsed() < MAX_OUTAGE => {}
+            result => return result,
+        }
+        let mut signals = Signals::take()?;
+        if let Ok(signal) = timeout(PAUSE, signals.next()).await {
+            return Err(Failure::Interrupted(signal));
+        }
+    }
+}
+
+fn is_outage(error: &Error) -> bool {
+    matches!(error, Error::Unavailable { .. } | Error::Deadline { .. }) || error.reason() == Some(&Reason::SessionLost)
 }
 
 impl Candidate<'_> {

@@ -11,6 +11,7 @@ use tokio::io::AsyncWriteExt;
 
 use crate::app::App;
 use crate::args::values::{ExportArgs, ImportArgs, SelectionArgs};
+use crate::commands::once;
 use crate::export::{MAX_VALUE_BYTES, Reader, Record, copy_as_utf8};
 use crate::failure::Failure;
 use crate::json::Transferred;
@@ -56,9 +57,12 @@ async fn write(app: &App, args: &SelectionArgs, file: &File) -> Result<Transferr
 
 pub async fn import(mut app: App, args: ImportArgs) -> Result<(), Failure> {
     let file = private_copy(&args.file).map_err(|why| files::unusable(&args.file, why))?;
-    let (total, leased) = check(&file).map_err(|why| files::unusable(&args.file, why))?;
+    let Counts { total, leased, jobs } = check(&file).map_err(|why| files::unusable(&args.file, why))?;
     if leased > 0 {
         app.out.warn("leases", &format!("leases are not imported: {} will no longer expire", count(leased, "value")));
+    }
+    if jobs > 0 {
+        app.out.warn("once", &format!("{} under once/ will count as done in the current period", count(jobs, "job")));
     }
     let values = count(total, "value");
     if args.dry_run {
@@ -88,25 +92,44 @@ fn reader(mut file: &File) -> Result<Reader<&File>, String> {
     Reader::new(file)
 }
 
-/// Returns the number of all values, and of those with a lease.
-fn check(file: &File) -> Result<(usize, usize), String> {
-    let (mut reader, mut total, mut leased) = (reader(file)?, 0, 0);
-    while let Some(value) = reader.next()? {
-        total += 1;
-        leased += usize::from(value.lease_id != 0);
+/// Returns the next value to import. The marker of an unfinished job would make `once --retry` repeat the job.
+fn next_value(reader: &mut Reader<&File>) -> Result<Option<v1::Value>, String> {
+    loop {
+        match reader.next()? {
+            Some(value) if value.path.starts_with(once::PREFIX) && value.path.ends_with(once::MARKER) => {}
+            value => return Ok(value),
+        }
     }
-    Ok((total, leased))
+}
+
+/// The numbers of values to import.
+#[derive(Default)]
+struct Counts {
+    total: usize,
+    leased: usize,
+    /// Records of `quorate once`.
+    jobs: usize,
+}
+
+fn check(file: &File) -> Result<Counts, String> {
+    let (mut reader, mut counts) = (reader(file)?, Counts::default());
+    while let Some(value) = next_value(&mut reader)? {
+        counts.total += 1;
+        counts.leased += usize::from(value.lease_id != 0);
+        counts.jobs += usize::from(value.path.starts_with(once::PREFIX));
+    }
+    Ok(counts)
 }
 
 async fn store(client: &Client, file: &File, done: &mut Transferred) -> Result<(), Failure> {
     let mut reader = reader(file).map_err(io::Error::other)?;
-    let mut next = reader.next().map_err(io::Error::other)?;
+    let mut next = next_value(&mut reader).map_err(io::Error::other)?;
     while next.is_some() {
         let (mut edits, mut room) = (Vec::new(), MAX_VALUE_BYTES);
         while let Some(value) = next.take_if(|value| edits.len() < MAX_EDITS && value.value.len() <= room) {
             room -= value.value.len();
             edits.push(edits::put(value.path, value.value));
-            next = reader.next().map_err(io::Error::other)?;
+            next = next_value(&mut reader).map_err(io::Error::other)?;
         }
         let value_count = done.value_count + edits.len();
         let made = client.change_values(v1::ChangeValuesRequest { edits, ..<_>::default() }).await?;
