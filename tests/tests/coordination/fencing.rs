@@ -79,7 +79,7 @@ async fn serve(socket: TcpStream, fenced: bool, counter: Arc<Mutex<Counter>>) {
 /// A program that holds the lock, reads both counters, and writes them when it is let.
 struct Holder {
     quorate: Child,
-    /// There when it has read: its process group.
+    /// There when it has read: its process group, and the id of its guard process.
     read: PathBuf,
     /// When this is there it writes.
     go: PathBuf,
@@ -95,7 +95,7 @@ impl Holder {
         let script = format!(
             "exec 3<>/dev/tcp/127.0.0.1/{fenced} 4<>/dev/tcp/127.0.0.1/{trusting}
              echo get >&3; read -r a <&3; echo get >&4; read -r b <&4
-             echo $$ >{read}.new; mv {read}.new {read}
+             echo $$ $PPID >{read}.new; mv {read}.new {read}
              until [ -e {go} ]; do sleep 0.02; done
              echo put $QUORATE_EPOCH $QUORATE_COUNTER $((a + 1)) >&3; read -r _ <&3
              echo put $QUORATE_EPOCH $QUORATE_COUNTER $((b + 1)) >&4; read -r _ <&4
@@ -112,8 +112,10 @@ impl Holder {
         wait_until("it has read", async || self.read.exists()).await;
     }
 
+    /// Pauses all its processes, like a paused machine. A running guard would kill the command in time.
     fn stop(&self) {
         kill_process(self.pid(), Signal::STOP).unwrap();
+        kill_process(self.guard(), Signal::STOP).unwrap();
         kill_process_group(self.group(), Signal::STOP).unwrap();
     }
 
@@ -129,8 +131,16 @@ impl Holder {
     }
 
     fn group(&self) -> Pid {
+        self.reported_id(0)
+    }
+
+    fn guard(&self) -> Pid {
+        self.reported_id(1)
+    }
+
+    fn reported_id(&self, index: usize) -> Pid {
         let text = fs::read_to_string(&self.read).unwrap();
-        Pid::from_raw(text.trim().parse().unwrap()).unwrap()
+        Pid::from_raw(text.split_whitespace().nth(index).unwrap().parse().unwrap()).unwrap()
     }
 }
 
@@ -152,6 +162,7 @@ async fn s1_a_store_that_looks_at_tokens_loses_nothing() {
         quick.write().await;
         assert!(quick.quorate.wait().await.unwrap().success());
         slow.write().await;
+        kill_process(slow.guard(), Signal::CONT).unwrap();
         kill_process(slow.pid(), Signal::CONT).unwrap();
         let _ = slow.quorate.wait().await;
     }
