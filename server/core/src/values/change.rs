@@ -245,9 +245,11 @@ impl Condition {
 }
 
 /// Periods begin early, since cron starts its jobs at their very beginning, by clocks that may be ahead. The least distance is for
-/// machines that start a job just before and just after a boundary.
+/// machines that start a job just before and just after a boundary. An earlier period counts only when the last time is so far
+/// in the future that its clock must have been wrong.
 fn is_other_period(last: WallTime, now: WallTime, period: Duration) -> bool {
     let length = period.as_millis().max(1);
     let number = |time: WallTime| (u128::from(time.0) + (length / 10).min(30_000)) / length;
-    number(last) != number(now) && u128::from(last.0.abs_diff(now.0)) >= (length / 10).min(60_000)
+    let distance = if last <= now { (length / 10).min(60_000) } else { length.max(3_600_000) };
+    number(last) != number(now) && u128::from(last.0.abs_diff(now.0)) >= distance
 }

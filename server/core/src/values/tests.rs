@@ -134,14 +134,17 @@ fn late_run_does_not_cancel_the_next_period_and_skew_gives_no_second_run() {
         ValuesChange { conditions: vec![Condition::OlderThan { path: path("job"), age, period }], ..put("job", b"") };
     let runs = |is_format_1| {
         let mut store = Store { is_format_1, ..Store::default() };
-        let mut starts = vec![0, 20, 6000, 7195, 7205, 9000, 14_365, 14_375];
+        let mut starts = vec![0, 20, 6000, 7195, 7105, 7205, 9000, 14_365, 14_375, 900_000, 18_000];
         starts.retain(|seconds| {
             store.millis = seconds * 1000;
             matches!(store.apply(&claim), Outcome::Done { .. })
         });
         starts
     };
-    assert_eq!((runs(false), runs(true)), (vec![0, 6000, 7195, 14_365], vec![0, 6000, 14_365]));
+    assert_eq!(
+        (runs(false), runs(true)),
+        (vec![0, 6000, 7195, 14_365, 900_000, 18_000], vec![0, 6000, 14_365, 900_000, 18_000])
+    );
 }
 
 #[test]
