@@ -193,7 +193,16 @@ impl<M: Machine> Inner<M> {
         let beat = beat::run(raft.clone(), self.options.heartbeat);
         let _chores = [self.runtime.spawn(tidy), self.runtime.spawn(beat)].map(AbortOnDropHandle::new);
         let (observer, batches) = (AbortOnDropHandle::new(observer), Batches::start(raft.clone(), &self.runtime));
-        let running = Running { cluster, raft: Opaque::new(raft), inbox, batches, pass, observer, _chores };
+        let running = Running {
+            cluster,
+            raft: Opaque::new(raft),
+            inbox,
+            batches,
+            unknown_upto: 0.into(),
+            pass,
+            observer,
+            _chores,
+        };
         *self.running.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(running));
         self.publish();
         Ok(())

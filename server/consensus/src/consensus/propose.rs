@@ -48,18 +48,25 @@ impl<M: Machine> Consensus<M> {
             let written = running.batches.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Unknown))?;
             written.map_err(|why| Refusal::from(RaftError::APIError(why)))
         };
-        let written = self.insist(&running, ProposeError::Unknown, attempt).await?;
-        Ok(written.response.0)
+        let written = self.insist(&running, ProposeError::Unknown, attempt).await;
+        if matches!(written, Err(ProposeError::Unknown)) {
+            running.note_unknown_outcome();
+        }
+        Ok(written?.response.0)
     }
 
     /// Makes sure that this node leads, and that it has applied everything acknowledged so far: what
-    /// [`read`](Self::read) shows after this is as new as the moment of the call.
+    /// [`read`](Self::read) shows after this is as new as the moment of the call. That includes proposals that
+    /// ended with [`ProposeError::Unknown`] and are still in the log, since their callers read to learn the outcome.
     ///
     /// # Errors
     /// [`ProposeError::NotLeader`], [`ProposeError::NoQuorum`] or [`ProposeError::Stopped`].
     pub async fn confirm(&self) -> Result<(), ProposeError> {
         let running = self.running_or_else()?;
-        let attempt = || async { running.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(Refusal::from) };
+        let attempt = || async {
+            running.resolve_unknown_outcomes().await;
+            running.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(Refusal::from)
+        };
         self.insist(&running, ProposeError::NoQuorum, attempt).await.map(drop)
     }
 

@@ -1,5 +1,7 @@
 //! What runs while this node takes part in a cluster.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use openraft::{Raft, ServerState, async_runtime::watch::WatchReceiver as _};
 use quorate_core::types::NodeId;
 use tokio_util::task::AbortOnDropHandle;
@@ -16,6 +18,8 @@ pub(super) struct Running<M: Machine> {
     pub raft: Opaque<Raft<Types, Applier<M>>>,
     pub inbox: Inbox<M>,
     pub batches: Batches,
+    /// Index of the last entry at the time when a proposal last ended with an unknown outcome.
+    pub unknown_upto: AtomicU64,
     pub pass: Pass,
     pub observer: AbortOnDropHandle<()>,
     pub _chores: [AbortOnDropHandle<()>; 2],
@@ -40,6 +44,18 @@ impl<M: Machine> Running<M> {
 
     pub(super) fn log_end(&self) -> Option<(u64, u64)> {
         self.raft.data_metrics().borrow_watched().last_log.as_ref().map(|id| (crate::raft::term(id), id.index))
+    }
+
+    pub(super) fn note_unknown_outcome(&self) {
+        self.unknown_upto.store(self.log_end().unwrap_or_default().1, Ordering::SeqCst);
+    }
+
+    /// Waits until the entries with an unknown outcome are applied or discarded, or the library has stopped.
+    pub(super) async fn resolve_unknown_outcomes(&self) {
+        let mut metrics = self.raft.metrics();
+        let upto =
+            self.unknown_upto.load(Ordering::SeqCst).min(metrics.borrow_watched().last_log_index.unwrap_or_default());
+        while self.applied_index() < upto && self.leads() && metrics.changed().await.is_ok() {}
     }
 
     pub(crate) fn applied_index(&self) -> u64 {
