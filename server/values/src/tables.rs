@@ -10,8 +10,8 @@ pub type Result<T> = std::result::Result<T, StorageError>;
 /// Bytes after which no further row is read ahead.
 const READ_AHEAD: usize = 256 * 1024;
 
-/// Most changed rows that are recorded.
-const CHANGED_ROWS: usize = 100_000;
+/// Bytes of memory that a recorded key takes beside its content.
+const KEY_OVERHEAD: usize = 80;
 pub const ALL: [Table; 10] = [
     Table::Meta,
     Table::Values,
@@ -26,7 +26,27 @@ pub const ALL: [Table; 10] = [
 ];
 
 /// The keys of all rows that were changed; none if they are not recorded, or are too many.
-pub type ChangedRows = Option<BTreeSet<(Table, Vec<u8>)>>;
+pub type ChangedRows = Option<Keys>;
+
+/// A set of keys with a limit for its memory (D5).
+pub struct Keys {
+    pub set: BTreeSet<(Table, Vec<u8>)>,
+    spare_bytes: usize,
+}
+
+impl Keys {
+    pub fn new(spare_bytes: usize) -> Self {
+        Self { set: BTreeSet::new(), spare_bytes }
+    }
+
+    /// Adds a key, and returns whether the set is within its limit.
+    fn add(&mut self, table: Table, key: &[u8]) -> bool {
+        if self.set.insert((table, key.to_vec())) {
+            self.spare_bytes = self.spare_bytes.saturating_sub(KEY_OVERHEAD + key.len());
+        }
+        self.spare_bytes > 0
+    }
+}
 
 /// A transaction that reads.
 pub struct Reading(pub ReadTransaction);
@@ -197,7 +217,7 @@ impl Writing {
     }
 
     fn record(&mut self, table: Table, key: &[u8]) {
-        self.1.take_if(|rows| rows.insert((table, key.to_vec())) && rows.len() > CHANGED_ROWS);
+        self.1.take_if(|keys| !keys.add(table, key));
     }
 
     fn open<K: KeyType>(&self, table: Table) -> Result<redb::Table<'_, K, &'static [u8]>> {

@@ -1,6 +1,6 @@
 //! Compaction beside reads and changes: the rows are copied to a new file, and those that changed meanwhile are copied again.
 
-use std::{collections::BTreeSet, io, sync::Arc};
+use std::{io, mem, sync::Arc};
 
 use quorate_core::values::{StorageError, Table, Tables, TablesMut};
 use redb::Database;
@@ -8,7 +8,7 @@ use redb::Database;
 use super::{Store, UNSETTLED_BYTES};
 use crate::{
     place::Place,
-    tables::{ALL, ChangedRows, Result, Writing, error},
+    tables::{ALL, ChangedRows, Keys, Result, Writing, error},
 };
 
 /// Rows that are read at once.
@@ -27,8 +27,12 @@ impl<'a> Rebuild<'a> {
     pub fn begin(store: &'a Store) -> io::Result<Self> {
         let place = store.place().rebuild();
         let rebuild = Self { store, database: Arc::new(place.make().map_err(|why| place.named(why))?), place };
-        store.with_file(|file| file.commit().map(|()| file.changed_rows = Some(BTreeSet::new())))?;
+        store.with_file(|file| file.commit().map(|()| file.changed_rows = Some(rebuild.new_record())))?;
         Ok(rebuild)
+    }
+
+    fn new_record(&self) -> Keys {
+        Keys::new(self.place.cache_bytes)
     }
 
     fn write(&self, syncs: bool, work: impl FnOnce(&mut Writing) -> Result<()>) -> io::Result<()> {
@@ -66,14 +70,15 @@ impl<'a> Rebuild<'a> {
             Some(row) => new.insert(*table, key, &row),
             None => new.remove(*table, key),
         };
-        self.write(true, |new| rows.iter().try_for_each(|row| copy(new, row)))
+        self.write(true, |new| rows.set.iter().try_for_each(|row| copy(new, row)))
     }
 
     /// Catches up, and replaces the old file. Its readers keep it until they end.
     pub fn finish(self) -> io::Result<()> {
         for _ in 0..ROUNDS {
-            let rows =
-                self.store.with_file(|file| file.commit().map(|()| file.changed_rows.as_mut().map(std::mem::take)))?;
+            let rows = self.store.with_file(|file| {
+                file.commit().map(|()| file.changed_rows.as_mut().map(|keys| mem::replace(keys, self.new_record())))
+            })?;
             self.copy_changed(rows, &self.store.view()?.tables)?;
         }
         // The old file is closed after the lock is free. A failure of the new file leaves the old one in use.
@@ -83,7 +88,7 @@ impl<'a> Rebuild<'a> {
                 return Ok(Err(why));
             }
             self.store.place().take(&self.place)?;
-            Ok(Ok(std::mem::replace(&mut file.database, self.database.clone())))
+            Ok(Ok(mem::replace(&mut file.database, self.database.clone())))
         });
         old?.map(drop)
     }

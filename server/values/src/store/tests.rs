@@ -341,3 +341,13 @@ fn d5_rebuild_keeps_concurrent_changes_and_gives_way_to_a_restore() {
     let rows = |store: Store| store.pieces().unwrap().map(Result::unwrap);
     assert!(rows(Store::open(folder.path(), CACHE).unwrap()).eq(rows(twin)));
 }
+
+#[test]
+fn d5_rebuild_gives_up_when_the_changed_keys_outgrow_the_cache() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::open(folder.path(), 1 << 18).unwrap();
+    let rebuild = super::rebuild::Rebuild::begin(&store).unwrap();
+    (1..=500).for_each(|index| drop(apply(&store, index, &set(&format!("{index:0200}"), Some(b"x")))));
+    assert_eq!(rebuild.finish().unwrap_err().to_string(), "too much has changed meanwhile");
+    assert_eq!(all(&store).len(), 500);
+}
