@@ -30,3 +30,19 @@ async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
     assert_reason(stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await, "LEASE_NOT_FOUND");
     assert_reason(stub.put_value(v1::PutValueRequest { lease_id, ..put("long", "2") }).await, "LEASE_NOT_FOUND");
 }
+
+#[tokio::test]
+async fn d6_time_in_which_the_leader_serves_nothing_does_not_count() {
+    let cluster = start(plan(1)).await;
+    let (mut stub, agent, pause) = (stub(&cluster, "n1"), cluster.agent("n1"), Duration::from_secs(3));
+    let (grant, begun) = (v1::GrantLeaseRequest { ttl: seconds(3600), ..<_>::default() }, Instant::now());
+    let lease_id = stub.grant_lease(grant).await.unwrap().into_inner().lease.unwrap().id;
+    stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await.unwrap();
+    agent.sigstop();
+    // The length of the pause is the fault.
+    tokio::time::sleep(pause).await;
+    agent.sigcont();
+    let remaining = client(&cluster).lease(lease_id).await.unwrap().lease.unwrap().remaining.unwrap();
+    let used = Duration::from_secs(3600) - Duration::try_from(remaining).unwrap();
+    assert!(used + pause < begun.elapsed() + Duration::from_secs(1), "{used:?} of {:?}", begun.elapsed());
+}

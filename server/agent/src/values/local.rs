@@ -132,7 +132,13 @@ impl<M: Machine> Local<M> {
         if let Some(refusal) = self.refusal(&change, author.is_some()).await? {
             // An earlier attempt may have been made (C2).
             self.confirm().await?;
-            return Ok(self.consult(move |machine, tables| machine.recall(tables, &change)).await?.unwrap_or(refusal));
+            let is_limit = matches!(refusal, Outcome::Limit(_));
+            let outcome = self.consult(move |machine, tables| match machine.recall(tables, &change)? {
+                // A change whose condition fails needs no space.
+                None if is_limit && !change.is_late => machine.unmet_condition(tables, &change, wall()),
+                first => Ok(first),
+            });
+            return Ok(outcome.await?.unwrap_or(refusal));
         }
         let outcome = self.propose(Kind::Values(wire::values::change_out(&change)), author).await;
         if outcome == Err(RequestError::OutcomeUnknown) && change.fence.is_some() {

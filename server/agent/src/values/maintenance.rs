@@ -4,10 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_consensus::Machine;
 use quorate_core::{types::Instant, values::Poll};
-use quorate_proto::store::v1::change::Kind;
+use quorate_proto::store::v1::{StagedValues, change::Kind};
 use tokio::{
     sync::watch,
-    time::{sleep, sleep_until},
+    time::{sleep, sleep_until, timeout},
 };
 
 use super::{Local, read_blocking};
@@ -17,11 +17,18 @@ use crate::{requests::RequestError, wire};
 const SETTLE: Duration = Duration::from_secs(1);
 /// Least time between two polls that find nothing to do.
 const PAUSE: Duration = Duration::from_millis(100);
+/// Time without a new piece after which a restore counts as abandoned. An agent waits 60 s for its caller.
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(90);
 
 impl<M: Machine> Local<M> {
     /// Runs the background work. `role` changes with the role of this node in the log.
     pub async fn maintain(self: Arc<Self>, role: watch::Receiver<()>) {
-        tokio::join!(self.write_back(), self.report_failures(), self.run_timers(role));
+        tokio::join!(
+            self.write_back(),
+            self.report_failures(),
+            self.discard_abandoned_restores(),
+            self.run_timers(role)
+        );
     }
 
     /// Writes changes to the disk, so that a restart takes little from the log, and returns unused space.
@@ -47,12 +54,28 @@ impl<M: Machine> Local<M> {
         }
     }
 
+    /// Frees the staged values of a restore whose agent could not discard them (D5).
+    async fn discard_abandoned_restores(&self) {
+        let mut usage = self.store().watch();
+        loop {
+            let staged = usage.borrow().staged_bytes;
+            if staged == 0 {
+                // The store keeps the sender alive.
+                let _ = usage.changed().await;
+                sleep(SETTLE).await;
+            } else if timeout(RESTORE_TIMEOUT, usage.wait_for(|usage| usage.staged_bytes != staged)).await.is_err() {
+                // An empty restore replaces it. This fails at all nodes but the leader, and each tries again later.
+                let _ = self.propose(Kind::StagedValues(StagedValues::default()), None).await;
+            }
+        }
+    }
+
     /// Proposes expiries and compactions while this node leads.
     async fn run_timers(&self, mut role: watch::Receiver<()>) {
-        let (mut usage, mut is_pending) = (self.store().watch(), false);
+        let mut usage = self.store().watch();
         loop {
             usage.mark_unchanged();
-            let next = self.clean_up(&mut is_pending).await.unwrap_or_else(|_| self.leads().then_some(Instant::ZERO));
+            let next = self.clean_up().await.unwrap_or_else(|_| self.leads().then_some(Instant::ZERO));
             sleep(PAUSE).await;
             tokio::select! {
                 Ok(()) = role.changed() => {}
@@ -63,35 +86,19 @@ impl<M: Machine> Local<M> {
         }
     }
 
-    /// Proposes all that is due, and returns the time of the next task. `is_pending`: a proposal may still be applied.
-    async fn clean_up(&self, is_pending: &mut bool) -> Result<Option<Instant>, RequestError> {
+    /// Proposes all that is due, and returns the time of the next task.
+    async fn clean_up(&self) -> Result<Option<Instant>, RequestError> {
         loop {
             let (leadership, is_full) = (self.leadership()?, !self.take_space(0).await);
-            let cleanup = match self.consult(move |machine, tables| machine.poll(tables, leadership(), is_full)).await?
-            {
-                Poll::Due(cleanup) => cleanup,
+            if self.store().usage().leases > 0 {
+                self.confirm().await?;
+            }
+            match self.consult(move |machine, tables| machine.poll(tables, leadership(), is_full)).await? {
+                Poll::Due(cleanup) => {
+                    self.propose(Kind::ValuesCleanup(wire::values::cleanup_out(cleanup)), None).await?
+                }
                 Poll::Wait(next) => return Ok(next),
             };
-            if !*is_pending && self.confirm().await.is_err() {
-                // Without a majority nobody can renew a lease, so all periods start again when it is back.
-                while self.leads() && self.confirm().await.is_err() {
-                    self.reset_timers().await?;
-                    sleep(PAUSE).await;
-                }
-                self.reset_timers().await?;
-                continue;
-            }
-            *is_pending = true;
-            self.propose(Kind::ValuesCleanup(wire::values::cleanup_out(cleanup)), None).await?;
-            *is_pending = false;
         }
-    }
-
-    async fn reset_timers(&self) -> Result<(), RequestError> {
-        self.consult(|machine, _| {
-            machine.reset_timers();
-            Ok(())
-        })
-        .await
     }
 }

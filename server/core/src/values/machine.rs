@@ -187,14 +187,8 @@ impl Machine {
         if change.not_held {
             return Ok(Some(Outcome::NotHeld));
         }
-        for condition in &change.conditions {
-            let mark = Record::current(tables, condition.path().as_str().as_bytes())?.map(|record| record.mark);
-            if !condition.holds(mark, entry.time, self.head.has_history) {
-                return Ok(Some(Outcome::Unmet {
-                    path: condition.path().clone(),
-                    modified: mark.map_or(0, |mark| mark.modified),
-                }));
-            }
+        if let Some(unmet) = self.unmet_condition(tables, change, entry.time)? {
+            return Ok(Some(unmet));
         }
         for id in change.edits.iter().map(|edit| edit.lease).filter(|id| *id != 0).chain(change.revoke) {
             if Lease::of(tables, id, change.account())?.is_none() {
@@ -211,6 +205,25 @@ impl Machine {
             }
         }
         Ok(if self.head.has_history { self.limit(tables, change)?.map(Outcome::Limit) } else { None })
+    }
+
+    /// Returns the outcome of a change whose conditions on values do not hold at this time.
+    pub fn unmet_condition(
+        &self,
+        tables: &dyn Tables,
+        change: &ValuesChange,
+        time: WallTime,
+    ) -> Result<Option<Outcome>> {
+        for condition in &change.conditions {
+            let mark = Record::current(tables, condition.path().as_str().as_bytes())?.map(|record| record.mark);
+            if !condition.holds(mark, time, self.head.has_history) {
+                return Ok(Some(Outcome::Unmet {
+                    path: condition.path().clone(),
+                    modified: mark.map_or(0, |mark| mark.modified),
+                }));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the limit of the cluster that a change would exceed. In format 1, the leader asks this before it proposes the change.
@@ -237,6 +250,7 @@ impl Machine {
     }
 
     /// Returns the leader's next task. On a full disk the history is given up, so that deletions free space.
+    /// While there are leases, the leader must confirm its term before each call, as for a renewal.
     pub fn poll(
         &mut self,
         tables: &dyn Tables,
@@ -262,11 +276,6 @@ impl Machine {
         let Some(lease) = Lease::of(tables, id, account.as_bytes())? else { return Ok(None) };
         let schedule = self.take_schedule(tables, leader.term)?;
         Ok(self.schedule.insert(schedule).lease(leader.now, id, lease.ttl, renew))
-    }
-
-    /// Drops the timers, so that all periods start again. Within a term, no [`Cleanup`] may be under way.
-    pub fn reset_timers(&mut self) {
-        self.schedule = None;
     }
 }
 

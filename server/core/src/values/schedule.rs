@@ -19,6 +19,10 @@ const HISTORY_BYTES: u64 = 32 * 1024 * 1024;
 /// Time for which a response is stored. The margin is for a retry on its way.
 const REQUEST_TIME: Duration = RETRY_WINDOW.saturating_add(Duration::from_secs(30));
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
+/// Time between two polls while there are leases.
+const LEASE_TICK: Duration = Duration::from_millis(200);
+/// Most time that counts for leases between two calls. In a longer gap, the leader could not serve renewals (D6).
+const MAX_LEASE_STEP: Duration = Duration::from_millis(500);
 /// Most leases that one log entry ends.
 const EXPIRIES: usize = 1000;
 
@@ -90,6 +94,9 @@ pub struct Schedule {
     pub term: u64,
     /// Leases whose time starts at the next look at the clock.
     new: BTreeMap<u64, Duration>,
+    /// The time of the last call, and the clock of the leases then. Deadlines are times of that clock.
+    last_call: Instant,
+    lease_clock: Instant,
     deadlines: BTreeMap<u64, Instant>,
     queue: BTreeSet<(Instant, u64)>,
     revision: Delay,
@@ -114,23 +121,26 @@ impl Schedule {
         }
     }
 
-    fn start_new(&mut self, now: Instant) {
+    /// Advances the clock of the leases, and starts the new ones.
+    fn advance(&mut self, now: Instant) {
+        self.lease_clock = self.lease_clock + now.since(self.last_call).min(MAX_LEASE_STEP);
+        self.last_call = now;
         for (id, ttl) in core::mem::take(&mut self.new) {
-            self.deadlines.insert(id, now + ttl);
-            self.queue.insert((now + ttl, id));
+            self.deadlines.insert(id, self.lease_clock + ttl);
+            self.queue.insert((self.lease_clock + ttl, id));
         }
     }
 
     /// Returns the times of a lease. After its deadline there are none, since its expiry may be in the log already.
     pub fn lease(&mut self, now: Instant, id: u64, ttl: Duration, renew: bool) -> Option<LeaseTimes> {
-        self.start_new(now);
-        let deadline = self.deadlines.get(&id).copied().filter(|deadline| *deadline > now)?;
+        self.advance(now);
+        let deadline = self.deadlines.get(&id).copied().filter(|deadline| *deadline > self.lease_clock)?;
         if renew {
             self.remove(id);
             self.add(id, ttl);
-            self.start_new(now);
+            self.advance(now);
         }
-        Some(LeaseTimes { ttl, remaining: if renew { ttl } else { deadline.since(now) } })
+        Some(LeaseTimes { ttl, remaining: if renew { ttl } else { deadline.since(self.lease_clock) } })
     }
 
     pub fn poll(
@@ -141,10 +151,10 @@ impl Schedule {
         now: Instant,
         is_disk_full: bool,
     ) -> Result<Poll> {
-        self.start_new(now);
+        self.advance(now);
         let limit = if is_disk_full { 0 } else { HISTORY_BYTES.max(head.bytes / 2) };
         let is_large = head.history_bytes > limit;
-        let expired = self.queue.iter().take_while(|(deadline, _)| *deadline <= now);
+        let expired = self.queue.iter().take_while(|(deadline, _)| *deadline <= self.lease_clock);
         let cleanup = Cleanup {
             revision: self.revision.advance(now, HISTORY_TIME, head.revision),
             history_bytes: if is_large { limit - limit / 8 } else { limit },
@@ -156,7 +166,8 @@ impl Schedule {
         if compacts || cleanup.request > requests.first || !cleanup.leases.is_empty() {
             return Ok(Poll::Due(cleanup));
         }
-        let timers = [self.queue.first(), self.revision.samples.front(), self.request.samples.front()];
-        Ok(Poll::Wait(timers.into_iter().flatten().map(|(due, _)| *due).min()))
+        let lease = self.queue.first().map(|(deadline, _)| now + deadline.since(self.lease_clock).min(LEASE_TICK));
+        let timers = [self.revision.samples.front(), self.request.samples.front()];
+        Ok(Poll::Wait(timers.into_iter().flatten().map(|(due, _)| *due).chain(lease).min()))
     }
 }

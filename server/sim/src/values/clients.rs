@@ -18,7 +18,9 @@ use crate::dice::Dice;
 const PATHS: [&str; 8] = ["A", "a", "a/1", "a/1/x", "a/2", "a/3", "b/1", "b/2"];
 const ACCOUNTS: [&str; 2] = ["shop", "mail"];
 const TIMEOUT: Duration = Duration::from_millis(500);
-const TTL: Duration = Duration::from_secs(4);
+pub const TTL: Duration = Duration::from_secs(4);
+/// Most time of a stall that may count for a lease.
+pub const TICK: Duration = Duration::from_millis(500);
 
 struct Call {
     attempt: Attempt,
@@ -134,6 +136,14 @@ impl Clients {
             }
         }
         Ok(())
+    }
+
+    /// Lets time pass in which the leader serves nothing. Leases must keep their remaining time.
+    pub fn stall(&mut self, cluster: &mut Cluster, time: Duration) {
+        for (_, _, until) in self.leases.iter_mut().filter(|(_, _, until)| *until > cluster.now + TICK) {
+            *until = *until + time.saturating_sub(TICK);
+        }
+        cluster.now = cluster.now + time;
     }
 
     pub fn abandon_calls(&mut self) {

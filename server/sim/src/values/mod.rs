@@ -13,7 +13,7 @@ use quorate_core::{types::Duration, values::Export};
 pub use self::check::{Coverage, Violation};
 use self::{
     check::{Checker, State, Verdict},
-    clients::Clients,
+    clients::{Clients, TICK, TTL},
     cluster::{COPIES, Cluster},
     watcher::Watcher,
 };
@@ -72,8 +72,8 @@ impl Run {
             (6..14, _) => cluster.sync(dice.below(COPIES)),
             (14..20, _) => cluster.crash(dice),
             (20..25, _) => cluster.copy_to(dice.below(COPIES)),
-            (25..28, _) => cluster.now = cluster.now + dice.span(Duration::ZERO, Duration::from_secs(200)),
-            (28, _) => cluster.now = cluster.now + Duration::from_secs(3700),
+            (25..28, _) => clients.stall(cluster, dice.span(Duration::ZERO, Duration::from_secs(200))),
+            (28, _) => clients.stall(cluster, Duration::from_secs(3700)),
             (29..31, _) => *backup = Some((cluster.export(Export::for_backup()), checker.current())),
             (31..34, Some((pieces, state))) => {
                 let own = dice.chance(0.4);
@@ -94,9 +94,10 @@ impl Run {
 
     /// Lets all timers run out, and checks that nothing outlives them.
     fn finish(mut self) -> Result<Coverage, Violation> {
-        for _ in 0..4 {
+        let ticks = std::iter::repeat_n(TICK, 2 + TTL.div_duration_f64(TICK) as usize);
+        for step in ticks.chain([Duration::from_secs(3700); 4]) {
             self.cluster.clean_up(false, &mut self.checker)?;
-            self.cluster.now = self.cluster.now + Duration::from_secs(3700);
+            self.cluster.now = self.cluster.now + step;
         }
         for copy in 0..COPIES {
             self.cluster.replicate(copy, usize::MAX);
