@@ -23,14 +23,21 @@ use crate::{
 pub const EPOCHS_SKIPPED: u64 = 1_000_000_000;
 /// A clock that shows less than this, the year 2001, is not set.
 const PLAUSIBLE_MILLIS: u64 = 1_000_000_000_000;
+/// Most difference between the clocks of two machines that counts as skew.
+const CLOCK_SKEW_SECONDS: u64 = 1000;
 
 /// Returns a number above all that another copy of a counter may have reached from `known`, at less than `per_second` (D4).
 ///
 /// A fixed step would give the same numbers twice when one backup is restored twice. So the number comes from the clock, if it can.
 #[must_use]
 pub fn skip_numbers(known: u64, now: WallTime, per_second: u64) -> u64 {
-    let is_usable = now.0 >= PLAUSIBLE_MILLIS && now.0 / 1000 > (known / per_second).saturating_add(60);
-    if is_usable { now.0.saturating_mul(per_second) / 1000 } else { known.saturating_add(EPOCHS_SKIPPED) }
+    let clock = now.0.saturating_mul(per_second) / 1000;
+    match (now.0 >= PLAUSIBLE_MILLIS, known.checked_sub(clock)) {
+        (true, None) => clock,
+        // The clock must overtake the number soon, or the next disaster would lower it.
+        (true, Some(lead)) if lead / per_second < CLOCK_SKEW_SECONDS => known + CLOCK_SKEW_SECONDS * per_second,
+        _ => known.saturating_add(EPOCHS_SKIPPED),
+    }
 }
 
 /// All that the cluster remembers.
@@ -176,8 +183,13 @@ impl Database {
             let since = core::mem::replace(&mut self.history, history);
             self.history.append(since);
         }
-        // Earlier releases ignore the clock, and all voters must reach the same epoch.
-        self.skip_epochs(epoch, if self.rules.features.contains(Features::VALUE_HISTORY) { wall } else { WallTime(0) });
+        match (self.rules.features.contains(Features::VALUE_HISTORY), own) {
+            // Earlier releases ignore the clock, and all voters must reach the same epoch.
+            (false, _) => self.skip_epochs(epoch, WallTime(0)),
+            (true, false) => self.skip_epochs(epoch, wall),
+            // This log has granted all epochs since the backup, so they need not run ahead of the clock.
+            (true, true) => self.continue_at(Epoch(self.epoch.max(epoch).0.saturating_add(1).max(wall.0 / 1000))),
+        }
         self.rules.policy = policy;
         self.rules.voter_grace = voter_grace;
         self.rules.longest_ttl = self.rules.longest_ttl.max(longest_ttl);
@@ -192,8 +204,11 @@ impl Database {
     /// Skips all epochs that may have been granted without this copy knowing (Q2): after a restore, and when an
     /// operator creates a new cluster from this copy.
     pub fn skip_epochs(&mut self, above: Epoch, now: WallTime) {
-        self.epoch = Epoch(skip_numbers(self.epoch.max(above).0, now, 1));
-        self.rules.least_epoch = self.epoch;
+        self.continue_at(Epoch(skip_numbers(self.epoch.max(above).0, now, 1)));
+    }
+
+    fn continue_at(&mut self, epoch: Epoch) {
+        (self.epoch, self.rules.least_epoch) = (epoch, epoch);
     }
 }
 
@@ -241,6 +256,29 @@ mod tests {
         fresh.restore(WallTime(3), backup, WallTime(2), false);
         assert!(grant(&mut fresh) > Epoch(EPOCHS_SKIPPED));
         assert!(fresh.rules.least_epoch > since);
+    }
+
+    #[test]
+    fn d4_epochs_rise_through_every_short_series_of_backups_restores_and_losses() {
+        let mut empty = Database::default();
+        empty.rules.features = super::Features::VALUE_HISTORY;
+        for series in 0..4_u64.pow(5) {
+            let (mut database, mut backup, mut last) = (empty.clone(), empty.clone(), Epoch(0));
+            for step in 0..5 {
+                let now = WallTime(1_800_000_000_000 + step * 10_000);
+                match (series >> (2 * step)) & 3 {
+                    0 => backup = database.clone(),
+                    1 => (0..2).for_each(|_| database.restore(now, backup.clone(), now, true)),
+                    2 => database.skip_epochs(Epoch(0), now),
+                    _ => {
+                        database = empty.clone();
+                        database.restore(now, backup.clone(), now, false);
+                    }
+                }
+                let epoch = grant(&mut database);
+                assert!(epoch > core::mem::replace(&mut last, epoch), "series {series}, step {step}");
+            }
+        }
     }
 
     #[test]
