@@ -61,7 +61,7 @@ impl App {
 impl App {
     /// Says what a command did: in one line of text, or one JSON document over several lines.
     pub fn report(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
-        Ok(self.out.show(json, |_| format!("{text}\n"))?)
+        self.out.show(json, |_| format!("{text}\n")).map_err(Failure::Unreported)
     }
 
     /// Says one of several things that a command did: in one line of text, or of JSON.

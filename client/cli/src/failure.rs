@@ -94,6 +94,9 @@ pub enum Failure {
         /// Whether there is such a command at all.
         found: bool,
     },
+    /// The command has done its work, but could not write its result.
+    #[error("any change has been made, but the result cannot be written: {0}")]
+    Unreported(io::Error),
     /// The output could not be written, or an answer not read from the terminal.
     #[error("{0}")]
     Io(#[from] io::Error),
@@ -148,7 +151,7 @@ impl Failure {
         ) {
             return ExitCode::from(self.exit_code());
         }
-        if matches!(self, Self::Io(error) if error.kind() == io::ErrorKind::BrokenPipe) {
+        if matches!(self, Self::Io(error) | Self::Unreported(error) if error.kind() == io::ErrorKind::BrokenPipe) {
             return ExitCode::SUCCESS;
         }
         let line = match format {
@@ -181,7 +184,7 @@ impl Failure {
             Self::CannotRun { found: false, .. } => 127,
             Self::Command(code) => *code,
             Self::Interrupted(signal) => u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX),
-            Self::Declined | Self::BadBackup(_) | Self::Io(_) => 1,
+            Self::Declined | Self::BadBackup(_) | Self::Io(_) | Self::Unreported(_) => 1,
         }
     }
 
@@ -203,7 +206,7 @@ impl Failure {
     }
 
     fn outcome_unknown(&self) -> bool {
-        self.call().is_some_and(Error::outcome_unknown)
+        matches!(self, Self::Unreported(_)) || self.call().is_some_and(Error::outcome_unknown)
     }
 
     fn call(&self) -> Option<&Error> {

@@ -106,3 +106,31 @@ async fn waiting_machine_takes_over_after_a_restart_of_the_cluster() {
     let second = second.await.unwrap();
     assert_eq!(second.stdout, "ran\n", "{second:?}");
 }
+
+#[tokio::test]
+async fn children_of_a_failed_job_end_before_the_next_run() {
+    let (_cluster, cli) = single().await;
+    let child = cli.run(&job("sleep 60 >/dev/null 2>&1 & echo $!; kill $$")).await.stdout;
+    let child: u32 = child.trim().parse().unwrap();
+    assert_eq!(cli.stdout(&job(&format!("[ -e /proc/{child} ] || echo alone"))).await, "alone\n");
+}
+
+#[tokio::test]
+async fn success_is_recorded_after_an_outage_that_ends_the_session() {
+    let (mut cluster, cli) = single().await;
+    let first = start(&cli, &job(&format!("kill -9 {}", cluster.agent("n1").pid())));
+    cluster.agent_mut("n1").exit().await;
+    // The length of the outage is the fault.
+    tokio::time::sleep(Duration::from_secs(8)).await;
+    cluster.agent_mut("n1").restart();
+    assert_eq!(first.await.unwrap().code, 0);
+    assert_eq!(cli.stdout(&job("echo again")).await, "");
+}
+
+#[tokio::test]
+async fn c1_job_learns_that_its_change_was_made_although_the_output_failed() {
+    let (_cluster, cli) = single().await;
+    let ran = cli.run(&job("/proc/$PPID/exe value put a 1 >/dev/full")).await;
+    assert!(ran.code == 1 && ran.stderr.contains("change has been made"), "{ran:?}");
+    assert_eq!(cli.stdout(&["value", "get", "a"]).await.trim(), "1");
+}

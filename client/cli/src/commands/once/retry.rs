@@ -6,7 +6,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate::{Client, Error, Reason, Session, new_period, v1};
+use quorate::{Client, Error, Reason, new_period, v1};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{MARKER, VARIABLE};
@@ -14,7 +14,7 @@ use crate::args::values::OnceArgs;
 use crate::commands::held::{HeldSession, with_session};
 use crate::edits::{changed_at, delete, put};
 use crate::failure::Failure;
-use crate::fences;
+use crate::{fences, guard};
 use crate::signals::Signals;
 use crate::words::{clean, system_time};
 
@@ -79,7 +79,7 @@ impl Candidate<'_> {
         };
         let turn = async {
             let grant = session.acquire(lock).await?;
-            Ok(while_live(&session, async || self.begin(due).await).await?.map(|revision| (grant, revision)))
+            Ok(repeat_while(|| session.is_live(), async || self.begin(due).await).await?.map(|revision| (grant, revision)))
         };
         let why = async { Some("another machine runs it".to_owned()) };
         let Some((grant, revision)) = held.wait_for(&what, why, turn).await? else { return Ok(false) };
@@ -87,14 +87,19 @@ impl Candidate<'_> {
             return Err(Failure::Lost(format!("{what} was lost before its command was started")));
         }
         let fence = fences::extended(&self.marker_path, grant.token.as_ref(), grant.header.as_ref());
-        held.hold(&what, &self.args.command, &[(VARIABLE, self.args.name.clone()), fence]).await?;
+        let unrelated = guard::running_children();
+        let ended = held.hold(&what, &self.args.command, &[(VARIABLE, self.args.name.clone()), fence]).await;
         // Many programs exit with 0 when they are told to stop.
-        if let Some(signal) = held.interruption {
-            return Err(Failure::Interrupted(signal));
+        if let Some(failure) = ended.err().or(held.interruption.map(Failure::Interrupted)) {
+            // The next machine must not run beside the children of this run.
+            guard::kill_all_except(&unrelated);
+            return Err(failure);
         }
+        // The record needs no session. This machine must try for longer than the others wait.
+        let end = Instant::now() + session.ttl() + 2 * MAX_OUTAGE;
         let finish = async || self.change(self.if_marker_at(revision), vec![delete(&self.marker_path)]).await;
         let why = async { Some("its success is not recorded yet".to_owned()) };
-        match held.wait_for(&what, why, while_live(&session, finish)).await {
+        match held.wait_for(&what, why, repeat_while(|| session.is_live() || Instant::now() < end, finish)).await {
             Err(Failure::Call(error)) => Err(Failure::Partial {
                 done: format!("{what} succeeded, but another machine may repeat it").into(),
                 error,
@@ -141,11 +146,11 @@ impl Candidate<'_> {
     }
 }
 
-/// Repeats a call for as long as the session lasts: the machine that died may have been the leader.
-async fn while_live<T>(session: &Session, call: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+/// Repeats a call that finds no agent: the machine that died may have been the leader.
+async fn repeat_while<T>(may_repeat: impl Fn() -> bool, call: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     loop {
         match call().await {
-            Err(Error::Unavailable { .. } | Error::Deadline { .. }) if session.is_live() => sleep(PAUSE).await,
+            Err(Error::Unavailable { .. } | Error::Deadline { .. }) if may_repeat() => sleep(PAUSE).await,
             result => return result,
         }
     }
