@@ -6,7 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, future::join_all, stream};
 use quorate_proto::v1;
 use tonic::{Response, Status, Streaming};
 
@@ -16,9 +16,12 @@ use crate::error::{Cause, Error, Tried};
 use crate::pages::MAX_STARTS;
 use crate::pool::Pool;
 use crate::retry::{Limits, Safety, may_pass};
+use crate::value::ReadOptions;
 
 /// Bytes of a backup that one message has.
 const CHUNK: usize = 64 * 1024;
+/// The path of a read that is made for its revision alone.
+const ANY_PATH: &str = "backup";
 
 impl Client {
     /// The whole cluster database, with all durable values, as a file for [`restore`](Self::restore).
@@ -40,7 +43,24 @@ impl Client {
     /// Blocks until the first piece is there, which takes the longer the more values there are. Disturbs nothing. Only the beginning is
     /// repeated when needed: see [`BackupReader::next`]. Reasons: `CLUSTER_STATE` when the cluster was never formed, or when there are
     /// durable values and the agent does not vote; `QUORUM_LOST` at a node that does not vote.
+    ///
+    /// If no endpoint has quorum, the backup comes from the one with the highest revision of the values.
     pub async fn read_backup(&self) -> Result<BackupReader, Error> {
+        let first = self.begin_backup().await?;
+        if !first.is_stale || self.pool.len() == 1 {
+            return Ok(first);
+        }
+        let revision = |client: Self| async move {
+            let answer = client.value_with(ANY_PATH, ReadOptions::new().local(true)).await.ok()?;
+            Some((answer.header?.revision, client))
+        };
+        match join_all(self.each().map(revision)).await.into_iter().flatten().max_by_key(|(revision, _)| *revision) {
+            Some((_, newest)) if newest.pool.name(0) != first.from.name(0) => Ok(newest.begin_backup().await.unwrap_or(first)),
+            _ => Ok(first),
+        }
+    }
+
+    async fn begin_backup(&self) -> Result<BackupReader, Error> {
         let begin = |attempt: Attempt| async move {
             let (metadata, mut messages, extensions) = attempt
                 .admin()
@@ -54,6 +74,7 @@ impl Client {
         let (first, messages) = begun.result?;
         Ok(BackupReader {
             total_bytes: first.total_bytes,
+            is_stale: first.header.is_some_and(|header| header.stale),
             received: 0,
             first: Some(first.chunk),
             messages,
@@ -121,6 +142,7 @@ impl Client {
 /// A backup that arrives in pieces. See [`Client::read_backup`].
 pub struct BackupReader {
     total_bytes: u64,
+    is_stale: bool,
     received: u64,
     first: Option<Vec<u8>>,
     messages: Streaming<v1::BackupResponse>,

@@ -4149,6 +4149,8 @@ pub enum RefuseReason {
     Leaving = 8,
     /// The agents belong to two clusters of the same name that were formed independently.
     ForeignCluster = 9,
+    /// A forced cluster has replaced the cluster of the refused agent. That agent stops, if it has just started.
+    Superseded = 10,
 }
 impl RefuseReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -4167,6 +4169,7 @@ impl RefuseReason {
             Self::BadHello => "REFUSE_REASON_BAD_HELLO",
             Self::Leaving => "REFUSE_REASON_LEAVING",
             Self::ForeignCluster => "REFUSE_REASON_FOREIGN_CLUSTER",
+            Self::Superseded => "REFUSE_REASON_SUPERSEDED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -4182,6 +4185,7 @@ impl RefuseReason {
             "REFUSE_REASON_BAD_HELLO" => Some(Self::BadHello),
             "REFUSE_REASON_LEAVING" => Some(Self::Leaving),
             "REFUSE_REASON_FOREIGN_CLUSTER" => Some(Self::ForeignCluster),
+            "REFUSE_REASON_SUPERSEDED" => Some(Self::Superseded),
             _ => None,
         }
     }

@@ -6231,7 +6231,8 @@ pub mod quorum_service_client {
         /// by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
         /// BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         /// get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-        /// therefore has no copy, or another member has later changes.
+        /// therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
+        /// new cluster at the same time.
         pub async fn force_new_cluster(
             &mut self,
             request: impl tonic::IntoRequest<super::ForceNewClusterRequest>,
@@ -6347,7 +6348,8 @@ pub mod quorum_service_server {
         /// by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
         /// BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         /// get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-        /// therefore has no copy, or another member has later changes.
+        /// therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
+        /// new cluster at the same time.
         async fn force_new_cluster(
             &self,
             request: tonic::Request<super::ForceNewClusterRequest>,
@@ -16816,10 +16818,10 @@ pub mod admin_service_client {
         /// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
         /// one after the other.
         ///
-        /// A voter sends its own copy, which may lack the changes of the last moment. Any other node asks the leader. A backup
-        /// does not disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are
-        /// durable values and the node does not vote (ask a voter); QUORUM_LOST at a node that does not vote while it knows no
-        /// leader.
+        /// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
+        /// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
+        /// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
+        /// BAD_REQUEST if the caller reads nothing for 60 s.
         pub async fn backup(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupRequest>,
@@ -16999,10 +17001,10 @@ pub mod admin_service_server {
         /// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
         /// one after the other.
         ///
-        /// A voter sends its own copy, which may lack the changes of the last moment. Any other node asks the leader. A backup
-        /// does not disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are
-        /// durable values and the node does not vote (ask a voter); QUORUM_LOST at a node that does not vote while it knows no
-        /// leader.
+        /// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
+        /// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
+        /// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
+        /// BAD_REQUEST if the caller reads nothing for 60 s.
         async fn backup(
             &self,
             request: tonic::Request<super::BackupRequest>,

@@ -53,10 +53,10 @@ type AdminServiceClient interface {
 	// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
 	// one after the other.
 	//
-	// A voter sends its own copy, which may lack the changes of the last moment. Any other node asks the leader. A backup
-	// does not disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are
-	// durable values and the node does not vote (ask a voter); QUORUM_LOST at a node that does not vote while it knows no
-	// leader.
+	// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
+	// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
+	// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
+	// BAD_REQUEST if the caller reads nothing for 60 s.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error)
 	// Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
 	// of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
@@ -204,10 +204,10 @@ type AdminServiceServer interface {
 	// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
 	// one after the other.
 	//
-	// A voter sends its own copy, which may lack the changes of the last moment. Any other node asks the leader. A backup
-	// does not disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are
-	// durable values and the node does not vote (ask a voter); QUORUM_LOST at a node that does not vote while it knows no
-	// leader.
+	// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
+	// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
+	// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
+	// BAD_REQUEST if the caller reads nothing for 60 s.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error
 	// Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
 	// of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and

@@ -186,6 +186,9 @@ impl Agent {
         let at = AtLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
         tokio::spawn(end_holders(ended, handle.clone()));
         serving.spawn(cancel.clone().run_until_cancelled_owned(free_space::watch(handle.clone(), problems.clone())));
+        serving.spawn(
+            cancel.clone().run_until_cancelled_owned(folder::watch_files(config.data_dir.clone(), problems.clone())),
+        );
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
         tokio::spawn(remembered::run(folder, name, handle.clone(), findings, cancel.clone()));
@@ -263,6 +266,7 @@ impl Agent {
             Ended::Cancelled | Ended::Over => Ok(()),
             Ended::Outdated { newest } => Err(AgentError::Outdated { newest }),
             Ended::Unsupported(features) => Err(AgentError::Unsupported(features)),
+            Ended::Superseded => Err(AgentError::Superseded),
             Ended::Damaged => Err(AgentError::Renewed),
             Ended::StorageFailed => Err(AgentError::Disk),
         };
@@ -344,6 +348,10 @@ pub async fn run(config: Config, runtimes: Runtimes<'_>) -> Result<(), AgentErro
                 kept.display()
             );
             Err(AgentError::Renewed)
+        }
+        Err(AgentError::Superseded) => {
+            folder::mark_superseded(&config.data_dir)?;
+            Err(AgentError::Superseded)
         }
         ended => ended,
     }

@@ -13,7 +13,7 @@ const EXIT_CODES: &str = "\
 Exit codes:
   0  ended on request (signal, or Leave)
   1  failed while running
-  2  wrong usage or configuration
+  2  wrong usage or configuration, or a forced cluster has replaced that of this node
   3  the data folder cannot be used
   4  the agent cannot listen on an address, for example because it is in use";
 

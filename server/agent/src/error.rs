@@ -23,6 +23,12 @@ pub enum AgentError {
     /// The data folder failed while the agent ran.
     #[error("the data folder can no longer be written: see the log for why")]
     Disk,
+    /// A forced cluster has replaced the cluster of the data folder.
+    #[error(
+        "force-new-cluster has replaced the cluster of this node. To join the new cluster, empty the data folder. To use the old data, \
+         make the new cluster unreachable, and remove the file `superseded` from the data folder"
+    )]
+    Superseded,
     /// The cluster knows a newer start of this node than that of its data folder.
     #[error("the data folder is an old copy: start {newest} of this node is known")]
     Outdated {
@@ -81,7 +87,7 @@ impl AgentError {
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
             Self::Runtime(_) | Self::Restart => 1,
-            Self::Config(_) | Self::Setup(_) | Self::Tls { .. } | Self::Unsupported(_) => 2,
+            Self::Config(_) | Self::Setup(_) | Self::Tls { .. } | Self::Unsupported(_) | Self::Superseded => 2,
             Self::Store(_) | Self::Database(_) | Self::Disk | Self::Outdated { .. } | Self::Renewed => 3,
             Self::Listen { .. } => 4,
             Self::Join(why) => why.exit_code(),

@@ -42,13 +42,11 @@ pub async fn ask_members<R: TypedRequest>(
     request: impl Fn(String) -> R + Send + Sync + Copy,
     patience: Duration,
 ) -> Vec<(NodeName, Option<R::Response>)> {
-    let view = handle.view().view;
-    let names: Vec<_> = view.iter().flat_map(|view| &view.members).map(|member| member.identity.name.clone()).collect();
     let one = |name: NodeName| async move {
         let answer = ask_member(handle, &name, request, patience).await;
         (name, answer)
     };
-    stream::iter(names).map(one).buffered(AT_ONCE).collect().await
+    stream::iter(member_names(handle)).map(one).buffered(AT_ONCE).collect().await
 }
 
 /// Returns whether a member answers, has current data, and can write to its disk. Of an agent before 0.4.0 only the first is known.
@@ -69,12 +67,23 @@ pub async fn full_voters(handle: &Handle) -> (usize, usize) {
     (answers.iter().filter(|answer| **answer == Ok(false)).count(), answers.len())
 }
 
-/// Returns the member with the most recent log, if that is ahead of the log of `own`. Agents before 0.4.0 do not answer.
-pub async fn member_ahead_of(handle: &Handle, own: &NodeName) -> Option<NodeName> {
-    let view = handle.view().view?;
-    let names = view.members.iter().map(|member| &member.identity.name);
-    let log_end = |name: &NodeName| handle.request(Some(name.clone()), LogEnd);
-    let answers = join_all(names.clone().map(log_end)).await;
-    let (latest, name) = answers.into_iter().map(Result::ok).zip(names).max()?;
-    (name != own && latest > log_end(own).await.ok()).then(|| name.clone())
+/// Returns the member with the most recent log, if that is ahead of the log of `own`. Agents before 0.4.0 do not tell theirs.
+///
+/// # Errors
+/// The name of a member that was asked, and is silent.
+pub async fn member_ahead_of(handle: &Handle, own: &NodeName) -> Result<Option<NodeName>, NodeName> {
+    let names = member_names(handle);
+    let answers = join_all(names.iter().map(|name| handle.request(Some(name.clone()), LogEnd))).await;
+    let mut latest = None;
+    for (answer, name) in answers.into_iter().zip(names) {
+        if answer == Err(RequestError::OutcomeUnknown) {
+            return Err(name);
+        }
+        latest = latest.max(Some((answer.ok(), name == *own, name)));
+    }
+    Ok(latest.and_then(|(_, is_own, name)| (!is_own).then_some(name)))
+}
+
+fn member_names(handle: &Handle) -> Vec<NodeName> {
+    handle.view().view.iter().flat_map(|view| &view.members).map(|member| member.identity.name.clone()).collect()
 }

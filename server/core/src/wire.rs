@@ -126,6 +126,8 @@ pub enum Refusal {
     WrongCluster,
     /// Clusters of one name that were formed apart.
     ForeignCluster,
+    /// A forced cluster has replaced the cluster of the refused node.
+    Superseded,
     /// A node with the same name and another identity is in the cluster.
     NameTaken,
     /// An operator evicted the node.

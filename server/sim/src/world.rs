@@ -311,6 +311,7 @@ impl World {
                 self.hosts[host].disk.count_from(newest);
                 self.start(host);
             }
+            Effect::Superseded => self.crash(host),
             Effect::Unsupported(features) => {
                 self.say(|| format!("n{host} LACKS {features}"));
                 self.crash(host);

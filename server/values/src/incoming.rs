@@ -28,7 +28,8 @@ impl Store {
     /// Those of the disk.
     pub fn receive(&self) -> io::Result<Incoming> {
         let place = self.place().spare();
-        let database = Some(place.make().map_err(|why| place.named(why))?);
+        let database =
+            Some(place.make().map_err(|why| place.named(why)).inspect_err(|why| self.note_copy_failure(why))?);
         Ok(Incoming { store: self.clone(), place, database, unsettled: 0, is_complete: false })
     }
 }
@@ -39,7 +40,7 @@ impl Incoming {
     /// # Errors
     /// Those of the disk; an invalid piece; [`io::ErrorKind::StorageFull`] before the copy would fill the disk.
     pub fn take(&mut self, piece: &[u8]) -> io::Result<()> {
-        self.write(piece).map_err(|why| self.place.named(why))
+        self.write(piece).map_err(|why| self.place.named(why)).inspect_err(|why| self.store.note_copy_failure(why))
     }
 
     fn begin(&self) -> Result<Writing> {

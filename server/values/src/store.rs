@@ -56,6 +56,8 @@ struct Inner {
     failure: watch::Sender<Option<StorageError>>,
     compaction: Mutex<Compaction>,
     is_compacting: AtomicBool,
+    /// The last failure of a copy from another node, until it is reported.
+    copy_failure: Mutex<Option<String>>,
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -76,8 +78,8 @@ impl Store {
         let file = place.open().and_then(|known| File::load(known.map_or_else(make, Ok)?, &place));
         let file = file.map_err(|why| place.named(why))?;
         let (usage, file) = (watch::Sender::new(file.machine.usage()), Mutex::new(Some(file)));
-        let (failure, compaction, is_compacting) = Default::default();
-        Ok(Self(Arc::new(Inner { place, file, usage, failure, compaction, is_compacting })))
+        let (failure, compaction, is_compacting, copy_failure) = Default::default();
+        Ok(Self(Arc::new(Inner { place, file, usage, failure, compaction, is_compacting, copy_failure })))
     }
 
     pub(crate) fn place(&self) -> &Place {
@@ -203,6 +205,16 @@ impl Store {
     pub async fn failure(&self) -> io::Error {
         let first = self.0.failure.subscribe().wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
         first.map_or_else(|| io::ErrorKind::NotConnected.into(), |why| self.0.place.named(why))
+    }
+
+    /// Returns why a copy from another node has failed since the last call. Does not block.
+    #[must_use]
+    pub fn take_copy_failure(&self) -> Option<String> {
+        self.0.copy_failure.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    pub(crate) fn note_copy_failure(&self, why: &io::Error) {
+        *self.0.copy_failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(why.to_string());
     }
 
     /// Returns about so many bytes of the changes after a revision.

@@ -304,25 +304,18 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
     assert!(new != uid && new == forced["cluster_uid"], "{new}");
     assert_eq!(resumed(&cluster, "n5", cursor).await, SnapshotReason::HistoryDropped);
 
-    // The old majority comes back: it goes on by itself, and the two never become one.
+    // The old majority comes back, and stops (D4).
     for name in ["n1", "n2", "n3"] {
         cluster.agent_mut(name).restart();
     }
-    cluster.quorum_of(&["n1", "n2", "n3"]).await;
-    assert_eq!(cluster.quorum("n1").await.cluster_uid, uid);
-    wait_until("n4 to say that it refused one of them", async || {
-        fs::read_to_string(&cluster.agent("n4").spec().log).unwrap().contains("ForeignCluster")
-            || fs::read_to_string(&cluster.agent("n1").spec().log).unwrap().contains("ForeignCluster")
-    })
-    .await;
+    for name in ["n1", "n2", "n3"] {
+        assert_eq!(cluster.agent_mut(name).exit().await.code(), Some(2));
+    }
     cluster.agree(&["n4", "n5"]).await;
 
     // With an empty data folder they are welcome, and those whose voters were given up count no more.
     for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
         fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
-    }
-    for name in ["n1", "n2", "n3"] {
         cluster.agent_mut(name).restart();
     }
     let whole = cluster.quorum_all().await;
@@ -383,6 +376,10 @@ async fn of_two_machines_either_one_can_form_the_cluster_anew() {
     cluster.agent_mut(&voter).kill_dash_nine();
     cluster.minority(&other).await;
     let left = cluster.agent(&other).client();
+    let backup = wait_for("a backup of the last copy", LIMIT, async || left.backup().await).await;
+    assert!(
+        quorate_backup::verify(backup.as_slice()).is_ok_and(|summary| summary.stale && summary.value_count > Some(0))
+    );
     left.force_new_cluster(&uid, false).await.unwrap();
     cluster.quorum_of(&[&other]).await;
     assert_eq!(left.value("kept").await.unwrap().unwrap().value, b"1");

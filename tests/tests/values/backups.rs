@@ -1,6 +1,6 @@
 //! Backups are whole and current, and numbers never go back (D3, D4).
 
-use quorate::{Reason, v1};
+use quorate::{Client, ClientOptions, Reason, v1};
 use quorate_tests::wait_until;
 
 use crate::support::*;
@@ -63,18 +63,31 @@ async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_
     survivor.restore(&early, Some(&uid), false).await.unwrap();
     assert_eq!(all(survivor).await["a"], b"1");
     assert!(lost < forced && forced < put_all(survivor, ["a"], b"4").await);
+
+    // A lost voter that has met the new cluster stays down, also without it, until an operator wants its data.
+    cluster.agent_mut("n1").restart();
+    assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
+    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n1").restart();
+    assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
+    std::fs::remove_file(cluster.agent("n1").spec().data.join("superseded")).unwrap();
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).restart());
+    assert_eq!(all(&client(&cluster)).await["a"], b"2");
 }
 
 #[tokio::test]
-async fn forced_cluster_keeps_the_changes_of_every_remaining_voter() {
+async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
     let mut cluster = start(plan(5)).await;
     let uid = cluster.quorum("n4").await.cluster_uid;
     wait_until("five voters", async || cluster.voters("n4").await.len() == 5).await;
     cluster.agent_mut("n4").kill_dash_nine();
     cluster.quorum_all().await;
-    put_all(&client(&cluster), ["a"], b"1").await;
-    // A voter catches up before it makes a backup. After its restart, n5 is no leader that could update n4.
-    cluster.agent("n5").client().backup().await.unwrap();
+    // A voter catches up before it makes a backup, and stores the commit of one change with the next.
+    for path in ["early", "a"] {
+        put_all(&client(&cluster), [path], b"1").await;
+        cluster.agent("n5").client().backup().await.unwrap();
+    }
+    // After its restart, n5 is no leader that could update n4.
     ["n1", "n2", "n3", "n5"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
     ["n4", "n5"].iter().for_each(|name| cluster.agent_mut(name).restart());
     let force = async |name, dry_run| cluster.agent(name).client().force_new_cluster(&uid, dry_run).await;
@@ -83,7 +96,25 @@ async fn forced_cluster_keeps_the_changes_of_every_remaining_voter() {
             async || force("n4", dry_run).await.is_err_and(|why| why.to_string().contains("n5 has later changes"));
         wait_until("a refusal", is_refused).await;
     }
+    for names in [["n4", "n5"], ["n5", "n4"]] {
+        let both = Client::new(ClientOptions::new(names.map(|name| cluster.agent(name).api()))).unwrap();
+        assert!(
+            quorate_backup::verify(both.backup().await.unwrap().as_slice()).unwrap().value_count > Some(0),
+            "{names:?}"
+        );
+    }
     wait_until("a forced cluster", async || force("n5", false).await.is_ok()).await;
     cluster.quorum_all().await;
     assert_eq!(all(cluster.agent("n4").client()).await["a"], b"1");
+}
+
+#[tokio::test]
+async fn d3_backup_is_current_while_only_the_sessions_wait_for_a_lost_voter() {
+    let mut cluster = start(plan(3).flags(&["--voter-grace=1h"])).await;
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    cluster.agent_mut("n2").restart();
+    let client = cluster.agent("n3").client();
+    let is_current = |file: Vec<u8>| !quorate_backup::verify(file.as_slice()).unwrap().stale;
+    cluster.quorum_all().await;
+    wait_until("a current backup", async || client.backup().await.is_ok_and(is_current)).await;
 }

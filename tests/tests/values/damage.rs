@@ -137,3 +137,13 @@ async fn d2_only_voter_whose_log_is_behind_its_values_confirms_no_write() {
     cluster.agent("n1").logged(&["database.redb is damaged", "which this node has applied"]).await;
     assert!(stub(&cluster, "n1").put_value(put("a", "3")).await.is_err());
 }
+
+#[tokio::test]
+async fn d2_file_deleted_under_a_running_agent_is_reported_and_can_be_backed_up() {
+    let cluster = start(plan(1)).await;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    fs::remove_file(cluster.agent("n1").spec().data.join("values.redb")).unwrap();
+    cluster.agent("n1").logged(&["values.redb was deleted"]).await;
+    let backup = client(&cluster).backup().await.unwrap();
+    assert_eq!(quorate_backup::verify(backup.as_slice()).unwrap().value_count, Some(1));
+}

@@ -42,6 +42,30 @@ async fn d5_values_fit_their_bounds_and_their_space_returns() {
     assert_reason(stub.get_value(read).await, "REVISION_COMPACTED");
 }
 
+#[tokio::test]
+#[ignore = "slow"]
+async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
+    use futures_util::{StreamExt, stream};
+    let mut cluster = start(plan(1)).await;
+    for number in 0..70 {
+        put_all(&client(&cluster), [number.to_string()], &vec![7; MIB]).await;
+    }
+    let (backup, uid) = (client(&cluster).backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
+    restart_all(&mut cluster, false).await;
+    let (client, pieces) = (client(&cluster), backup.chunks(MIB / 16).map(<[u8]>::to_vec).collect::<Vec<_>>());
+    let mut restore =
+        Box::pin(client.restore_from(|| stream::iter(pieces.clone()).chain(stream::pending()), Some(&uid), false));
+    let file = cluster.agent("n1").spec().data.join("values.redb");
+    let mib = || fs::metadata(&file).unwrap().blocks() / 2048;
+    tokio::select! {
+        ended = &mut restore => panic!("{ended:?}"),
+        () = quorate_tests::wait_until("staged values", async || mib() > 60) => {}
+    }
+    restart_all(&mut cluster, true).await;
+    let limit = LIMIT + std::time::Duration::from_secs(90);
+    wait_for("the space", limit, async || if mib() < 20 { Ok(()) } else { Err(mib()) }).await;
+}
+
 mod as_root {
     use quorate_tests::SmallDisk;
 
@@ -53,6 +77,8 @@ mod as_root {
         let disk = SmallDisk::under(&mut plan.specs()[0], "140m");
         let cluster = start(plan).await;
         let (client, value) = (client(&cluster), vec![7; MIB]);
+        let is_first = async || client.first_in_period("job", std::time::Duration::from_secs(86_400 * 364), "").await;
+        assert!(is_first().await.unwrap());
         for number in 0.. {
             if let Err(refusal) = client.put_value(&format!("big/{number}"), value.clone()).await {
                 assert!(
@@ -63,6 +89,7 @@ mod as_root {
             }
         }
         cluster.agent("n1").logged(&["nearly full"]).await;
+        assert!(!is_first().await.unwrap(), "a condition that fails needs no space");
         // Another program takes the rest.
         disk.fill();
         assert_eq!(wait_for("a read", LIMIT, async || client.value("big/1").await).await.unwrap().value, value);
@@ -103,10 +130,31 @@ mod as_root {
         for number in 0..100 {
             put_all(&client, [number.to_string()], &vec![7; 400_000]).await;
         }
-        let refusal = client.restore(&client.backup().await.unwrap(), None, false).await.unwrap_err();
-        assert!(refusal.to_string().contains("free disk space"), "{refusal}");
+        let backup = client.backup().await.unwrap();
+        for (client, dry_run) in [(cluster.agent("n3").client(), true), (&client, false)] {
+            let refusal = client.restore(&backup, None, dry_run).await.unwrap_err();
+            assert!(refusal.to_string().contains("free disk space"), "{refusal}");
+        }
         let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
         quorate_tests::wait_until("the space to return", is_healthy).await;
+    }
+
+    #[tokio::test]
+    async fn d2_voter_without_room_for_its_copy_is_reported() {
+        let mut plan = plan(3);
+        let _disk = SmallDisk::under(&mut plan.specs()[2], "50m");
+        let mut cluster = start(plan).await;
+        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.quorum_all().await;
+        let client = client(&cluster);
+        for number in 0..50 {
+            put_all(&client, [number.to_string()], &vec![7; MIB]).await;
+        }
+        cluster.agent_mut("n3").restart();
+        for text in ["no room for a copy", "lacks recent changes"] {
+            let is_reported = async || cluster.cli(&["n3"]).run(&["status"]).await.stdout.contains(text);
+            quorate_tests::wait_until(text, is_reported).await;
+        }
     }
 
     #[tokio::test]

@@ -115,7 +115,7 @@ pub struct VerifiedBackup {
     pub program_version: String,
     pub epoch: u64,
     pub value_count: u64,
-    revision: Option<u64>,
+    pub revision: Option<u64>,
     values_kept: bool,
     stale: bool,
 }

@@ -19,5 +19,6 @@ pub fn verified(backup: &VerifiedBackup) -> String {
     let mut text = format!("Backup   made {made}, by quorated {}\nAge      {age}\n", clean(&backup.program_version));
     text += &format!("Cluster  {} ({})\n", backup.cluster_uid, clean(&backup.cluster_id));
     text += &format!("Content  {}, epochs up to {}\n", count(backup.value_count as usize, "value"), backup.epoch);
+    text.extend(backup.revision.map(|revision| format!("Revision {revision}\n")));
     text + "All checksums match\n"
 }

@@ -44,7 +44,7 @@ const PREFIX: &str = "_quorate/above";
 /// Where it stores one that has joined as a new member, with the number of that.
 const AGAIN: &str = "again/";
 /// Why a site takes no part after it has left.
-const LEFT: &str = "it has left; to have it join again, change above.rejoin on all its agents";
+const LEFT: &str = "it has left, or a forced cluster has replaced its cluster; to have it join again, change above.rejoin on all its agents";
 /// Bytes of a connection up to its first frame.
 const FIRST_FRAME: usize = 64 * 1024;
 /// Most changes that are written at once.
@@ -176,7 +176,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     drop((desk, report, sampling, following, threads));
     match how {
         Ok(Ended::Over | Ended::Cancelled | Ended::StorageFailed | Ended::Damaged) => Ok(()),
-        Ok(Ended::Departed { .. }) => {
+        Ok(Ended::Departed { .. } | Ended::Superseded) => {
             let (shelf, path) = departure;
             let noted = spawn_blocking(move || shelf.put(vec![(path, Some(Vec::new().into()))]));
             noted.await.map_err(|died| died.to_string())?.map_err(in_words)?;

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_core::StaleReason;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +23,10 @@ use crate::{
 const PULSE: Duration = Duration::from_secs(1);
 /// Silence of the driver after which the agent counts as dead.
 const DEAD_AFTER: Duration = Duration::from_secs(10);
+/// Time for which the copy of a voter may be out of date without a report. A restart or a change of the leader takes less.
+const LAG_LIMIT: Duration = Duration::from_secs(15);
+/// Time for which a failed copy is reported. The leader tries again meanwhile.
+const COPY_FAILURE_TIME: Duration = Duration::from_secs(30);
 
 /// When the driver answered last.
 #[derive(Clone, Debug)]
@@ -62,11 +67,13 @@ impl Pulse {
     async fn beat(&self) -> Result<(), HandleError> {
         let mut ticks = interval(PULSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut current_at = Instant::now();
         for n in 0_u64.. {
             ticks.tick().await;
             let database = self.handle.look(|access| access.database()).await?;
             self.alive.answered();
             self.disk.look(database);
+            self.check_copy(&mut current_at);
             if n % (SAMPLE_EVERY.as_secs() / PULSE.as_secs()) == 0 {
                 let quorum = self.metrics.look_at(&self.handle, &self.traffic).await?;
                 if quorum.granted.is_some() {
@@ -76,6 +83,23 @@ impl Pulse {
             }
         }
         Ok(())
+    }
+
+    /// Reports a copy of the database and the values that stays behind, whatever the cause.
+    fn check_copy(&self, current_at: &mut Instant) {
+        if self.handle.readiness().stale != Some(StaleReason::Database) {
+            *current_at = Instant::now();
+            self.problems.end(Subject::DataFolder, "behind");
+        } else if current_at.elapsed() >= LAG_LIMIT {
+            let text =
+                "this voter lacks recent changes, so the cluster has one copy fewer: if that lasts, check its disk";
+            self.problems.begin(Subject::DataFolder, "behind", text.to_owned());
+        }
+        if let Some(why) = self.handle.own_values().and_then(|values| values.store().take_copy_failure()) {
+            let text =
+                format!("the copy from the leader failed: {why}; check the disk, and delete any set-aside folder");
+            self.problems.begin_for(COPY_FAILURE_TIME, Subject::DataFolder, "copy", text);
+        }
     }
 }
 

@@ -117,6 +117,12 @@ impl<'a> Access<'a> {
         self.node.keeps_database()
     }
 
+    /// Returns whether this node has such copies, with or without a vote.
+    #[must_use]
+    pub fn has_copy(&self) -> bool {
+        self.node.has_copy()
+    }
+
     /// Whether this node has got a vote, and its own copies are not complete yet.
     #[must_use]
     pub fn is_catching_up(&self) -> bool {

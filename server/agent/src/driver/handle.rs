@@ -95,8 +95,8 @@ pub(super) enum Request {
     Explain { failing: BTreeSet<NodeName>, leaving: BTreeSet<NodeName>, reply: oneshot::Sender<Explanation> },
     /// A request to a node, or to the one that leads.
     Ask { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
-    /// The database, when this node has a copy that is kept up to date.
-    Database { reply: oneshot::Sender<Option<Database>> },
+    /// The database, when this node has a copy that is kept up to date, or with `allows_stale` any copy.
+    Database { allows_stale: bool, reply: oneshot::Sender<Option<Database>> },
     /// Whether the cluster could be formed anew.
     MayRefound { reply: oneshot::Sender<Result<(), NotRefounded>> },
     /// Form the cluster anew.
@@ -357,7 +357,15 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn database(&self) -> Result<Option<Database>, HandleError> {
-        self.ask(|reply| Request::Database { reply }).await
+        self.ask(|reply| Request::Database { allows_stale: false, reply }).await
+    }
+
+    /// Returns this node's copy of the database, also if the node does not vote.
+    ///
+    /// # Errors
+    /// [`HandleError::Stopping`].
+    pub async fn stale_database(&self) -> Result<Option<Database>, HandleError> {
+        self.ask(|reply| Request::Database { allows_stale: true, reply }).await
     }
 
     /// The rules in this node's copy of the database, as they change. Only voters keep that copy up to date.

@@ -127,6 +127,8 @@ pub enum Ended {
     },
     /// The cluster uses these features, which the node does not support.
     Unsupported(Features),
+    /// A forced cluster has replaced the cluster of this node.
+    Superseded,
     /// It was told to stop at once.
     Cancelled,
     /// Nothing can be made durable any more.
@@ -278,7 +280,7 @@ impl<T: Connections> Driver<T> {
         // Callers still waiting learn that nobody answers any more; the last frames and the last write get out.
         drop((self.requests, self.commands, self.asks, self.lines));
         match ended {
-            Ended::Departed { .. } | Ended::Outdated { .. } | Ended::Unsupported(_) => {
+            Ended::Departed { .. } | Ended::Outdated { .. } | Ended::Unsupported(_) | Ended::Superseded => {
                 tokio::join!(self.transport.shutdown(), self.keep.finish(), self.council.close());
             }
             Ended::Cancelled | Ended::StorageFailed | Ended::Damaged | Ended::Over => {
@@ -459,6 +461,7 @@ impl<T: Connections> Driver<T> {
                 }
             }
             Effect::Outdated { newest } => self.unfit = Some(Ended::Outdated { newest }),
+            Effect::Superseded => self.unfit = Some(Ended::Superseded),
             Effect::Unsupported(features) => self.unfit = Some(Ended::Unsupported(features)),
             Effect::Departed { confirmed } => {
                 self.departure.send_replace(Departure::Departed { confirmed });
@@ -492,8 +495,12 @@ impl<T: Connections> Driver<T> {
                 let _ = reply.send(self.node.explain_quorum(self.clock.now(), &failing, &leaving));
             }
             Request::Ask { to, request, reply } => self.send_request(to, request, reply),
-            Request::Database { reply } if self.node.keeps_database() => self.council.copy(reply),
-            Request::Database { reply } => drop(reply.send(None)),
+            Request::Database { allows_stale, reply }
+                if self.node.keeps_database() || allows_stale && self.node.has_copy() =>
+            {
+                self.council.copy(reply)
+            }
+            Request::Database { reply, .. } => drop(reply.send(None)),
             Request::MayRefound { reply } => drop(reply.send(self.node.may_refound(self.clock.now()))),
             Request::Refound { reply } => self.command(reply, |ticket| Command::Refound { ticket }),
             Request::Distrust { reply } => drop(reply.send(self.node.distrust())),

@@ -206,6 +206,7 @@ fn frames() -> Vec<Frame> {
         Refusal::ProtocolVersion,
         Refusal::WrongCluster,
         Refusal::ForeignCluster,
+        Refusal::Superseded,
         Refusal::NameTaken,
         Refusal::Evicted,
         Refusal::Myself,

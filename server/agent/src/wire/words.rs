@@ -37,6 +37,7 @@ both_ways!(refusal_out, refusal, Refusal, pb::RefuseReason, "refuse.reason", {
     ProtocolVersion = ProtocolVersion,
     WrongCluster = WrongCluster,
     ForeignCluster = ForeignCluster,
+    Superseded = Superseded,
     NameTaken = NameTaken,
     Evicted = Evicted,
     Myself = Self_,

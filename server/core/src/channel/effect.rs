@@ -150,6 +150,8 @@ pub enum Effect {
         /// The reason as text.
         text: String,
     },
+    /// A dialled peer belongs to a forced cluster that has replaced the cluster of this node.
+    Superseded,
     /// A peer that has quorum knows of a newer start of this node.
     Outdated {
         /// Its number.

@@ -131,9 +131,16 @@ impl Gate {
             let text = format!("the cluster names differ: {:?} and {:?}", hello.cluster, self.cluster);
             return Err((Refusal::WrongCluster, text));
         }
+        let member = || Some(&self.view.as_ref()?.member(&peer.name)?.identity);
         if let (Some(theirs), Some(ours)) = (hello.uid, self.uid)
             && theirs != ours
         {
+            // A member of the view is about to follow.
+            if ours.supersedes(theirs) && member().is_none_or(|member| member.id != peer.id) {
+                let text =
+                    format!("the forced cluster {ours} has replaced {theirs}: empty the data folder of {}", peer.name);
+                return Err((Refusal::Superseded, text));
+            }
             let name = &self.cluster;
             let text = format!(
                 "there are two clusters {name:?}, with uids {theirs} and {ours}: they were formed separately and never merge"
@@ -162,7 +169,6 @@ impl Gate {
                 format!("another node represents the site {} since its epoch {new}: epoch {old} is over", peer.name);
             return Err((Refusal::StaleBoot, text));
         }
-        let member = || Some(&self.view.as_ref()?.member(&peer.name)?.identity);
         let holder = if peer.name == self.me.name { Some(&self.me) } else { live.or_else(member) };
         holder.map_or(Ok(()), |holder| check_name(peer, holder))?;
         let runs = if peer.name == self.me.name { Some(&self.me) } else { live.filter(|_| answers) };
@@ -276,6 +282,25 @@ mod tests {
         assert_eq!(refusal(&hello(identity("me", 1, 1))), Some(Refusal::Myself));
         assert_eq!(refusal(&hello(identity("me", 9, 1))), Some(Refusal::NameTaken));
         assert_eq!(refusal(&hello(identity("bad", 4, 1))), Some(Refusal::Evicted));
+    }
+
+    #[test]
+    fn d4_only_earlier_clusters_of_a_forced_one_are_superseded() {
+        for first in [0, 0x7f, 0xff].map(|byte| ClusterUid([byte; 16])) {
+            let [second, rival] = [1, 2].map(|byte| first.successor(ClusterUid([byte; 16])));
+            let third = second.successor(ClusterUid([3; 16]));
+            let check = |ours, theirs, peer| {
+                let hello = Hello { uid: Some(theirs), ..hello(peer) };
+                Gate { uid: Some(ours), ..gate() }.check(&hello, None, false).unwrap_err().0
+            };
+            for (ours, theirs) in [(second, first), (third, first)] {
+                assert_eq!(check(ours, theirs, identity("lost", 3, 1)), Refusal::Superseded);
+                assert_eq!(check(ours, theirs, identity("peer", 2, 5)), Refusal::ForeignCluster, "a member");
+            }
+            for (ours, theirs) in [(first, second), (second, rival), (second, ClusterUid([9; 16]))] {
+                assert_eq!(check(ours, theirs, identity("lost", 3, 1)), Refusal::ForeignCluster);
+            }
+        }
     }
 
     #[test]

@@ -88,6 +88,10 @@ impl Channels {
             (Refusal::Myself, Some(address)) => out.push(Effect::Myself { address }),
             _ => out.push(Effect::RefusedBy { remote, reason, text }),
         }
+        // Only the answer from a known address counts. A forced copy of a machine may dial from anywhere.
+        if reason == Refusal::Superseded && channel.dialled {
+            out.push(Effect::Superseded);
+        }
         if let Some(newest) = newest {
             out.push(Effect::Outdated { newest });
         }

@@ -315,6 +315,8 @@ pub enum Effect {
     },
     /// The cluster uses these features, which this node does not support. The agent must stop.
     Unsupported(Features),
+    /// A forced cluster has replaced the cluster of this node. The agent must stop, and not serve its data again (D4).
+    Superseded,
     /// The data folder is older than its node in a cluster with quorum. The agent must stop, and start with a new
     /// folder.
     Outdated {

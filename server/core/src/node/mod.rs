@@ -52,6 +52,8 @@ use crate::{
 
 /// How often the addresses to dial are recomputed if nothing else causes it.
 const RETARGET: Duration = Duration::from_secs(1);
+/// Time after its start in which a node gives way to a forced cluster. A node that has run for longer was not lost, and may be in use.
+const SUPERSEDED_WITHIN: Duration = Duration::from_secs(60);
 
 /// One node: all pure layers of an agent. One task owns it.
 #[derive(Clone, Debug)]
@@ -81,6 +83,8 @@ pub struct Node {
     sight: Sight,
     /// The last published quorum.
     granted: Option<(Epoch, ViewId)>,
+    /// When the node started.
+    start: Instant,
     /// When something happened here last.
     handled: Instant,
     /// Whether the time of sessions runs here.
@@ -144,6 +148,7 @@ impl Node {
             named: Epoch::default(),
             sight: Sight::default(),
             granted: None,
+            start: Instant::ZERO,
             handled: Instant::ZERO,
             counts: false,
             idle: None,
@@ -185,6 +190,7 @@ impl Node {
     }
 
     fn on_start(&mut self, now: Now, out: &mut Vec<Effect>) {
+        self.start = now.at;
         self.integration(|integration, out| integration.on_start(now, out));
         self.quorum.on_start(now);
         self.continue_seat(now, out);
@@ -389,7 +395,8 @@ impl Node {
             channel::Effect::Outdated { newest } if self.quorum.granted(now).is_none() => {
                 out.push(Effect::Outdated { newest });
             }
-            channel::Effect::Outdated { .. } => {}
+            channel::Effect::Superseded if now.at.since(self.start) < SUPERSEDED_WITHIN => out.push(Effect::Superseded),
+            channel::Effect::Outdated { .. } | channel::Effect::Superseded => {}
             channel::Effect::LeaseSent { peer, lease, vote } => self.quorum.on_lease_sent(now, &peer, lease, vote),
             channel::Effect::LeaseReceived { peer, lease, vote } => {
                 self.quorum(|quorum, out| quorum.on_lease_received(now, &peer, lease, vote, out));

@@ -132,6 +132,12 @@ impl Node {
         self.quorum.keeps_database() && !self.is_catching_up()
     }
 
+    /// Returns whether this node has a copy of the cluster database, with or without a vote.
+    #[must_use]
+    pub fn has_copy(&self) -> bool {
+        self.quorum.has_copy()
+    }
+
     /// Which cluster this node has become part of.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterUid> {

@@ -130,18 +130,23 @@ impl Quorum {
     /// members of the view follow.
     pub fn refound(&mut self, now: Now, out: Out<'_>) -> Result<ClusterUid, NotRefounded> {
         let (view, from) = self.may_refound(now)?;
-        let to = uid(&self.me, &view, Some(from));
+        let to = from.successor(uid(&self.me, &view, Some(from)));
         self.moving = Some(Move { from, to, founder: true });
         out.push(Effect::Consensus(Order::Refound { cluster: to }));
         Ok(to)
+    }
+
+    /// Returns whether this node has a copy of the database, with or without a vote.
+    pub fn has_copy(&self) -> bool {
+        self.state.cluster == self.cluster
+            && (self.state.is_voter(&self.me.id) || self.state.learners.contains_key(&self.me.id))
     }
 
     /// From which view and cluster that can be done.
     pub fn may_refound(&self, now: Now) -> Result<(Arc<ViewRecord>, ClusterUid), NotRefounded> {
         let Some(view) = self.stable.and_then(|_| self.view.clone()) else { return Err(NotRefounded::Transition) };
         let from = self.cluster.ok_or(NotRefounded::Unformed)?;
-        let has_copy = self.state.is_voter(&self.me.id) || self.state.learners.contains_key(&self.me.id);
-        if self.state.cluster != Some(from) || !has_copy {
+        if !self.has_copy() {
             return Err(NotRefounded::NonVoter);
         }
         let here = |id: &NodeId| view.members.iter().any(|member| member.identity.id == *id);

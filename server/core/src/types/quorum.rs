@@ -34,6 +34,27 @@ impl fmt::Debug for Epoch {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ClusterUid(pub [u8; 16]);
 
+impl ClusterUid {
+    /// Returns the uid of a forced cluster that replaces this one: 6 random bytes, a counter that rises by one, and 8 bytes that stay.
+    #[must_use]
+    pub fn successor(self, random: Self) -> Self {
+        let mut bytes = self.0;
+        bytes[..6].copy_from_slice(&random.0[..6]);
+        bytes[6..8].copy_from_slice(&self.generation().wrapping_add(1).to_be_bytes());
+        Self(bytes)
+    }
+
+    /// Returns whether this cluster has replaced another one, directly or through others.
+    #[must_use]
+    pub fn supersedes(self, other: Self) -> bool {
+        self.0[8..] == other.0[8..] && self.generation().wrapping_sub(other.generation()) > 0
+    }
+
+    fn generation(self) -> i16 {
+        i16::from_be_bytes([self.0[6], self.0[7]])
+    }
+}
+
 impl fmt::Display for ClusterUid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (at, byte) in self.0.iter().enumerate() {

@@ -85,7 +85,8 @@ class QuorumServiceStub:
     by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
     BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
     get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-    therefore has no copy, or another member has later changes.
+    therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
+    new cluster at the same time.
     """
 
 @_typing.type_check_only
@@ -145,7 +146,8 @@ class QuorumServiceAsyncStub(QuorumServiceStub):
     by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
     BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
     get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-    therefore has no copy, or another member has later changes.
+    therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
+    new cluster at the same time.
     """
 
 class QuorumServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -238,7 +240,8 @@ class QuorumServiceServicer(metaclass=_abc_1.ABCMeta):
         by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
         BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-        therefore has no copy, or another member has later changes.
+        therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
+        new cluster at the same time.
         """
 
 def add_QuorumServiceServicer_to_server(servicer: QuorumServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

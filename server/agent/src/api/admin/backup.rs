@@ -1,6 +1,6 @@
 //! Backups of the cluster database and the durable values, in the format of [`quorate_backup`] (D3).
 
-use std::{io, sync::Arc};
+use std::{io, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream};
 use quorate_backup::{BLOCK_HEADER, VALUES_MARKER, encode_block};
@@ -10,7 +10,8 @@ use quorate_core::{
 };
 use quorate_proto::{store::v1::BackupValues, v1::BackupResponse};
 use quorate_values::{Pieces, Store, View};
-use tokio::task::spawn_blocking;
+use tokio::{sync::mpsc, task::spawn_blocking};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use crate::{
@@ -22,6 +23,8 @@ use crate::{
 
 /// Bytes of a backup that one message has.
 const CHUNK: usize = 64 * 1024;
+/// Time for which a caller may read nothing. The space of replaced values returns only after a backup (D5).
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The error that sends the caller to another agent. A store that fails reports its cause itself.
 const STALE: ApiError = ApiError::Stale(StaleReason::Database);
 
@@ -42,7 +45,7 @@ pub async fn backup(
         return Err(STALE);
     }
     // The database is read last, so that it has all features that the values need.
-    let database = if stale { context.database().await? } else { context.latest_database().await? };
+    let database = if stale { context.stale_database().await? } else { context.latest_database().await? };
     let mut header = context.header_of(&database);
     header.iter_mut().for_each(|header| header.stale |= stale);
     let (uid, made) = (context.handle.cluster().ok_or_else(ApiError::unformed)?, wall());
@@ -63,16 +66,37 @@ pub async fn backup(
         let (block, blocks) = spawn_blocking(move || (blocks.next(), blocks)).await.ok()?;
         block.map(|block| (block, blocks))
     }));
-    Ok(parts.flat_map(move |part| {
+    Ok(with_idle_timeout(parts.flat_map(move |part| {
         let message = |chunk: &[u8]| Ok(BackupResponse { header: header.clone(), chunk: chunk.to_vec(), total_bytes });
         stream::iter(part.map_or_else(|_| vec![Err(STALE.into())], |part| part.chunks(CHUNK).map(message).collect()))
-    }))
+    })))
+}
+
+/// Passes messages on. If the caller stops reading, drops their source at once and ends with an error.
+fn with_idle_timeout<T: Send + 'static>(
+    source: impl Stream<Item = Result<T, Status>> + Send + 'static,
+) -> impl Stream<Item = Result<T, Status>> {
+    let (sender, messages) = mpsc::channel(1);
+    let task = tokio::spawn(async move {
+        let mut source = std::pin::pin!(source);
+        while let Some(message) = source.next().await {
+            sender.send_timeout(message, IDLE_TIMEOUT).await.ok()?;
+        }
+        Some(())
+    });
+    let failure = || Err(ApiError::bad_request("chunk", "the caller read no chunk of the backup for 1 min").into());
+    let end = stream::once(task).flat_map(move |sent| stream::iter(sent.ok().flatten().is_none().then(failure)));
+    ReceiverStream::new(messages).chain(end)
 }
 
 /// Returns the values if there may be any, their revision, and whether they may be out of date.
 async fn values(context: &Context) -> Result<(Option<Arc<View>>, u64, bool), ApiError> {
     let latest = context.read_values(Query { count: 1, paths_only: true, ..Query::default() }, true);
-    let Some(store) = context.handle.store().await? else {
+    let is_cut_off = context.handle.readiness().is_cut_off;
+    // Of two machines, the one without a vote may have the last copy.
+    let has_copy =
+        context.handle.look(move |access| access.keeps_database() || is_cut_off && access.has_copy()).await?;
+    let Some(store) = context.handle.own_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
         let text = "this node does not vote, so it has no copy of the durable values: take the backup from a voter";
         let page = Some(latest.await?).filter(|page| page.values.is_empty());
         return page
@@ -83,8 +107,7 @@ async fn values(context: &Context) -> Result<(Option<Arc<View>>, u64, bool), Api
         let revision = latest.await.ok()?.revision;
         store.watch().wait_for(|usage| usage.revision >= revision).await.ok().map(drop)
     };
-    let stale =
-        context.handle.readiness().stale.is_some() || in_time(LEADER_TIMEOUT, catch_up).await.flatten().is_none();
+    let stale = is_cut_off || in_time(LEADER_TIMEOUT, catch_up).await.flatten().is_none();
     let view = read_blocking(&store, Store::view).await.map_err(|_| STALE)?;
     let revision = view.revision();
     Ok((Some(Arc::new(view)), revision, stale))
@@ -108,4 +131,25 @@ fn measure(pieces: Pieces) -> io::Result<(usize, u32)> {
         checksum.update(&piece);
     }
     Ok((size, checksum.finalize()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn d5_stalled_reader_loses_its_backup_and_slow_reader_does_not() {
+        for (pause, is_whole) in [(IDLE_TIMEOUT / 2, true), (IDLE_TIMEOUT * 2, false)] {
+            let view = Arc::new(());
+            let reader = Arc::downgrade(&view);
+            let messages = with_idle_timeout(stream::repeat(view).take(5).map(|_| Ok(())));
+            tokio::time::sleep(pause).await;
+            assert_eq!(reader.strong_count() > 0, is_whole);
+            let read = |message: Result<(), Status>| async move {
+                tokio::time::sleep(pause).await;
+                message.is_ok()
+            };
+            assert_eq!(messages.all(read).await, is_whole);
+        }
+    }
 }

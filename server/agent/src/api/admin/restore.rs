@@ -12,6 +12,7 @@ use quorate_proto::{
     store::v1::{StagedValues, change::Kind},
     v1::{RestoreRequest, RestoreResponse},
 };
+use quorate_values::Store;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 use uuid::Uuid;
@@ -23,12 +24,15 @@ use crate::{
         backup::{self, Backup, DISCARD},
     },
     members::full_voters,
+    values::read_blocking,
 };
 
 /// How long the next message of a restore may take.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Pieces between two checks of the disks. Every voter must apply the pieces before it can apply the entry that discards them.
 const SPACE_CHECK: u64 = 4;
+/// Bytes of values that a dry run accepts on any disk, since a restore stages them before its first check.
+const UNCHECKED_BYTES: u64 = 1024 * 1024;
 
 /// A restore that comes in.
 #[derive(Debug)]
@@ -82,15 +86,18 @@ impl Restore {
         let needs_history = rules.features.contains(Features::VALUE_HISTORY);
         let mut staging = Staging { context, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, needs_history };
         // The last piece waits for the end of the file, so a small file that is damaged adds nothing to the log.
-        let mut last = None;
+        let (mut last, mut bytes) = (None, 0);
         while let Some(Part::Piece(piece)) = self.next_part().await? {
             check_piece(&piece).map_err(|why| bad_backup(format!("it is damaged: {why}")))?;
+            bytes += piece.len() as u64;
             if let Some(piece) = last.replace(piece).filter(|_| !self.dry_run) {
                 staging.add(piece).await?;
             }
         }
         let values = self.decoder.finish().map_err(bad_backup)?.value_count;
-        if !self.dry_run {
+        if self.dry_run {
+            check_space(context, bytes).await?;
+        } else {
             if let Some(piece) = last {
                 staging.add(piece).await?;
             }
@@ -165,6 +172,16 @@ impl Drop for Staging<'_> {
             tokio::spawn(async move { handle.request(None, discard).await });
         }
     }
+}
+
+/// Fails if this voter has no room for so many bytes of values, or another one is nearly full already.
+async fn check_space(context: &Context, bytes: u64) -> Result<(), ApiError> {
+    let spare = match context.handle.store().await? {
+        Some(store) => read_blocking(&store, Store::spare_bytes).await,
+        None => u64::MAX,
+    };
+    let is_full = bytes > UNCHECKED_BYTES && (bytes > spare || full_voters(&context.handle).await.0 > 0);
+    if is_full { Err(ApiError::DISK_FULL) } else { Ok(()) }
 }
 
 async fn propose(context: &Context, piece: Proposal) -> Result<(), ApiError> {

@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 ///
 /// # Errors
 /// [`ApiError::BadRequest`] without the right confirmation, [`ApiError::ClusterState`], [`ApiError::Behind`],
-/// [`ApiError::Stopping`].
+/// [`ApiError::SilentMember`], [`ApiError::Conflict`], [`ApiError::Stopping`].
 pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result<ForceNewClusterResponse, ApiError> {
     let before = context.handle.quorum().await?;
     let present = before.cluster.ok_or_else(ApiError::unformed)?;
@@ -31,7 +31,10 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
     context.handle.may_refound().await?.map_err(refused)?;
-    if let Some(name) = member_ahead_of(&context.handle, &context.about.identity.name).await {
+    if let Some(name) = member_ahead_of(&context.handle, &context.about.identity.name)
+        .await
+        .map_err(|name| ApiError::SilentMember(name.to_string()))?
+    {
         return Err(ApiError::Behind(name.to_string()));
     }
     let cluster = if request.dry_run {
@@ -52,6 +55,11 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
     let lost = before.voters.iter().filter(|voter| !members.iter().any(|(id, _)| *id == voter.id));
     let lost_voters: BTreeSet<String> = lost.map(|voter| voter.name.to_string()).collect();
     let now = context.handle.quorum().await?;
+    if now.cluster.is_some_and(|now| now != cluster && now != present) {
+        return Err(ApiError::Conflict(
+            "another member formed a new cluster at the same time, and this node has joined that one",
+        ));
+    }
     Ok(ForceNewClusterResponse {
         header: context.header(),
         cluster_uid: cluster.to_string(),

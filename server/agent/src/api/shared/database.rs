@@ -56,6 +56,14 @@ impl Context {
         .await
     }
 
+    /// Returns this node's copy, also if the node does not vote.
+    ///
+    /// # Errors
+    /// Those of [`Self::database`].
+    pub async fn stale_database(&self) -> Result<Database, ApiError> {
+        self.read_database(async { self.handle.stale_database().await?.ok_or(ApiError::QuorumLost) }).await
+    }
+
     /// Returns the error of a node that belongs to no cluster. While one may exist, the error sends the caller to another agent.
     pub fn no_cluster(&self) -> ApiError {
         match self.handle.readiness().not_ready {

@@ -180,6 +180,9 @@ pub enum ApiError {
     /// A new cluster of this node would discard changes that the named member has. Nothing was changed.
     #[error("{0} has later changes than this node: form the new cluster at {0}, or stop {0} to discard them")]
     Behind(String),
+    /// The named member did not tell whether it has later changes. Nothing was changed.
+    #[error("{0} does not answer, and may have later changes than this node: retry, or stop {0} to discard them")]
+    SilentMember(String),
     /// The departure of a member would end the quorum of the others. Nothing was changed.
     #[error(
         "without {name} the remaining nodes would lose quorum: {left} of {voters} voters remain and work, {needed} are needed; \
@@ -357,6 +360,7 @@ impl ApiError {
             Self::Stale(_) | Self::EvictionWithoutQuorum(_) => (Code::Unavailable, ErrorReason::Stale),
             Self::ClusterState { .. }
             | Self::Behind(_)
+            | Self::SilentMember(_)
             | Self::EndsQuorum { .. }
             | Self::TooOld { .. }
             | Self::CannotRestart { .. } => (Code::FailedPrecondition, ErrorReason::ClusterState),
@@ -406,7 +410,9 @@ impl ApiError {
             Self::TooOld { name, features } => {
                 vec![("state", "too_old".to_owned()), ("node_name", name.clone()), ("feature", features.to_string())]
             }
-            Self::Behind(name) => vec![("state", "behind".to_owned()), ("node_name", name.clone())],
+            Self::Behind(name) | Self::SilentMember(name) => {
+                vec![("state", "behind".to_owned()), ("node_name", name.clone())]
+            }
             Self::EndsQuorum { name, .. } => vec![("state", "ends_quorum".to_owned()), ("node_name", name.clone())],
             Self::CannotRestart { name, .. } => {
                 vec![("state", "cannot_restart".to_owned()), ("node_name", name.clone())]

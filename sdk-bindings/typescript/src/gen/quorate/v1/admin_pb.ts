@@ -780,10 +780,10 @@ export const AdminService: GenService<{
    * Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
    * one after the other.
    *
-   * A voter sends its own copy, which may lack the changes of the last moment. Any other node asks the leader. A backup
-   * does not disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are
-   * durable values and the node does not vote (ask a voter); QUORUM_LOST at a node that does not vote while it knows no
-   * leader.
+   * The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
+   * disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
+   * values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
+   * BAD_REQUEST if the caller reads nothing for 60 s.
    *
    * @generated from rpc quorate.v1.AdminService.Backup
    */

@@ -743,7 +743,8 @@ export const QuorumService: GenService<{
    * by then, the response says so. Before a retry, read the cluster uid again: a new cluster has another one. Errors:
    * BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
    * get it without force, was never formed, or is in a transition, and if the answering node does not vote and
-   * therefore has no copy, or another member has later changes.
+   * therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
+   * new cluster at the same time.
    *
    * @generated from rpc quorate.v1.QuorumService.ForceNewCluster
    */
