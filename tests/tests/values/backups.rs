@@ -118,3 +118,20 @@ async fn d3_backup_is_current_while_only_the_sessions_wait_for_a_lost_voter() {
     cluster.quorum_all().await;
     wait_until("a current backup", async || client.backup().await.is_ok_and(is_current)).await;
 }
+
+#[tokio::test]
+async fn q1_two_forces_at_once_give_one_cluster() {
+    let mut cluster = start(plan(5)).await;
+    let old = cluster.quorum("n4").await.cluster_uid;
+    wait_until("five voters", async || cluster.voters("n4").await.len() == 5).await;
+    ["n1", "n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    cluster.agree(&["n4", "n5"]).await;
+    wait_until("one new cluster", async || {
+        let forces = ["n4", "n5"].map(|name| cluster.agent(name).client().force_new_cluster(&old, false));
+        futures_util::future::join_all(forces).await;
+        let new = cluster.quorum("n4").await.cluster_uid;
+        new != old && new == cluster.quorum("n5").await.cluster_uid
+    })
+    .await;
+    cluster.quorum_all().await;
+}

@@ -146,6 +146,9 @@ impl Quorum {
     pub fn may_refound(&self, now: Now) -> Result<(Arc<ViewRecord>, ClusterUid), NotRefounded> {
         let Some(view) = self.stable.and_then(|_| self.view.clone()) else { return Err(NotRefounded::Transition) };
         let from = self.cluster.ok_or(NotRefounded::Unformed)?;
+        if self.moving.as_ref().is_some_and(|next| !next.founder) {
+            return Err(NotRefounded::Transition);
+        }
         if !self.has_copy() {
             return Err(NotRefounded::NonVoter);
         }
@@ -158,7 +161,11 @@ impl Quorum {
 
     /// The sender has created a new cluster. This node follows as soon as its own log is deleted.
     pub(super) fn on_refounded(&mut self, sender: &Identity, from: ClusterUid, to: ClusterUid, out: Out<'_>) {
-        if self.cluster == Some(from) && self.is_member(sender) {
+        // Of two clusters that members announce at the same time, the one with the lower uid wins.
+        let known = self.moving.as_ref().filter(|next| !next.founder).map(|next| next.to).or(self.cluster);
+        let wins =
+            known.is_some_and(|known| known == from || known.supersedes(from) && !known.supersedes(to) && to < known);
+        if wins && self.is_member(sender) {
             self.moving = Some(Move { from, to, founder: false });
             out.push(Effect::Consensus(Order::Forget));
             self.on_moved(out);
