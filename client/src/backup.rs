@@ -55,7 +55,9 @@ impl Client {
             Some((answer.header?.revision, client))
         };
         match join_all(self.each().map(revision)).await.into_iter().flatten().max_by_key(|(revision, _)| *revision) {
-            Some((_, newest)) if newest.pool.name(0) != first.from.name(0) => Ok(newest.begin_backup().await.unwrap_or(first)),
+            Some((_, newest)) if newest.pool.name(0) != first.from.name(0) => {
+                Ok(newest.begin_backup().await.unwrap_or(first))
+            }
             _ => Ok(first),
         }
     }

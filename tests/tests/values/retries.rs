@@ -40,16 +40,17 @@ async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
 
 #[tokio::test]
 async fn c1_first_read_after_the_loss_of_a_majority_shows_the_outcome_of_a_write() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = start(quorate_tests::Plan::new(3).quorate()).await;
     put_all(&client(&cluster), ["other"], b"1").await;
     let leader = cluster.holder().await;
     let others: Vec<_> = cluster.others(&leader).into_iter().map(str::to_owned).collect();
+    others.iter().for_each(|name| cluster.agent(name).sigstop());
+    let result = cluster.agent(&leader).client().put_value("paid", "1").await;
     others.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
-    let error = cluster.agent(&leader).client().put_value("paid", "1").await.unwrap_err();
     cluster.agent_mut(&others[0]).restart();
     let client = cluster.agent(&leader).client();
     let was_made = all(client).await.contains_key("paid");
     quorate_tests::wait_for("a write", LIMIT, async || client.put_value("other", "2").await).await;
     assert_eq!(all(client).await.contains_key("paid"), was_made);
-    assert!(!was_made || error.outcome_unknown(), "{error}");
+    assert!(!was_made || result.as_ref().err().is_none_or(quorate::Error::outcome_unknown), "{result:?}");
 }

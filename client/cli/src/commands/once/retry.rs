@@ -14,9 +14,9 @@ use crate::args::values::OnceArgs;
 use crate::commands::held::{HeldSession, with_session};
 use crate::edits::{changed_at, delete, put};
 use crate::failure::Failure;
-use crate::{fences, guard};
 use crate::signals::Signals;
 use crate::words::{clean, system_time};
+use crate::{fences, guard};
 
 /// Pause between two calls while the values are not served.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -79,7 +79,9 @@ impl Candidate<'_> {
         };
         let turn = async {
             let grant = session.acquire(lock).await?;
-            Ok(repeat_while(|| session.is_live(), async || self.begin(due).await).await?.map(|revision| (grant, revision)))
+            Ok(repeat_while(|| session.is_live(), async || self.begin(due).await)
+                .await?
+                .map(|revision| (grant, revision)))
         };
         let why = async { Some("another machine runs it".to_owned()) };
         let Some((grant, revision)) = held.wait_for(&what, why, turn).await? else { return Ok(false) };
