@@ -14,6 +14,12 @@ async fn two_clusters_of_one_name_are_told_apart() {
     }
     cluster.minority("n1").await;
     cluster.cli(&["n1"]).stdout(&["force-new-cluster", "--cluster-uid", &uid]).await;
+    // The old majority would stop if it found n1 at a known address.
+    let forced = cluster.agent_mut("n1");
+    forced.kill_dash_nine();
+    forced.spec_mut().peers[0].1 = quorate_tests::free_address("127.0.0.1");
+    forced.restart();
+    cluster.quorum_of(&["n1"]).await;
     for name in ["n2", "n3"] {
         cluster.agent_mut(name).restart();
     }
