@@ -86,6 +86,7 @@ impl Run {
                 cluster.restore(pieces, own);
                 checker.restored(cluster.list(), state)?;
             }
+            (34..37, _) => idle(cluster, checker, dice.span(Duration::ZERO, 2 * TTL))?,
             _ => {}
         }
         watchers.iter_mut().for_each(|watcher| watcher.check_agent(dice, cluster));
@@ -94,10 +95,10 @@ impl Run {
 
     /// Lets all timers run out, and checks that nothing outlives them.
     fn finish(mut self) -> Result<Coverage, Violation> {
-        let ticks = std::iter::repeat_n(TICK, 2 + TTL.div_duration_f64(TICK) as usize);
-        for step in ticks.chain([Duration::from_secs(3700); 4]) {
+        idle(&mut self.cluster, &mut self.checker, TTL + TICK)?;
+        for _ in 0..4 {
             self.cluster.clean_up(false, &mut self.checker)?;
-            self.cluster.now = self.cluster.now + step;
+            self.cluster.now = self.cluster.now + Duration::from_secs(3700);
         }
         for copy in 0..COPIES {
             self.cluster.replicate(copy, usize::MAX);
@@ -105,4 +106,14 @@ impl Run {
         }
         Ok(self.checker.coverage)
     }
+}
+
+/// Lets time pass in which the leader runs its timers, and no client calls.
+fn idle(cluster: &mut Cluster, checker: &mut Checker, time: Duration) -> Verdict {
+    let end = cluster.now + time;
+    while cluster.now < end {
+        cluster.clean_up(false, checker)?;
+        cluster.now = cluster.now + TICK;
+    }
+    Ok(())
 }
