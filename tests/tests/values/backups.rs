@@ -39,6 +39,24 @@ async fn d4_revisions_rise_when_one_backup_is_restored_into_two_new_clusters() {
 }
 
 #[tokio::test]
+async fn d4_revision_from_before_a_restore_matches_no_other_content() {
+    let mut cluster = start(plan(1)).await;
+    let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
+    let revision = put_all(&client, ["changed", "deleted", "other"], b"precious").await;
+    let backup = client.backup().await.unwrap();
+    restart_all(&mut cluster, false).await;
+    assert_eq!(put_all(&client, ["changed", "deleted"], b"default").await, revision);
+    client.delete_value("deleted").await.unwrap();
+    client.restore(&backup, Some(&uid), false).await.unwrap();
+    let values = client.values("").await.unwrap().values;
+    assert!(values.iter().all(|value| value.value == b"precious"));
+    assert_eq!(
+        values.iter().map(|value| value.modified_revision == revision).collect::<Vec<_>>(),
+        [false, false, true]
+    );
+}
+
+#[tokio::test]
 async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_revisions() {
     let mut cluster = start(plan(3)).await;
     let uid = cluster.quorum("n3").await.cluster_uid;
@@ -73,6 +91,27 @@ async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_
     std::fs::remove_file(cluster.agent("n1").spec().data.join("superseded")).unwrap();
     ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).restart());
     assert_eq!(all(&client(&cluster)).await["a"], b"2");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn forced_minority_does_not_stop_agents_that_are_older_than_a_minute() {
+    let cluster = start(plan(3)).await;
+    let uid = cluster.quorum("n3").await.cluster_uid;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    // The age of the agents is the subject.
+    tokio::time::sleep(std::time::Duration::from_secs(60)).await;
+    let majority = ["n1", "n2"].map(|name| cluster.agent(name));
+    majority.iter().for_each(|agent| agent.sigstop());
+    cluster.agree(&["n3"]).await;
+    wait_until("a forced cluster", async || cluster.agent("n3").client().force_new_cluster(&uid, false).await.is_ok())
+        .await;
+    majority.iter().for_each(|agent| agent.sigcont());
+    for agent in majority {
+        agent.logged(&["has replaced"]).await;
+        assert_eq!(all(agent.client()).await["a"], b"1");
+        assert!(!agent.spec().data.join("superseded").exists());
+    }
 }
 
 #[tokio::test]

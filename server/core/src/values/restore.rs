@@ -60,24 +60,29 @@ impl Machine {
         while let Some((path, row)) = cursor.next(tables)?.filter(|(path, _)| path.starts_with(OWN.as_bytes())) {
             tables.insert(Table::StagedValues, &path, &row)?;
         }
-        STAGED.into_iter().try_for_each(|(staged, table)| tables.rename(staged, table))?;
-        [Table::Changes, Table::Versions].into_iter().try_for_each(|table| tables.clear(table))?;
-        tables.remove(Table::Meta, STAGE)?;
 
-        let (head, mut cursor) = (&mut self.head, Cursor::new(Table::Values, &[]));
+        let was_written = self.head.revision > 0;
+        let (head, mut cursor) = (&mut self.head, Cursor::new(Table::StagedValues, &[]));
         (head.count, head.bytes, head.leases, head.history_bytes) = (0, 0, 0, 0);
         while let Some((path, row)) = cursor.next(tables)? {
             let record = Record::decode(&path, &row)?;
             (head.count, head.bytes) = (head.count + 1, head.bytes + record.size(&path));
             head.revision = head.revision.max(record.mark.modified);
         }
-        leases::each(tables, |_, _| head.leases += 1)?;
         let revision = head.revision.max(core::mem::take(&mut head.staged_revision)) + 1;
-        (self.accounts, self.schedule, self.staged_bytes) = (Accounts::count(tables)?, None, 0);
         self.continue_at(revision);
         if self.head.has_history && !own {
             self.skip_revisions(time);
+            if was_written {
+                replace_ambiguous_revisions(tables, self.head.revision)?;
+            }
         }
+        STAGED.into_iter().try_for_each(|(staged, table)| tables.rename(staged, table))?;
+        [Table::Changes, Table::Versions].into_iter().try_for_each(|table| tables.clear(table))?;
+        tables.remove(Table::Meta, STAGE)?;
+
+        leases::each(tables, |_, _| self.head.leases += 1)?;
+        (self.accounts, self.schedule, self.staged_bytes) = (Accounts::count(tables)?, None, 0);
         Ok(())
     }
 
@@ -91,4 +96,20 @@ impl Machine {
         (self.head.revision, self.head.oldest) = (revision, revision);
         self.recent.reset(revision);
     }
+}
+
+/// Gives a staged value this revision if its own may stand for another content here. Both clusters have counted from 1 (D4).
+fn replace_ambiguous_revisions(tables: &mut dyn TablesMut, revision: u64) -> Result<()> {
+    let mut cursor = Cursor::new(Table::StagedValues, &[]);
+    while let Some((path, row)) = cursor.next(tables)? {
+        let mut staged = Record::decode(&path, &row)?;
+        let current = Record::current(tables, &path)?.map(|record| record.mark);
+        let was_given = current.is_some_and(|mark| (mark.created..=mark.modified).contains(&staged.mark.modified))
+            || tables.get(Table::Changes, &key(staged.mark.modified, &path))?.is_some();
+        if was_given && current != Some(staged.mark) {
+            staged.mark.modified = revision;
+            tables.insert(Table::StagedValues, &path, &staged.encode(&path))?;
+        }
+    }
+    Ok(())
 }
