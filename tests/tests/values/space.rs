@@ -90,6 +90,13 @@ mod as_root {
         }
         cluster.agent("n1").logged(&["nearly full"]).await;
         assert!(!is_first().await.unwrap(), "a condition that fails needs no space");
+        // That failure is final (C2).
+        let absent = Some(v1::value_condition::Condition::ModifiedRevision(0));
+        let conditions = vec![v1::ValueCondition { path: "job".into(), condition: absent }];
+        let create = v1::PutValueRequest { conditions, request_id: "create".into(), ..put("job", "") };
+        assert_reason(stub(&cluster, "n1").put_value(create.clone()).await, "VALUE_CHANGED");
+        stub(&cluster, "n1").delete_values(under("job")).await.unwrap();
+        assert_reason(stub(&cluster, "n1").put_value(create).await, "VALUE_CHANGED");
         // Another program takes the rest.
         disk.fill();
         assert_eq!(wait_for("a read", LIMIT, async || client.value("big/1").await).await.unwrap().value, value);

@@ -33,6 +33,8 @@ use crate::{
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time between two attempts to learn the outcome of a fenced write.
 const PAUSE: Duration = Duration::from_millis(50);
+/// Size up to which a change takes no more of the log than a deletion.
+const SMALL_CHANGE_BYTES: usize = 4096;
 const NOT_LEADER: RequestError = RequestError::NotDone(Obstacle::NotLeader);
 
 /// The values of this node, and the way to change them while it leads.
@@ -132,13 +134,8 @@ impl<M: Machine> Local<M> {
         if let Some(refusal) = self.refusal(&change, author.is_some()).await? {
             // An earlier attempt may have been made (C2).
             self.confirm().await?;
-            let is_limit = matches!(refusal, Outcome::Limit(_));
-            let outcome = self.consult(move |machine, tables| match machine.recall(tables, &change)? {
-                // A change whose condition fails needs no space.
-                None if is_limit && !change.is_late => machine.unmet_condition(tables, &change, wall()),
-                first => Ok(first),
-            });
-            return Ok(outcome.await?.unwrap_or(refusal));
+            let first = self.consult(move |machine, tables| machine.recall(tables, &change));
+            return Ok(first.await?.unwrap_or(refusal));
         }
         let outcome = self.propose(Kind::Values(wire::values::change_out(&change)), author).await;
         if outcome == Err(RequestError::OutcomeUnknown) && change.fence.is_some() {
@@ -158,7 +155,7 @@ impl<M: Machine> Local<M> {
     /// Returns why a change must not enter the log. The margin of the disk is open to the cluster's own values.
     async fn refusal(&self, change: &ValuesChange, is_of_caller: bool) -> Result<Option<Outcome>, RequestError> {
         if is_of_caller && !self.take_space(change.bytes()).await {
-            if change.adds_data() {
+            if change.adds_data() && !self.needs_only_response(change).await? {
                 return Ok(Some(Outcome::Limit(Limit::Disk)));
             }
             read_blocking(&self.store, Store::use_reserve).await;
@@ -179,6 +176,15 @@ impl<M: Machine> Local<M> {
         }
         let change = change.clone();
         Ok(self.consult(move |machine, tables| machine.limit(tables, &change)).await?.map(Outcome::Limit))
+    }
+
+    /// Returns whether a change is small, and one of its conditions fails. Only the log can make that outcome final (C2).
+    async fn needs_only_response(&self, change: &ValuesChange) -> Result<bool, RequestError> {
+        if change.bytes() > SMALL_CHANGE_BYTES {
+            return Ok(false);
+        }
+        let change = change.clone();
+        Ok(self.consult(move |machine, tables| machine.unmet_condition(tables, &change, wall())).await?.is_some())
     }
 
     async fn lease(&self, query: pb::LeaseQuery, account: Arc<str>) -> Result<(u64, Option<LeaseTimes>), RequestError> {
