@@ -147,3 +147,14 @@ async fn d2_file_deleted_under_a_running_agent_is_reported_and_can_be_backed_up(
     let backup = client(&cluster).backup().await.unwrap();
     assert_eq!(quorate_backup::verify(backup.as_slice()).unwrap().value_count, Some(1));
 }
+
+#[tokio::test]
+async fn d2_journal_that_cannot_be_verified_is_named() {
+    let mut cluster = start(plan(1)).await;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    fs::remove_file(cluster.agent("n1").spec().data.join("database.watermark")).unwrap();
+    cluster.agent_mut("n1").restart();
+    cluster.agent("n1").logged(&["database.watermark is missing", "database.journal"]).await;
+    assert_eq!(all(&client(&cluster)).await["a"], b"1");
+}

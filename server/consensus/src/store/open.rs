@@ -83,6 +83,13 @@ impl Door<'_> {
         let (contents, database, mark) = self.enter(&*source)?;
         let disk = Disk::new(self.path, self.me, source, self.pace, database, mark);
         disk.use_watermark();
+        if mark.in_use && lock(&disk.journal).watermark.as_ref().is_some_and(|watermark| watermark.position().is_none())
+        {
+            let journal = format::JOURNAL;
+            tracing::warn!(
+                "{WATERMARK} is missing or damaged, so the agent cannot verify that {journal} has its last writes"
+            );
+        }
         let times = disk.begin(self.me).and_then(|times| disk.use_journal(false).map(|()| times));
         let times = times.map_err(|source| OpenError::Io { action: "write", path: disk.path.clone(), source })?;
         Ok(Opened { disk, times, contents })

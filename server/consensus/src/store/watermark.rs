@@ -31,7 +31,7 @@ impl Watermark {
         let _ = self.file.write(0, &frame::pack(WATERMARK, &self.node.0, &body));
     }
 
-    fn position(&self) -> Option<Position> {
+    pub(super) fn position(&self) -> Option<Position> {
         let mut bytes = [0; LENGTH];
         self.file.read(0, &mut bytes).ok()?;
         let (generation, frames) = frame::unpack(WATERMARK, &self.node.0, &bytes).ok()?.split_first_chunk()?;
