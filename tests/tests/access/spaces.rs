@@ -298,3 +298,12 @@ mod as_root {
         assert!(filtered.contains("voter_grace") && filtered.contains("filtered: true"), "{filtered}");
     }
 }
+
+#[tokio::test]
+async fn range_within_a_hidden_space_does_not_look_empty() {
+    let cluster = enforced(1, RULES).await;
+    let bob = client(cluster.agent("n1"), "bob").await;
+    let range = |start: &str| quorate::ValueRange::all().start(start).end("secret/z");
+    denied(bob.count_values(&range("secret/a"), <_>::default()).await);
+    bob.count_values(&range("search"), <_>::default()).await.unwrap();
+}

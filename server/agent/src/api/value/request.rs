@@ -120,6 +120,11 @@ pub fn range(prefix: String, start: String, end: String) -> Result<PathRange, Ap
     if !end.is_empty() && end < start {
         return Err(ApiError::bad_request("end_path", "comes before start_path"));
     }
+    // All paths between two bounds share their prefix, which may be hidden.
+    let shared: String = start.chars().zip(end.chars()).map_while(|(a, b)| (a == b).then_some(a)).collect();
+    if shared.len() > prefix.len() {
+        request::prefix("start_path", shared)?;
+    }
     Ok(PathRange { prefix, start, end })
 }
 
