@@ -12,7 +12,7 @@ use tonic::{Response, Status, Streaming};
 
 use crate::attempt::Attempt;
 use crate::client::Client;
-use crate::error::{Cause, Error, Tried};
+use crate::error::{Cause, Error};
 use crate::pages::MAX_STARTS;
 use crate::pool::Pool;
 use crate::retry::{Limits, Safety, may_pass};
@@ -55,7 +55,7 @@ impl Client {
             Some((answer.header?.revision, client))
         };
         match join_all(self.each().map(revision)).await.into_iter().flatten().max_by_key(|(revision, _)| *revision) {
-            Some((_, newest)) if newest.pool.name(0) != first.from.name(0) => {
+            Some((_, newest)) if newest.pool.name(0) != first.pool.name(first.index) => {
                 Ok(newest.begin_backup().await.unwrap_or(first))
             }
             _ => Ok(first),
@@ -80,7 +80,8 @@ impl Client {
             received: 0,
             first: Some(first.chunk),
             messages,
-            from: self.pool.only(begun.index),
+            pool: self.pool.clone(),
+            index: begun.index,
         })
     }
 
@@ -148,8 +149,9 @@ pub struct BackupReader {
     received: u64,
     first: Option<Vec<u8>>,
     messages: Streaming<v1::BackupResponse>,
+    pool: Pool,
     /// The endpoint that sends it.
-    from: Pool,
+    index: usize,
 }
 
 impl fmt::Debug for BackupReader {
@@ -193,9 +195,13 @@ impl BackupReader {
     }
 
     fn lost(&self, status: &Status) -> Error {
-        match self.from.cause(0, status) {
+        match self.pool.cause(self.index, status) {
             Cause::Refused(refusal) if !may_pass(&refusal) => Error::Refused(refusal),
-            cause => Error::Unavailable { tried: vec![Tried { endpoint: self.from.name(0).to_owned(), cause }] },
+            cause => {
+                // The endpoint may begin each backup, and finish none.
+                self.pool.prefer((self.index + 1) % self.pool.len());
+                Error::Unavailable { tried: vec![self.pool.tried(self.index, cause)] }
+            }
         }
     }
 }

@@ -164,3 +164,14 @@ async fn d3_released_backup_without_values_warns_before_confirmation() {
     }
     assert!(agent.restored().iter().all(|request| request.dry_run));
 }
+
+#[tokio::test]
+async fn backup_that_breaks_off_begins_again_at_the_next_endpoint() {
+    let (first, second) = (MockAgent::start("n1").await, MockAgent::start("n2").await);
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("q.backup");
+    (0..3).for_each(|_| first.backup(cut()));
+    second.backup(pieces(&file("two")));
+    stdout(&[first.address.as_str(), second.address.as_str()], &format!("backup {}", path.display())).await;
+    assert_eq!(fs::read(&path).unwrap(), file("two"));
+}
