@@ -66,7 +66,7 @@ impl App {
 
     /// Says one of several things that a command did: in one line of text, or of JSON.
     pub fn report_line(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
-        Ok(self.out.show_line(json, |_| format!("{text}\n"))?)
+        self.out.show_line(json, |_| format!("{text}\n")).map_err(Failure::Unreported)
     }
 
     /// Says on standard error that a list may be incomplete.

@@ -1,7 +1,7 @@
 //! One account cannot exhaust the cluster.
 
 use quorate::{Attempt, Client, Error, Reason::LimitReached, Safety, SessionOptions, v1};
-use quorate_tests::wait_until;
+use quorate_tests::{Cli, wait_until};
 
 use crate::support::*;
 
@@ -49,4 +49,22 @@ async fn limits_count_for_one_account_at_all_agents() {
     second.unbind("c").await.unwrap();
     there.quorum().await.unwrap();
     alice.put_value("c", "1").await.unwrap();
+}
+
+#[tokio::test]
+async fn commands_of_several_calls_finish_at_the_lowest_rate() {
+    let cluster = enforced(1, &format!("{RULES}accounts.bob.limits.requests_per_second = 1")).await;
+    let agent = cluster.agent("n1");
+    let [key_file, export] = ["key", "export"].map(|end| agent.spec().log.with_extension(end).display().to_string());
+    std::fs::write(&key_file, key(agent, "bob").await).unwrap();
+    for path in ["a", "b", "c", "d"] {
+        root(agent).put_value(path, vec![b'x'; 1_000_000]).await.unwrap();
+    }
+    let cli = Cli::new([agent.api()]);
+    let run = async |args: &[&str]| cli.stdout(&[&["--key-file", &key_file, "--timeout=50s"], args].concat()).await;
+    assert!(run(&["value", "export", "", "-f", &export]).await.starts_with("4 values"));
+    assert_eq!(run(&["value", "import", &export]).await, "4 values imported\n");
+    for expected in ["ran\n", ""] {
+        assert_eq!(run(&["once", "job", "--every=100years", "--retry", "--", "echo", "ran"]).await, expected);
+    }
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_tests::{Cli, wait_until};
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{held::start, values::single};
 
@@ -43,6 +44,45 @@ async fn failed_job_is_repeated_by_one_waiting_machine() {
     results.sort_unstable();
     assert_eq!(results, [(0, ""), (0, "ran\n"), (7, "")], "{ends:?}");
     assert_eq!(cli.stdout(&job(&script)).await, "", "a late machine finds it done");
+}
+
+#[tokio::test]
+async fn waiting_machine_reports_no_success_after_a_restore() {
+    let (cluster, cli) = single().await;
+    let client = cluster.agent("n1").client();
+    let backup = client.backup().await.unwrap();
+    let mut first = cli.start(&job("sleep 600"));
+    wait_for_queue(&cli, 0).await;
+    let second = start(&cli, &job("echo ran"));
+    wait_for_queue(&cli, 1).await;
+    client.restore(&backup, None, false).await.unwrap();
+    first.kill().await.unwrap();
+    let end = second.await.unwrap();
+    assert_eq!((end.code, end.stdout.as_str()), (9, ""), "{end:?}");
+}
+
+#[tokio::test]
+async fn waiting_machine_queues_again_after_its_session_has_expired() {
+    let (_cluster, cli) = single().await;
+    let mut first = cli.start(&job("sleep 600"));
+    wait_for_queue(&cli, 0).await;
+    let mut second = cli.start(&job("exit 7"));
+    wait_for_queue(&cli, 1).await;
+    let pid = Pid::from_raw(second.id().unwrap().cast_signed()).unwrap();
+    for (signal, waiting) in [(Signal::STOP, 0), (Signal::CONT, 1)] {
+        kill_process(pid, signal).unwrap();
+        wait_for_queue(&cli, waiting).await;
+    }
+    first.kill().await.unwrap();
+    assert_eq!(second.wait().await.unwrap().code(), Some(7));
+}
+
+#[tokio::test]
+async fn job_named_like_a_marker_does_not_repeat_another_job() {
+    let (_cluster, cli) = single().await;
+    assert_eq!(cli.stdout(&job("echo ran")).await, "ran\n");
+    cli.stdout(&["once", "job/.pending", "--every", "1h", "--", "true"]).await;
+    assert_eq!(cli.stdout(&job("echo ran")).await, "");
 }
 
 #[tokio::test]

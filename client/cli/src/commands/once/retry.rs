@@ -4,9 +4,10 @@
 //! see the marker queue for the lock of the same path. The holder runs the job if the marker is still that of its period, and
 //! deletes the marker after a success. A failure needs no write, so the death of a machine is handled like any other.
 
+use std::pin::pin;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate::{Client, Error, Reason, new_period, v1};
+use quorate::{Client, Error, Reason, new_period, retry_at_limit, v1};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{MARKER, VARIABLE};
@@ -18,8 +19,12 @@ use crate::signals::Signals;
 use crate::words::{clean, system_time};
 use crate::{fences, guard};
 
+/// Beginning of a marker's content. The claim of a job named `NAME/.pending` has the same path, and lacks it.
+const DUE: &str = "due since ";
 /// Pause between two calls while the values are not served.
 const PAUSE: Duration = Duration::from_millis(250);
+/// Time for which a machine still tries to record its success after a signal.
+const LAST_ATTEMPT: Duration = Duration::from_secs(2);
 /// Time for which a waiting machine tries to get a new session.
 const MAX_OUTAGE: Duration = Duration::from_secs(60);
 
@@ -42,19 +47,22 @@ struct Pending {
 pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) -> Result<bool, Failure> {
     let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}{MARKER}") };
     // The content tells the markers of two periods apart.
-    let due = format!("due since {}", humantime::format_rfc3339_nanos(SystemTime::now()));
+    let due = format!("{DUE}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
     candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
-    let Some(Pending { marker, .. }) = candidate.pending().await? else { return Ok(false) };
+    let Some(period) = candidate.pending().await? else { return Ok(false) };
     // A machine that loses its session in the queue joins the queue again. Once the command has begun, no failure is that of a call.
     let mut last_served = Instant::now();
     loop {
+        let mut had_session = false;
         let turn = async |held: &mut HeldSession| {
-            let result = candidate.take_turn(held, &marker.value).await;
-            last_served = Instant::now();
+            let result = candidate.take_turn(held, &period).await;
+            (had_session, last_served) = (true, Instant::now());
             result
         };
         match with_session(client.clone(), &args.session, "", None, turn).await {
-            Err(Failure::Call(error)) if is_outage(&error) && last_served.elapsed() < MAX_OUTAGE => {}
+            Err(Failure::Call(error))
+                if (is_outage(&error) || !had_session && error.reason() == Some(&Reason::LimitReached))
+                    && last_served.elapsed() < MAX_OUTAGE => {}
             result => return result,
         }
         let mut signals = Signals::take()?;
@@ -65,11 +73,17 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) 
 }
 
 fn is_outage(error: &Error) -> bool {
-    matches!(error, Error::Unavailable { .. } | Error::Deadline { .. }) || error.reason() == Some(&Reason::SessionLost)
+    is_unanswered(error) || matches!(error.reason(), Some(Reason::SessionLost | Reason::SessionEnded))
+}
+
+/// Whether a call found no agent. The machine that died may have been the leader.
+fn is_unanswered(error: &Error) -> bool {
+    matches!(error, Error::Unavailable { .. } | Error::Deadline { .. })
+        || error.reason() == Some(&Reason::OutcomeUnknown)
 }
 
 impl Candidate<'_> {
-    async fn take_turn(&self, held: &mut HeldSession, due: &[u8]) -> Result<bool, Failure> {
+    async fn take_turn(&self, held: &mut HeldSession, period: &Pending) -> Result<bool, Failure> {
         let (what, session) = (format!("job '{}'", clean(&self.args.name)), held.session.clone());
         let lock = v1::LockClaim {
             path: self.marker_path.clone(),
@@ -78,13 +92,19 @@ impl Candidate<'_> {
             ..<_>::default()
         };
         let turn = async {
-            let grant = session.acquire(lock).await?;
-            Ok(repeat_while(|| session.is_live(), async || self.begin(due).await)
-                .await?
-                .map(|revision| (grant, revision)))
+            let grant = retry_at_limit(|| session.acquire(lock.clone())).await?;
+            let may_repeat = |error: &Error| is_unanswered(error) && session.is_live();
+            Ok((grant, repeat_while(may_repeat, async || self.begin(&period.marker.value).await).await?))
         };
         let why = async { Some("another machine runs it".to_owned()) };
-        let Some((grant, revision)) = held.wait_for(&what, why, turn).await? else { return Ok(false) };
+        let (grant, Some(revision)) = held.wait_for(&what, why, turn).await? else {
+            return match self.read(self.claim_path).await? {
+                Some(claim) if claim.modified_revision >= period.claim.modified_revision => Ok(false),
+                _ => {
+                    Err(Failure::Lost(format!("the outcome of {what} is unknown: its record was deleted or restored")))
+                }
+            };
+        };
         if !session.is_live() {
             return Err(Failure::Lost(format!("{what} was lost before its command was started")));
         }
@@ -101,7 +121,13 @@ impl Candidate<'_> {
         let end = Instant::now() + session.ttl() + 2 * MAX_OUTAGE;
         let finish = async || self.change(self.if_marker_at(revision), vec![delete(&self.marker_path)]).await;
         let why = async { Some("its success is not recorded yet".to_owned()) };
-        match held.wait_for(&what, why, repeat_while(|| session.is_live() || Instant::now() < end, finish)).await {
+        let may_repeat = |error: &Error| Instant::now() < end || is_unanswered(error) && session.is_live();
+        let mut record = pin!(repeat_while(may_repeat, finish));
+        match held.wait_for(&what, why, &mut record).await {
+            Err(Failure::Interrupted(signal)) => match timeout(LAST_ATTEMPT, record).await {
+                Ok(Ok(_)) => Ok(true),
+                _ => Err(Failure::Interrupted(signal)),
+            },
             Err(Failure::Call(error)) => Err(Failure::Partial {
                 done: format!("{what} succeeded, but another machine may repeat it").into(),
                 error,
@@ -122,9 +148,13 @@ impl Candidate<'_> {
         Ok(Some(marker.modified_revision))
     }
 
+    async fn read(&self, path: &str) -> Result<Option<v1::Value>, Error> {
+        retry_at_limit(|| self.client.value(path)).await
+    }
+
     async fn pending(&self) -> Result<Option<Pending>, Error> {
-        let claim = self.client.value(self.claim_path).await?;
-        let marker = self.client.value(&self.marker_path).await?;
+        let claim = self.read(self.claim_path).await?;
+        let marker = self.read(&self.marker_path).await?.filter(|marker| marker.value.starts_with(DUE.as_bytes()));
         let pending = claim.zip(marker).map(|(claim, marker)| Pending { claim, marker });
         // A machine without --retry writes only the claim, and may leave the marker of an earlier period.
         Ok(pending.filter(|it| it.marker.modified_revision >= it.claim.modified_revision))
@@ -141,18 +171,20 @@ impl Candidate<'_> {
     /// Returns the revision of the change; none if the condition does not hold.
     async fn change(&self, request: v1::ChangeValuesRequest, edits: Vec<v1::ValueEdit>) -> Result<Option<u64>, Error> {
         let request = v1::ChangeValuesRequest { edits, ..request };
-        match self.client.change_values(request).await {
+        match retry_at_limit(|| self.client.change_values(request.clone())).await {
             Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(None),
             made => Ok(Some(made?.revision)),
         }
     }
 }
 
-/// Repeats a call that finds no agent: the machine that died may have been the leader.
-async fn repeat_while<T>(may_repeat: impl Fn() -> bool, call: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+async fn repeat_while<T>(
+    may_repeat: impl Fn(&Error) -> bool,
+    call: impl AsyncFn() -> Result<T, Error>,
+) -> Result<T, Error> {
     loop {
         match call().await {
-            Err(Error::Unavailable { .. } | Error::Deadline { .. }) if may_repeat() => sleep(PAUSE).await,
+            Err(error) if may_repeat(&error) => sleep(PAUSE).await,
             result => return result,
         }
     }

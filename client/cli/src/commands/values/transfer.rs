@@ -6,7 +6,7 @@ use std::path::Path;
 use std::pin::pin;
 
 use futures_util::TryStreamExt;
-use quorate::{Client, v1};
+use quorate::{Client, retry_at_limit, v1};
 use tokio::io::AsyncWriteExt;
 
 use crate::app::App;
@@ -132,7 +132,8 @@ async fn store(client: &Client, file: &File, done: &mut Transferred) -> Result<(
             next = next_value(&mut reader).map_err(io::Error::other)?;
         }
         let value_count = done.value_count + edits.len();
-        let made = client.change_values(v1::ChangeValuesRequest { edits, ..<_>::default() }).await?;
+        let request = v1::ChangeValuesRequest { edits, ..<_>::default() };
+        let made = retry_at_limit(|| client.change_values(request.clone())).await?;
         *done = Transferred { value_count, revision: Some(made.revision) };
     }
     Ok(())
