@@ -128,6 +128,8 @@ async def old_agent_gives_no_wrong_result(_: list[str]) -> None:
                 await client.values.delete_prefix("")
             with pytest.raises(errors.OptionsError, match="is empty"):
                 await client.values.delete_prefix("log/", end="")
+            with pytest.raises(errors.OptionsError, match="is empty"):
+                await client.values.delete_prefix("log/", end=b"")  # type: ignore[arg-type]
             with pytest.raises(errors.OptionsError):
                 await client.values.delete_prefix("", end="m")
 

@@ -124,6 +124,8 @@ def old_agent_gives_no_wrong_result(_: list[str]) -> None:
                 client.values.delete_prefix("")
             with pytest.raises(errors.OptionsError, match="is empty"):
                 client.values.delete_prefix("log/", end="")
+            with pytest.raises(errors.OptionsError, match="is empty"):
+                client.values.delete_prefix("log/", end=b"")  # type: ignore[arg-type]
             with pytest.raises(errors.OptionsError):
                 client.values.delete_prefix("", end="m")
 

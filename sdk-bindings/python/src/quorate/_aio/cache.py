@@ -21,7 +21,7 @@ E = TypeVar("E")
 class Cache(Generic[E]):
     """A local copy of a prefix, which stays current in the background. Close it, or use it as a context manager.
 
-    An entry is a durable value, or the bindings of a name. All readers share the entries: do not modify them. Snapshots and
+    An entry is a durable value, or the bindings of a name. Each read returns a copy. Snapshots and
     transactions appear at once. During an outage of any length, the cache keeps its entries, is :attr:`stale`, and retries.
     """
 

@@ -142,7 +142,7 @@ class Values(Service):
             conditions=some_conditions(conditions),
             request_id=request_id(),
         )
-        if "" in (start, end):
+        if any(bound is not None and not bound for bound in (start, end)):
             raise OptionsError("start or end is empty: leave it out to delete without that bound")
         if not (prefix or all):
             raise OptionsError("an empty prefix matches all values: confirm that with all=True")

@@ -41,10 +41,10 @@ class ValueTable:
                 self._values.pop(message.deleted.path, None)
 
     def get(self, path: str) -> v1.Value | None:
-        return self._values.get(path)
+        return copy.deepcopy(self._values.get(path))
 
     def entries(self) -> dict[str, v1.Value]:
-        return dict(self._values)
+        return {path: copy.deepcopy(value) for path, value in self._values.items()}
 
 
 class NameTable:
@@ -75,7 +75,7 @@ class NameTable:
             self._names.pop(binding.path, None)
 
     def get(self, path: str) -> tuple[v1.Binding, ...] | None:
-        return tuple(self._names.get(path, {}).values()) or None
+        return tuple(map(copy.deepcopy, self._names.get(path, {}).values())) or None
 
     def entries(self) -> dict[str, tuple[v1.Binding, ...]]:
-        return {path: tuple(holders.values()) for path, holders in self._names.items()}
+        return {path: tuple(map(copy.deepcopy, holders.values())) for path, holders in self._names.items()}
