@@ -15,6 +15,7 @@ use crate::client::Client;
 use crate::error::{Cause, Error};
 use crate::pages::MAX_STARTS;
 use crate::pool::Pool;
+use crate::reason::Reason;
 use crate::retry::{Limits, Safety, may_pass};
 use crate::value::ReadOptions;
 
@@ -42,11 +43,11 @@ impl Client {
     ///
     /// Blocks until the first piece is there, which takes the longer the more values there are. Disturbs nothing. Only the beginning is
     /// repeated when needed: see [`BackupReader::next`]. Reasons: `CLUSTER_STATE` when the cluster was never formed, or when there are
-    /// durable values and the agent does not vote; `QUORUM_LOST` at a node that does not vote.
+    /// durable values and no endpoint votes; `QUORUM_LOST` at a node that does not vote.
     ///
     /// If no endpoint has quorum, the backup comes from the one with the highest revision of the values.
     pub async fn read_backup(&self) -> Result<BackupReader, Error> {
-        let first = self.begin_backup().await?;
+        let first = self.begin_backup_at_voter().await?;
         if !first.is_stale || self.pool.len() == 1 {
             return Ok(first);
         }
@@ -60,6 +61,20 @@ impl Client {
             }
             _ => Ok(first),
         }
+    }
+
+    /// Only voters have the values, and the caller cannot know which endpoints vote.
+    async fn begin_backup_at_voter(&self) -> Result<BackupReader, Error> {
+        let refusal = match self.begin_backup().await {
+            Err(Error::Refused(refusal)) if refusal.reason == Some(Reason::ClusterState) => refusal,
+            result => return result,
+        };
+        for (index, other) in self.each().enumerate().filter(|(index, _)| self.pool.name(*index) != refusal.endpoint) {
+            if let Ok(reader) = other.begin_backup().await {
+                return Ok(BackupReader { pool: self.pool.clone(), index, ..reader });
+            }
+        }
+        Err(Error::Refused(refusal))
     }
 
     async fn begin_backup(&self) -> Result<BackupReader, Error> {

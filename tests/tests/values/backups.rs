@@ -174,3 +174,14 @@ async fn q1_two_forces_at_once_give_one_cluster() {
     .await;
     cluster.quorum_all().await;
 }
+
+#[tokio::test]
+async fn backup_passes_over_an_endpoint_that_does_not_vote() {
+    let mut plan =
+        quorate_tests::Plan::new(2).flags(&["--bootstrap-expect=1"]).flags(&quorate_tests::services::PATIENT);
+    plan.specs()[1].flags.push("--vote=never".into());
+    let cluster = start(plan).await;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    let both = Client::new(ClientOptions::new(["n2", "n1"].map(|name| cluster.agent(name).api()))).unwrap();
+    assert_eq!(quorate_backup::verify(both.backup().await.unwrap().as_slice()).unwrap().value_count, Some(1));
+}
