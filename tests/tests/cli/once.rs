@@ -78,6 +78,22 @@ async fn waiting_machine_queues_again_after_its_session_has_expired() {
 }
 
 #[tokio::test]
+async fn success_is_recorded_after_the_marker_was_rewritten() {
+    let (_cluster, cli) = single().await;
+    let folder = tempfile::tempdir().unwrap();
+    let [began, done] = ["began", "done"].map(|name| folder.path().join(name));
+    let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", began.display(), done.display());
+    let first = start(&cli, &job(&script));
+    wait_until("the job runs", async || began.exists()).await;
+    // A machine that takes over does the same.
+    let due = cli.stdout(&["value", "get", "once/job/.pending"]).await;
+    cli.stdout(&["value", "put", "once/job/.pending", due.trim_end()]).await;
+    std::fs::write(done, "").unwrap();
+    assert_eq!(first.await.unwrap().code, 0);
+    assert_eq!(cli.stdout(&job("echo ran")).await, "");
+}
+
+#[tokio::test]
 async fn job_named_like_a_marker_does_not_repeat_another_job() {
     let (_cluster, cli) = single().await;
     assert_eq!(cli.stdout(&job("echo ran")).await, "ran\n");

@@ -1,14 +1,17 @@
 //! `quorate once`.
 
+mod record;
 mod retry;
 
 use std::time::Duration;
 
+use quorate::new_period;
 use rustix::process::Signal;
 use rustix::system::uname;
 
 use crate::app::App;
 use crate::args::values::OnceArgs;
+use crate::edits::put;
 use crate::failure::Failure;
 use crate::job::Job;
 use crate::signals::Signals;
@@ -36,7 +39,7 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
         if retry::run(&app.client, &args, &path, &who).await? {
             return Ok(());
         }
-    } else if app.client.first_in_period(&path, args.every, &who).await? {
+    } else if record::change(&app.client, new_period(&path, args.every), vec![put(&path, who)]).await?.is_some() {
         return carry_out(&args).await;
     }
     if app.out.is_terminal() {

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use tonic::{Code, Status};
 
-use crate::runner::failure;
+use crate::runner::{command, failure};
 use crate::support::{Answer, MockAgent, refusal};
 
 fn refuse(code: Code, reason: &str) -> Answer {
@@ -31,7 +31,24 @@ async fn c1_import_that_stops_says_how_far_it_came() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let values: String = (0..200).map(|path| format!(r#"{{"path":"{path}","value":""}}"#)).collect();
     std::fs::write(&file, format!(r#"{{"quorate_values":1}}{values}{{"end":true}}"#)).unwrap();
-    agent.answer([Answer::Usual, refuse(Code::ResourceExhausted, "LIMIT_REACHED")]);
+    agent.answer([Answer::Usual, refuse(Code::PermissionDenied, "ACCESS_DENIED")]);
     let (_, line) = failure(&[&agent.address], &format!("value import {}", file.path().display())).await;
     assert!(line.contains("after 128 of 200 values") && !line.contains("nothing"), "{line}");
+}
+
+#[tokio::test]
+async fn job_learns_the_outcome_of_its_claim_after_an_outage() {
+    let agent = MockAgent::start("n1").await;
+    agent.answer((0..5).map(|_| Answer::Refuse(Status::unavailable("cut"))).chain([Answer::Usual]));
+    let output = command(&[&agent.address], "once job --every 1h --timeout 60s")
+        .args(["--", "echo", "ran"])
+        .output()
+        .await
+        .unwrap();
+    assert_eq!(
+        output.stdout,
+        b"ran
+",
+        "{output:?}"
+    );
 }

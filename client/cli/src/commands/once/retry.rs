@@ -8,8 +8,9 @@ use std::pin::pin;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate::{Client, Error, Reason, new_period, retry_at_limit, v1};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
+use super::record::{PAUSE, change, repeat_while};
 use super::{MARKER, VARIABLE};
 use crate::args::values::OnceArgs;
 use crate::commands::held::{HeldSession, with_session};
@@ -21,8 +22,6 @@ use crate::{fences, guard};
 
 /// Beginning of a marker's content. The claim of a job named `NAME/.pending` has the same path, and lacks it.
 const DUE: &str = "due since ";
-/// Pause between two calls while the values are not served.
-const PAUSE: Duration = Duration::from_millis(250);
 /// Time for which a machine still tries to record its success after a signal.
 const LAST_ATTEMPT: Duration = Duration::from_secs(2);
 /// Time for which a waiting machine tries to get a new session.
@@ -46,6 +45,8 @@ struct Pending {
 /// Returns whether this machine ran the job.
 pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) -> Result<bool, Failure> {
     let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}{MARKER}") };
+    // An account that may not read must fail before it claims the period.
+    candidate.read(claim_path).await?;
     // The content tells the markers of two periods apart.
     let due = format!("{DUE}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
     candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
@@ -119,20 +120,20 @@ impl Candidate<'_> {
         }
         // The record needs no session. This machine must try for longer than the others wait.
         let end = Instant::now() + session.ttl() + 2 * MAX_OUTAGE;
-        let finish = async || self.change(self.if_marker_at(revision), vec![delete(&self.marker_path)]).await;
+        let finish = async || self.finish(revision, &period.marker.value).await;
         let why = async { Some("its success is not recorded yet".to_owned()) };
         let may_repeat = |error: &Error| Instant::now() < end || is_unanswered(error) && session.is_live();
         let mut record = pin!(repeat_while(may_repeat, finish));
         match held.wait_for(&what, why, &mut record).await {
             Err(Failure::Interrupted(signal)) => match timeout(LAST_ATTEMPT, record).await {
-                Ok(Ok(_)) => Ok(true),
+                Ok(Ok(())) => Ok(true),
                 _ => Err(Failure::Interrupted(signal)),
             },
             Err(Failure::Call(error)) => Err(Failure::Partial {
                 done: format!("{what} succeeded, but another machine may repeat it").into(),
                 error,
             }),
-            finished => finished.map(|_| true),
+            finished => finished.map(|()| true),
         }
     }
 
@@ -146,6 +147,16 @@ impl Candidate<'_> {
             return self.claim(self.if_marker_at(marker.modified_revision), due).await;
         }
         Ok(Some(marker.modified_revision))
+    }
+
+    /// Deletes the marker of this period. A takeover or a restore may have changed its revision.
+    async fn finish(&self, mut revision: u64, due: &[u8]) -> Result<(), Error> {
+        while change(self.client, self.if_marker_at(revision), vec![delete(&self.marker_path)]).await?.is_none()
+            && let Some(marker) = self.read(&self.marker_path).await?.filter(|marker| marker.value == due)
+        {
+            revision = marker.modified_revision;
+        }
+        Ok(())
     }
 
     async fn read(&self, path: &str) -> Result<Option<v1::Value>, Error> {
@@ -165,28 +176,7 @@ impl Candidate<'_> {
     }
 
     async fn claim(&self, request: v1::ChangeValuesRequest, due: &[u8]) -> Result<Option<u64>, Error> {
-        self.change(request, vec![put(self.claim_path, self.who), put(&self.marker_path, due)]).await
-    }
-
-    /// Returns the revision of the change; none if the condition does not hold.
-    async fn change(&self, request: v1::ChangeValuesRequest, edits: Vec<v1::ValueEdit>) -> Result<Option<u64>, Error> {
-        let request = v1::ChangeValuesRequest { edits, ..request };
-        match retry_at_limit(|| self.client.change_values(request.clone())).await {
-            Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(None),
-            made => Ok(Some(made?.revision)),
-        }
-    }
-}
-
-async fn repeat_while<T>(
-    may_repeat: impl Fn(&Error) -> bool,
-    call: impl AsyncFn() -> Result<T, Error>,
-) -> Result<T, Error> {
-    loop {
-        match call().await {
-            Err(error) if may_repeat(&error) => sleep(PAUSE).await,
-            result => return result,
-        }
+        change(self.client, request, vec![put(self.claim_path, self.who), put(&self.marker_path, due)]).await
     }
 }
 

@@ -1,0 +1,54 @@
+//! Writes to the record of a job.
+
+use std::time::Duration;
+
+use quorate::{Attempt, Client, Error, Reason, Safety, retry_at_limit, v1};
+use tokio::time::{Instant, sleep, timeout_at};
+
+/// Pause between two calls while the values are not served.
+pub const PAUSE: Duration = Duration::from_millis(250);
+/// Time after the first attempt within which a write is repeated. The cluster keeps its outcome for longer (C2).
+const RETRY_WINDOW: Duration = Duration::from_secs(45);
+
+/// Returns the revision of a change; none if its condition does not hold.
+///
+/// A change with an unknown outcome is repeated under its id. Otherwise a period could be claimed by a machine that runs nothing.
+pub async fn change(
+    client: &Client,
+    request: v1::ChangeValuesRequest,
+    edits: Vec<v1::ValueEdit>,
+) -> Result<Option<u64>, Error> {
+    let request = v1::ChangeValuesRequest { edits, request_id: uuid::Uuid::new_v4().to_string(), ..request };
+    let end = Instant::now() + RETRY_WINDOW;
+    match retry_at_limit(|| send(client, &request)).await {
+        Err(error) if error.outcome_unknown() && Instant::now() < end => {
+            timeout_at(end, repeat_while(|_| true, async || send(client, &request).await)).await.unwrap_or(Err(error))
+        }
+        result => result,
+    }
+}
+
+/// Sends a change under its own id, which [`Client::change_values`] would replace.
+async fn send(client: &Client, request: &v1::ChangeValuesRequest) -> Result<Option<u64>, Error> {
+    let call = |attempt: Attempt| async move {
+        let request = v1::ChangeValuesRequest { request_age: attempt.request_age(), ..request.clone() };
+        attempt.values().change_values(attempt.request(request)).await
+    };
+    match client.call(Safety::Idempotent, call).await {
+        Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(None),
+        made => Ok(Some(made?.revision)),
+    }
+}
+
+/// Repeats a call after each error that `may_repeat` accepts.
+pub async fn repeat_while<T>(
+    may_repeat: impl Fn(&Error) -> bool,
+    call: impl AsyncFn() -> Result<T, Error>,
+) -> Result<T, Error> {
+    loop {
+        match call().await {
+            Err(error) if may_repeat(&error) => sleep(PAUSE).await,
+            result => return result,
+        }
+    }
+}
