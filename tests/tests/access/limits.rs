@@ -68,3 +68,24 @@ async fn commands_of_several_calls_finish_at_the_lowest_rate() {
         assert_eq!(run(&["once", "job", "--every=100years", "--retry", "--", "echo", "ran"]).await, expected);
     }
 }
+
+#[tokio::test]
+async fn d6_rate_limit_refuses_no_renewal() {
+    let cluster = enforced(1, &format!("{RULES}accounts.bob.limits.requests_per_second = 1")).await;
+    let bob = client(cluster.agent("n1"), "bob").await;
+    let lease = bob.grant_lease(quorate_tests::LIMIT).await.unwrap().lease.unwrap();
+    for _ in 0..10 {
+        bob.renew_lease(lease.id).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn job_that_lacks_a_right_claims_no_period() {
+    let cluster = enforced(1, &format!("{RULES}accounts.cron.may = ['use']")).await;
+    let agent = cluster.agent("n1");
+    let key_file = agent.spec().log.with_extension("key").display().to_string();
+    std::fs::write(&key_file, key(agent, "cron").await).unwrap();
+    let job = ["--key-file", &key_file, "once", "job", "--every=1h", "--retry", "--", "true"];
+    assert_eq!(Cli::new([agent.api()]).run(&job).await.code, 12);
+    assert_eq!(root(agent).value("once/job").await.unwrap(), None);
+}

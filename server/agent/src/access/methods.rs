@@ -61,6 +61,12 @@ impl Method {
         }
     }
 
+    /// Whether it counts for `requests_per_second`. A renewal does not, or other calls could make values expire (D6).
+    #[must_use]
+    pub fn is_rate_limited(&self) -> bool {
+        self.need().is_some() && self.name != "ValueService/RenewLease"
+    }
+
     /// Whether it is for operators.
     #[must_use]
     pub fn is_for_operators(&self) -> bool {

@@ -84,6 +84,8 @@ impl Permit {
         }
         if let Some(need) = method.need() {
             call.require(need)?;
+        }
+        if method.is_rate_limited() {
             let counted = call.gate.usage.call(&call.subject.account, call.limits().requests_per_second);
             counted.inspect_err(|_| call.decision = Decision::Limited)?;
         }
