@@ -74,7 +74,9 @@ impl ValueWatch {
             context.use_features(Features::VALUE_HISTORY).await?;
         }
         let (feed, changes) = (Feed::new(prefix.clone(), path, at), Changes::under(&prefix));
-        let (_watcher, context, quiet_at) = (context.watcher()?, Arc::clone(context), Instant::now() + QUIET);
+        // A revision does not name its cluster, so the reader gets a cursor at once.
+        let quiet_at = if cursor.is_empty() && at.is_some() { Instant::now() } else { Instant::now() + QUIET };
+        let (_watcher, context) = (context.watcher()?, Arc::clone(context));
         Ok(Self { context, prefix, with_previous, sight, feed, reason, changes, quiet_at, page_permit: None, _watcher })
     }
 
