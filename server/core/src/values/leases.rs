@@ -6,7 +6,7 @@ use super::{
     codec::{encode, key, numbers, split_key},
     tables::{Cursor, Result, Table, Tables},
 };
-use crate::types::Duration;
+use crate::{access::ANONYMOUS, types::Duration};
 
 /// Ids are 2^52 to 2^53 - 1, so that JSON parsers read them exactly.
 const FIRST_ID: u64 = 1 << 52;
@@ -25,9 +25,10 @@ impl Lease {
         tables.get(Table::Leases, &key(id, &[]))?.map(|row| Self::decode(&row)).transpose()
     }
 
-    /// Returns a lease, if this account may use it.
+    /// Returns a lease, if this account may use it. Every account has the rights of `anonymous`.
     pub fn of(tables: &dyn Tables, id: u64, account: &[u8]) -> Result<Option<Self>> {
-        Ok(Self::get(tables, id)?.filter(|lease| lease.owner.is_empty() || lease.owner == account))
+        Ok(Self::get(tables, id)?
+            .filter(|lease| [&[], ANONYMOUS.as_bytes(), account].contains(&lease.owner.as_slice())))
     }
 
     pub fn decode(mut row: &[u8]) -> Result<Self> {

@@ -120,14 +120,14 @@ impl Requests {
         for (_, low) in self.index.range((hash, 0)..=(hash, u32::MAX)) {
             let row = Self::row(tables, self.first + u64::from(low.wrapping_sub(self.first as u32)))?;
             let response = Response::decode(&row)?;
-            if (response.account, response.id) != (account, id) {
+            if response.id != id || response.account != account && !is_unique(id) {
                 continue;
             }
             if response.digest == digest(change) {
                 return response.outcome(change).map(Some).ok_or_else(|| damaged("a request has an unknown outcome"));
             }
             // Released programs may use the id of a failed request for the corrected one.
-            if response.outcome.0 <= 1 {
+            if response.outcome.0 <= 1 && response.account == account {
                 return Ok(Some(Outcome::OtherRequest));
             }
         }
@@ -187,9 +187,19 @@ impl Requests {
     }
 }
 
+/// Returns whether an id has 128 random bits, as those of all SDKs: a UUID, or 26 digits of base 32.
+/// Its retry is found under any account, since the account of a caller can differ by endpoint, and change with the rules.
+fn is_unique(id: &[u8]) -> bool {
+    match id.len() {
+        26 => id.iter().all(|digit| matches!(digit, b'A'..=b'Z' | b'2'..=b'7')),
+        32 | 36 => id.iter().all(|digit| digit.is_ascii_hexdigit() || *digit == b'-'),
+        _ => false,
+    }
+}
+
 fn hash(account: &[u8], id: &[u8]) -> u32 {
     let mut hasher = SipHasher13::new();
-    hasher.write(account);
+    hasher.write(if is_unique(id) { &[] } else { account });
     hasher.write(id);
     hasher.finish() as u32
 }

@@ -169,6 +169,32 @@ fn a15_lease_belongs_to_its_account_and_counts_for_its_limit() {
     );
 }
 
+fn by_account(account: &str, change: ValuesChange) -> ValuesChange {
+    ValuesChange { writer: Some((account.into(), AccountLimits::default())), ..change }
+}
+
+#[test]
+fn c2_retry_under_another_account_is_found_only_by_a_unique_id() {
+    let uuid = "0c4f7a52-9d1e-4b36-8a70-5e2d91c3f6b8";
+    for (id, writes) in [(uuid, 2), (&uuid.replace('-', ""), 2), ("K7QW2MZX4TBN6RJD3VHC5YFALP", 2), ("order-1", 3)] {
+        let mut store = Store::default();
+        for (account, content) in [("root", b"1"), ("anonymous", b"1"), ("shop", b"2")] {
+            let outcome = store.apply(&by_account(account, ValuesChange { id: Some(id.into()), ..put("a", content) }));
+            assert!(matches!(outcome, Outcome::Done { .. }), "{outcome:?}");
+        }
+        assert_eq!(store.machine.usage().revision, writes, "{id}");
+    }
+}
+
+#[test]
+fn d6_anonymous_caller_keeps_its_lease_when_it_gets_an_account() {
+    let (mut store, grant) = (Store::default(), Some(LeaseGrant { seed: 1, ttl: Duration::from_secs(5) }));
+    let granted = store.apply(&by_account("anonymous", ValuesChange { grant, ..put("a", b"") }));
+    let Outcome::Done { lease, .. } = granted else { panic!("no lease") };
+    let revoked = store.apply(&by_account("shop", ValuesChange { revoke: Some(lease), ..<_>::default() }));
+    assert!(matches!(revoked, Outcome::Done { changed: 1, .. }), "{revoked:?}");
+}
+
 #[test]
 fn d5_huge_deletion_ends_the_history_instead_of_copying_its_rows() {
     let mut store = Store::default();
