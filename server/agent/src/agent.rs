@@ -11,6 +11,7 @@ mod files;
 mod folder;
 mod free_space;
 mod listeners;
+mod lost_files;
 mod pulse;
 mod remembered;
 mod signals;
@@ -187,7 +188,7 @@ impl Agent {
         tokio::spawn(end_holders(ended, handle.clone()));
         serving.spawn(cancel.clone().run_until_cancelled_owned(free_space::watch(handle.clone(), problems.clone())));
         serving.spawn(
-            cancel.clone().run_until_cancelled_owned(folder::watch_files(config.data_dir.clone(), problems.clone())),
+            cancel.clone().run_until_cancelled_owned(lost_files::watch(config.data_dir.clone(), problems.clone())),
         );
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());

@@ -139,11 +139,15 @@ async fn d2_only_voter_whose_log_is_behind_its_values_confirms_no_write() {
 }
 
 #[tokio::test]
-async fn d2_file_deleted_under_a_running_agent_is_reported_and_can_be_backed_up() {
+async fn d2_file_deleted_or_replaced_under_a_running_agent_is_reported_and_can_be_backed_up() {
     let cluster = start(plan(1)).await;
     put_all(&client(&cluster), ["a"], b"1").await;
     fs::remove_file(cluster.agent("n1").spec().data.join("values.redb")).unwrap();
+    let [journal, copy] = ["database.journal", "copy"].map(|name| cluster.agent("n1").spec().data.join(name));
+    fs::copy(&journal, &copy).unwrap();
+    fs::rename(copy, journal).unwrap();
     cluster.agent("n1").logged(&["values.redb was deleted"]).await;
+    cluster.agent("n1").logged(&["database.journal was replaced"]).await;
     let backup = client(&cluster).backup().await.unwrap();
     assert_eq!(quorate_backup::verify(backup.as_slice()).unwrap().value_count, Some(1));
 }
@@ -157,4 +161,26 @@ async fn d2_journal_that_cannot_be_verified_is_named() {
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").logged(&["database.watermark is missing", "database.journal"]).await;
     assert_eq!(all(&client(&cluster)).await["a"], b"1");
+}
+
+#[tokio::test]
+async fn d2_old_file_under_a_running_agent_is_repaired_without_an_operator() {
+    let mut cluster = start(plan(3).flags(&["--cache-mib=1"])).await;
+    let (client, file) = (client(&cluster), cluster.agent("n2").spec().data.join(FILES[0]));
+    cluster.agent("n2").sigterm();
+    cluster.agent_mut("n2").exit().await;
+    let old = fs::read(&file).unwrap();
+    cluster.agent_mut("n2").restart();
+    cluster.quorum_all().await;
+    // The log forgets the first of these.
+    for number in 0..20 {
+        put_all(&client, [number.to_string()], &vec![7; MIB]).await;
+    }
+    let has_all = async || {
+        let backup = cluster.agent("n2").client().backup().await;
+        backup.is_ok_and(|backup| quorate_backup::verify(backup.as_slice()).unwrap().value_count == Some(20))
+    };
+    quorate_tests::wait_until("a copy", has_all).await;
+    fs::write(file, old).unwrap();
+    quorate_tests::wait_until("a repaired copy", has_all).await;
 }

@@ -1,17 +1,12 @@
-//! The state of the data folder. The agent sets damaged files aside, waits for a failing disk, and reports missing files.
+//! The state of the data folder. The agent sets damaged files aside, and waits for a failing disk.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{io, path::Path, time::Duration};
 
 use quorate_consensus::OpenError;
 use quorate_core::{Durable, types::Identity};
 use quorate_volume::Files;
 use tokio::{
     runtime::Handle as Runtime,
-    task::spawn_blocking,
     time::{sleep, timeout},
 };
 
@@ -31,8 +26,6 @@ pub(super) const SET_ASIDE: &str = "set aside";
 
 /// Name of the file that marks the data of a cluster that a forced one has replaced.
 const SUPERSEDED: &str = "superseded";
-/// Time between two checks for missing files.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// All that the folder has.
 pub(super) struct Opened {
@@ -139,27 +132,4 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
 /// Keeps later agents from serving this data, also while they do not reach the new cluster.
 pub(super) fn mark_superseded(folder: &Path) -> Result<(), StoreError> {
     store::replace(folder, SUPERSEDED, format!("{}\n", AgentError::Superseded).as_bytes())
-}
-
-/// Reports files that were deleted while they are open. The agent can use them until it ends, so a backup still saves their data (D2).
-pub(super) async fn watch_files(folder: PathBuf, problems: Problems) {
-    // A node that started on a full disk has no journal.
-    let mut names = vec![quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE];
-    names.retain(|name| folder.join(name).exists());
-    loop {
-        sleep(CHECK_INTERVAL).await;
-        for name in &names {
-            let path = folder.join(name);
-            match spawn_blocking(move || matches!(path.try_exists(), Ok(false)).then_some(path)).await {
-                Ok(Some(path)) => {
-                    let text = format!(
-                        "{} was deleted, and this node loses its data when the agent ends: take a backup, then restart the agent",
-                        path.display()
-                    );
-                    problems.begin(Subject::DataFolder, name, text);
-                }
-                _ => problems.end(Subject::DataFolder, name),
-            }
-        }
-    }
 }

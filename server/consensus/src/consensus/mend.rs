@@ -78,7 +78,16 @@ impl<M: Machine> Inner<M> {
         // What fails from here on is a new failure.
         self.news.mended();
         let gone_on = match self.disk.cluster().map_err(|why| self.failed(why))? {
-            Some(cluster) => self.start(cluster).await,
+            Some(cluster) => {
+                let started = self.start(cluster).await;
+                // Each file may be whole, and one older than the others (D2).
+                if let Err(what) = &started
+                    && let why @ OpenError::Damaged { .. } = self.start_error(cluster, what.clone()).await
+                {
+                    self.news.damaged(why.to_string());
+                }
+                started
+            }
             None => self.take_part_in_nothing(),
         };
         gone_on.map_err(|why| self.failed(why))
