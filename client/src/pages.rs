@@ -94,7 +94,7 @@ where
         let token = whole.next_page_token().to_owned();
         let ask =
             || async { one.call(Safety::Idempotent, limits, |attempt| list(attempt, token.clone())).await.result };
-        let page = crate::retry_at_limit(ask).await?;
+        let page = crate::retry_at_limit(crate::limit::PAGE_TIMEOUT, ask).await?;
         if page.next_page_token() == token {
             let endpoint = one.name(0).to_owned();
             return Err(Error::Contract { endpoint, what: "a page names itself as the next one" });

@@ -57,7 +57,11 @@ impl Client {
         stream::try_unfold(Some((String::new(), options)), move |next| async move {
             let Some((token, expected)) = next else { return Ok(None) };
             let ask = || self.ask_by(|a| page(a, range, options, token.clone()));
-            let page = if token.is_empty() { ask().await } else { crate::retry_at_limit(ask).await }?;
+            let page = if token.is_empty() {
+                ask().await
+            } else {
+                crate::retry_at_limit(crate::limit::PAGE_TIMEOUT, ask).await
+            }?;
             expected.confirm(page.header.as_ref())?;
             let expected = options.revision(page.header.as_ref().map_or(0, |header| header.revision));
             let next = (!page.next_page_token.is_empty()).then(|| (page.next_page_token.clone(), expected));

@@ -64,9 +64,8 @@ async fn commands_of_several_calls_finish_at_the_lowest_rate() {
     let run = async |args: &[&str]| cli.stdout(&[&["--key-file", &key_file, "--timeout=50s"], args].concat()).await;
     assert!(run(&["value", "export", "", "-f", &export]).await.starts_with("4 values"));
     assert_eq!(run(&["value", "import", &export]).await, "4 values imported\n");
-    for expected in ["ran\n", ""] {
-        assert_eq!(run(&["once", "job", "--every=100years", "--retry", "--", "echo", "ran"]).await, expected);
-    }
+    let job = ["once", "job", "--every=100years", "--retry", "--", "echo", "ran"];
+    assert_eq!(futures_util::future::join_all([run(&job), run(&job)]).await.concat(), "ran\n");
 }
 
 #[tokio::test]

@@ -185,3 +185,16 @@ async fn backup_passes_over_an_endpoint_that_does_not_vote() {
     let both = Client::new(ClientOptions::new(["n2", "n1"].map(|name| cluster.agent(name).api()))).unwrap();
     assert_eq!(quorate_backup::verify(both.backup().await.unwrap().as_slice()).unwrap().value_count, Some(1));
 }
+
+#[tokio::test]
+async fn failed_job_stays_due_when_a_restore_renumbers_its_claim() {
+    let mut cluster = start(plan(1)).await;
+    let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
+    let job = ["once", "job", "--every=100years", "--retry", "--", "sh", "-c", "exit 7"];
+    assert_eq!(cluster.cli(&["n1"]).run(&job).await.code, 7);
+    let backup = client.backup().await.unwrap();
+    restart_all(&mut cluster, false).await;
+    put_all(&client, ["once/job"], b"other").await;
+    client.restore(&backup, Some(&uid), false).await.unwrap();
+    assert_eq!(cluster.cli(&["n1"]).run(&job).await.code, 7);
+}

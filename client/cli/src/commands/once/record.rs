@@ -7,6 +7,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 /// Pause between two calls while the values are not served.
 pub const PAUSE: Duration = Duration::from_millis(250);
+/// Time for which a call waits at a limit. The machines of a job start together, and share the rate of their account.
+pub const LIMIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after the first attempt within which a write is repeated. The cluster keeps its outcome for longer (C2).
 const RETRY_WINDOW: Duration = Duration::from_secs(45);
 
@@ -20,7 +22,7 @@ pub async fn change(
 ) -> Result<Option<u64>, Error> {
     let request = v1::ChangeValuesRequest { edits, request_id: uuid::Uuid::new_v4().to_string(), ..request };
     let end = Instant::now() + RETRY_WINDOW;
-    match retry_at_limit(|| send(client, &request)).await {
+    match retry_at_limit(LIMIT_TIMEOUT, || send(client, &request)).await {
         Err(error) if error.outcome_unknown() && Instant::now() < end => {
             timeout_at(end, repeat_while(|_| true, async || send(client, &request).await)).await.unwrap_or(Err(error))
         }

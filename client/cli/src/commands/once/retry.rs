@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use quorate::{Client, Error, Reason, new_period, retry_at_limit, v1};
 use tokio::time::{Instant, timeout};
 
-use super::record::{PAUSE, change, repeat_while};
+use super::record::{LIMIT_TIMEOUT, PAUSE, change, repeat_while};
 use super::{MARKER, VARIABLE};
 use crate::args::values::OnceArgs;
 use crate::commands::held::{HeldSession, with_session};
@@ -93,7 +93,7 @@ impl Candidate<'_> {
             ..<_>::default()
         };
         let turn = async {
-            let grant = retry_at_limit(|| session.acquire(lock.clone())).await?;
+            let grant = retry_at_limit(LIMIT_TIMEOUT, || session.acquire(lock.clone())).await?;
             let may_repeat = |error: &Error| is_unanswered(error) && session.is_live();
             Ok((grant, repeat_while(may_repeat, async || self.begin(&period.marker.value).await).await?))
         };
@@ -160,7 +160,7 @@ impl Candidate<'_> {
     }
 
     async fn read(&self, path: &str) -> Result<Option<v1::Value>, Error> {
-        retry_at_limit(|| self.client.value(path)).await
+        retry_at_limit(LIMIT_TIMEOUT, || self.client.value(path)).await
     }
 
     async fn pending(&self) -> Result<Option<Pending>, Error> {
@@ -168,7 +168,10 @@ impl Candidate<'_> {
         let marker = self.read(&self.marker_path).await?.filter(|marker| marker.value.starts_with(DUE.as_bytes()));
         let pending = claim.zip(marker).map(|(claim, marker)| Pending { claim, marker });
         // A machine without --retry writes only the claim, and may leave the marker of an earlier period.
-        Ok(pending.filter(|it| it.marker.modified_revision >= it.claim.modified_revision))
+        // A restore may give one of the two a new revision, but keeps their times.
+        Ok(pending.filter(|Pending { claim, marker }| {
+            marker.modified_revision >= claim.modified_revision || marker.modified_time == claim.modified_time
+        }))
     }
 
     fn if_marker_at(&self, revision: u64) -> v1::ChangeValuesRequest {

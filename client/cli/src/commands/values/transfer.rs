@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Seek};
 use std::path::Path;
 use std::pin::pin;
+use std::time::Duration;
 
 use futures_util::TryStreamExt;
 use quorate::{Client, retry_at_limit, v1};
@@ -18,6 +19,8 @@ use crate::json::Transferred;
 use crate::words::count;
 use crate::{edits, files};
 
+/// Time for which a transaction waits at a limit.
+const LIMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Most edits of a transaction.
 const MAX_EDITS: usize = 128;
 
@@ -133,7 +136,7 @@ async fn store(client: &Client, file: &File, done: &mut Transferred) -> Result<(
         }
         let value_count = done.value_count + edits.len();
         let request = v1::ChangeValuesRequest { edits, ..<_>::default() };
-        let made = retry_at_limit(|| client.change_values(request.clone())).await?;
+        let made = retry_at_limit(LIMIT_TIMEOUT, || client.change_values(request.clone())).await?;
         *done = Transferred { value_count, revision: Some(made.revision) };
     }
     Ok(())
