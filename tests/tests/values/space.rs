@@ -158,7 +158,7 @@ mod as_root {
             put_all(&client, [number.to_string()], &vec![7; MIB]).await;
         }
         cluster.agent_mut("n3").restart();
-        for text in ["no room for a copy", "lacks recent changes"] {
+        for text in ["the copy from the leader failed", "lacks recent changes"] {
             let is_reported = async || cluster.cli(&["n3"]).run(&["status"]).await.stdout.contains(text);
             quorate_tests::wait_until(text, is_reported).await;
         }
