@@ -45,10 +45,5 @@ async fn job_learns_the_outcome_of_its_claim_after_an_outage() {
         .output()
         .await
         .unwrap();
-    assert_eq!(
-        output.stdout,
-        b"ran
-",
-        "{output:?}"
-    );
+    assert_eq!(output.stdout, b"ran\n", "{output:?}");
 }
