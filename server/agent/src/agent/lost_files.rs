@@ -15,19 +15,21 @@ use crate::problems::{Problems, Subject};
 /// Time between two checks.
 const INTERVAL: Duration = Duration::from_secs(5);
 
+/// The device and the inode of a file.
+type FileId = (u64, u64);
+
 pub(super) async fn watch(folder: PathBuf, problems: Problems) {
-    let folder = folder.canonicalize().unwrap_or(folder);
     // A node that started on a full disk has no journal.
     let names = [quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE];
     let mut files: Vec<_> =
-        names.into_iter().filter(|name| folder.join(name).exists()).map(|name| (name, None)).collect();
+        names.into_iter().filter_map(|name| Some((name, file_id(&folder.join(name)).ok()?))).collect();
     loop {
         sleep(INTERVAL).await;
-        for (name, inode) in &mut files {
-            let (path, known) = (folder.join(*name), *inode);
+        for (name, id) in &mut files {
+            let (path, known) = (folder.join(*name), *id);
             match spawn_blocking(move || check(&path, known)).await.unwrap_or(Ok(known)) {
                 Ok(found) => {
-                    *inode = found;
+                    *id = found;
                     problems.end(Subject::DataFolder, name);
                 }
                 Err(loss) => {
@@ -42,20 +44,45 @@ pub(super) async fn watch(folder: PathBuf, problems: Problems) {
     }
 }
 
-/// Returns the inode of a file, or how the file was lost. `known` is the inode that passed the last check.
-fn check(path: &Path, known: Option<u64>) -> Result<Option<u64>, &'static str> {
-    match path.metadata().map(|file| Some(file.ino())) {
-        Ok(inode) if inode != known && is_replaced(path) => Err("replaced"),
+/// Returns the id of a file, or how the file was lost. `known` is the id that passed the last check.
+/// When the agent replaces a file itself, it has the new one open.
+fn check(path: &Path, known: FileId) -> Result<FileId, &'static str> {
+    match file_id(path) {
+        Ok(found) if found != known && !is_open(found) && is_open(known) => Err("replaced"),
         Err(why) if why.kind() == io::ErrorKind::NotFound => Err("deleted"),
-        inode => Ok(inode.unwrap_or(known)),
+        found => Ok(found.unwrap_or(known)),
     }
 }
 
-/// Returns whether only an earlier file of this path is open. When the agent replaces a file itself, it has the new one open.
-fn is_replaced(path: &Path) -> bool {
-    let descriptors = fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();
-    let open: Vec<_> = descriptors.filter_map(|descriptor| descriptor.path().read_link().ok()).collect();
-    let mut earlier = path.as_os_str().to_owned();
-    earlier.push(" (deleted)");
-    open.contains(&earlier.into()) && !open.iter().any(|file| file == path)
+/// Returns whether this process has a file open; true if the system does not tell.
+fn is_open(file: FileId) -> bool {
+    let Ok(descriptors) = fs::read_dir("/proc/self/fd") else { return true };
+    descriptors.flatten().any(|descriptor| file_id(&descriptor.path()).is_ok_and(|open| open == file))
+}
+
+fn file_id(path: &Path) -> io::Result<FileId> {
+    path.metadata().map(|file| (file.dev(), file.ino()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn d2_copy_in_the_place_of_an_open_file_is_a_loss() -> io::Result<()> {
+        let folder = tempfile::tempdir()?;
+        let [path, old] = ["file", "old"].map(|name| folder.path().join(name));
+        let first = fs::File::create(&path)?;
+        let known = file_id(&path)?;
+        assert_eq!(check(&path, known), Ok(known));
+        fs::rename(&path, &old)?;
+        assert_eq!(check(&path, known), Err("deleted"));
+        fs::copy(&old, &path)?;
+        assert_eq!(check(&path, known), Err("replaced"));
+        // The agent replaces a file itself, while a backup reads the earlier one.
+        let second = fs::File::open(&path)?;
+        assert_eq!(check(&path, known), Ok(file_id(&path)?));
+        drop((first, second));
+        Ok(())
+    }
 }
