@@ -45,6 +45,20 @@ async fn d7_list_and_watch_survive_a_bulk_deletion_at_a_voter_and_at_another_nod
 }
 
 #[tokio::test]
+async fn d7_list_does_not_continue_in_a_new_cluster_of_the_same_name() {
+    let mut cluster = start(plan(1)).await;
+    put_all(&client(&cluster), ["a", "b"], b"old").await;
+    let list = v1::ListValuesRequest { page_size: 1, ..<_>::default() };
+    let page_token = stub(&cluster, "n1").list_values(list.clone()).await.unwrap().into_inner().next_page_token;
+    restart_all(&mut cluster, false).await;
+    put_all(&client(&cluster), ["a", "b"], b"new").await;
+    assert_reason(
+        stub(&cluster, "n1").list_values(v1::ListValuesRequest { page_token, ..list }).await,
+        "BAD_PAGE_TOKEN",
+    );
+}
+
+#[tokio::test]
 async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart() {
     let mut cluster = start(plan(3)).await;
     let after_revision = put_all(&client(&cluster), ["a"], b"1").await;

@@ -2,6 +2,7 @@
 
 mod change;
 mod message;
+mod position;
 mod request;
 mod visible;
 mod watch;
@@ -172,15 +173,8 @@ impl ValueService for Values {
         let request = request.into_inner();
         let range = self.range(request.prefix.clone(), request.start_path, request.end_path).await?;
         let (count, listing) = (page::size(request.page_size, PAGE)? as u32, Listing::of("values", &request.prefix));
-        // A token has the path, a zero byte and the revision. An agent of 0.3.0 takes all of it for a path, with the same result.
         let token = listing.text(&request.page_token)?.unwrap_or_default();
-        let (after, revision) = match token.split_once('\0') {
-            Some((after, revision)) => (after.to_owned(), revision.parse().map_err(|_| ApiError::BadPageToken)?),
-            None => (token, request.revision),
-        };
-        if ![0, revision].contains(&request.revision) {
-            return Err(ApiError::BadPageToken.into());
-        }
+        let (after, revision) = position::parse(&token, request.revision, self.0.handle.cluster())?;
         let _memory = self.0.memory.admit_page().await;
         let query = Query { range, after, count, paths_only: request.paths_only, revision, ..Query::default() };
         let sight = Permit::current().sight();
@@ -191,7 +185,9 @@ impl ValueService for Values {
             header: filtered(self.header(page.revision), &sight, &request.prefix),
             values: page.values.iter().map(|(path, found)| value(path, found)).collect(),
             next_page_token: last
-                .map(|(path, _)| listing.after_text(&format!("{path}\0{}", page.revision)))
+                .map(|(path, _)| {
+                    listing.after_text(&position::format(path.as_str(), page.revision, self.0.handle.cluster()))
+                })
                 .unwrap_or_default(),
         }))
     }

@@ -1,0 +1,28 @@
+//! The position in a page token of `ListValues`: the last path, the revision and the cluster, with zero bytes between them.
+//!
+//! An agent of 0.3.0 writes only the path. It takes all of a newer position for a path, and continues at the same place.
+
+use quorate_consensus::ClusterUid;
+
+use crate::api::shared::error::ApiError;
+
+pub(super) fn format(path: &str, revision: u64, cluster: Option<ClusterUid>) -> String {
+    format!("{path}\0{revision}\0{}", cluster.map(|uid| uid.to_string()).unwrap_or_default())
+}
+
+/// Returns the path and the revision at which a list continues. `requested` is the revision of the request, or 0.
+///
+/// # Errors
+/// [`ApiError::BadPageToken`], also for another revision or another cluster.
+pub(super) fn parse(text: &str, requested: u64, cluster: Option<ClusterUid>) -> Result<(String, u64), ApiError> {
+    let (path, revision) = match text.split('\0').collect::<Vec<_>>()[..] {
+        [path] => (path, Some(requested)),
+        // A node without a cluster refuses the read itself, so that the client asks another one.
+        [path, revision, origin] if cluster.is_none_or(|uid| uid.to_string() == origin) => {
+            (path, revision.parse().ok())
+        }
+        _ => return Err(ApiError::BadPageToken),
+    };
+    let revision = revision.filter(|revision| [0, *revision].contains(&requested)).ok_or(ApiError::BadPageToken)?;
+    Ok((path.to_owned(), revision))
+}
