@@ -31,6 +31,12 @@ pub trait Bulk: Send + Sync {
     /// Returns its size in bytes. Does not wait.
     fn bytes(&self) -> u64;
 
+    /// Checks that the disk has room for missed entries with so many bytes.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::StorageFull`].
+    fn admit_backlog(&self, bytes: u64) -> io::Result<()>;
+
     /// Waits until all that was applied is on the disk.
     ///
     /// # Errors

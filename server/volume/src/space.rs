@@ -34,6 +34,12 @@ impl Files {
         self.space().map_or(u64::MAX, |(free, margin)| free.saturating_sub(margin))
     }
 
+    /// Returns whether half of the margin stays free after so many more bytes.
+    #[must_use]
+    pub fn keeps_half_margin(&self, bytes: u64) -> bool {
+        self.space().is_none_or(|(free, margin)| free >= bytes + margin / 2)
+    }
+
     /// Checks that there is room for a file that takes all its bytes at once.
     ///
     /// # Errors

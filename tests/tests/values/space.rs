@@ -165,6 +165,46 @@ mod as_root {
     }
 
     #[tokio::test]
+    async fn d5_voter_does_not_fill_its_disk_with_the_changes_that_it_missed() {
+        let mut plan = plan(3);
+        let disk = SmallDisk::under(&mut plan.specs()[2], "140m");
+        let mut cluster = start(plan).await;
+        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.quorum_all().await;
+        // The log keeps these, so the voter gets no snapshot.
+        for path in ["a", "b", "c"] {
+            put_all(&client(&cluster), [path], &vec![7; MIB]).await;
+        }
+        let room = disk.folder().join("room");
+        fs::write(&room, vec![1; 12 * MIB]).unwrap();
+        disk.fill();
+        fs::remove_file(&room).unwrap();
+        cluster.agent_mut("n3").restart();
+        cluster.agent("n3").logged(&["no room for the missed changes"]).await;
+        fs::write(&room, vec![1; 10 * MIB]).unwrap();
+        disk.free();
+        let has_all = async || {
+            let backup = cluster.agent("n3").client().backup().await;
+            backup.is_ok_and(|backup| quorate_backup::verify(backup.as_slice()).unwrap().value_count == Some(3))
+        };
+        quorate_tests::wait_until("the missed changes", has_all).await;
+    }
+
+    #[tokio::test]
+    async fn d5_log_stays_small_while_a_voter_is_away() {
+        let mut cluster = start(plan(3)).await;
+        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.quorum_all().await;
+        let client = client(&cluster);
+        for _ in 0..50 {
+            put_all(&client, ["a"], &vec![7; MIB]).await;
+        }
+        let file = cluster.agent(&cluster.holder().await).spec().data.join("database.redb");
+        let mib = || fs::metadata(&file).unwrap().blocks() / 2048;
+        wait_for("a small log", LIMIT, async || if mib() < 45 { Ok(()) } else { Err(mib()) }).await;
+    }
+
+    #[tokio::test]
     async fn d5_leader_with_space_refuses_values_while_the_other_voters_have_none() {
         let mut plan = plan(3);
         let disks: Vec<_> =

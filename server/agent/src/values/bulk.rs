@@ -28,6 +28,10 @@ impl quorate_consensus::Bulk for Bulk {
         self.0.usage().bytes
     }
 
+    fn admit_backlog(&self, bytes: u64) -> io::Result<()> {
+        self.0.admit_backlog(bytes)
+    }
+
     fn settle(&self) -> io::Result<()> {
         self.0.settle()
     }

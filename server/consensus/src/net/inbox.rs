@@ -9,7 +9,11 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use openraft::{Raft, async_runtime::watch::WatchReceiver as _, raft::TransferLeaderRequest};
+use openraft::{
+    EntryPayload, Raft,
+    async_runtime::watch::WatchReceiver as _,
+    raft::{AppendEntriesRequest, TransferLeaderRequest},
+};
 use quorate_core::types::NodeId;
 use tokio::{
     runtime::Handle,
@@ -30,7 +34,7 @@ use crate::{
     lock::lock,
     machine::Machine,
     opaque::Opaque,
-    raft::{Types, codec},
+    raft::{LogId, Types, codec},
     replica::{Applier, Replica},
     warn::warn_once,
 };
@@ -41,6 +45,8 @@ const QUEUE: usize = 256;
 const AT_ONCE: usize = 64;
 /// Nodes that have a queue.
 const NODES: usize = 256;
+/// Bytes of missed entries that are taken on any disk, so that deletions reach a full one.
+const SMALL_BACKLOG: u64 = 16 * 1024;
 
 /// Requests of other nodes.
 pub(crate) struct Inbox<M: Machine> {
@@ -182,6 +188,8 @@ impl<M: Machine> Desk<M> {
             self.end_lease_of(from).await;
         }
         let reply = match request {
+            // The leader sends the entries again after its timeout.
+            Request::Append(append) if !self.admits(&append).await => None,
             Request::Append(append) => self.raft.append_entries(append).await.ok().map(Reply::Append),
             Request::Vote(vote) => self.raft.vote(vote).await.ok().map(Reply::Vote),
             Request::PreVote(vote) => self.raft.pre_vote(vote).await.ok().map(Reply::Vote),
@@ -207,6 +215,20 @@ impl<M: Machine> Desk<M> {
         if let Some(reply) = reply {
             self.asker.answer(self.cluster, from, number, &reply).await;
         }
+    }
+
+    /// Returns whether the disk has room for the entries that were committed without this node (D5).
+    /// Other entries are always taken: a refusal by a majority would block the deletions behind them.
+    async fn admits(&self, append: &AppendEntriesRequest<Types>) -> bool {
+        let end = self.raft.metrics().borrow_watched().last_log_index;
+        let is_missed = |id: LogId| Some(id.index) > end && Some(id) <= append.leader_commit;
+        let sizes = append.entries.iter().map(|entry| match &entry.payload {
+            EntryPayload::Normal(change) if is_missed(entry.log_id) => change.0.len() as u64,
+            _ => 0,
+        });
+        let bytes: u64 = sizes.sum();
+        bytes <= SMALL_BACKLOG
+            || bulk::with(&self.bulk, self.blocking, move |bulk| bulk.admit_backlog(bytes)).await.is_ok()
     }
 
     /// A leader that asks for votes has started again. It need not wait until its own lease has ended.

@@ -13,6 +13,8 @@ use crate::tables::error;
 
 /// Bytes that a value, a lease or a response takes beside its path and its content.
 const ROW_BYTES: u64 = 96;
+/// Disk bytes for each byte of a log entry, in the log and in the values together.
+const BACKLOG_FACTOR: u64 = 3;
 /// From so many bytes on, a compaction in place would keep callers waiting for too long.
 const REBUILD_FROM: u64 = 8 * 1024 * 1024;
 /// Time for which a compaction waits for readers. A backup or a copy for a peer postpones it.
@@ -24,6 +26,18 @@ impl Store {
     #[must_use]
     pub fn spare_bytes(&self) -> u64 {
         self.0.place.spare_bytes()
+    }
+
+    /// Checks that the disk has room for a backlog of log entries with so many bytes. A refusal counts as a failed copy. Blocks.
+    ///
+    /// A backlog may use half of the margin, since its later entries may be deletions.
+    pub fn admit_backlog(&self, bytes: u64) -> io::Result<()> {
+        if self.0.place.files.iter().all(|files| files.keeps_half_margin(bytes * BACKLOG_FACTOR)) {
+            return Ok(());
+        }
+        let why = io::Error::new(io::ErrorKind::StorageFull, "the disk has no room for the missed changes");
+        self.note_copy_failure(&why);
+        Err(why)
     }
 
     /// Makes the reserve for deletions, if there is room. Blocks.
