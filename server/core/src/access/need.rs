@@ -147,6 +147,7 @@ impl fmt::Display for Need {
             Self::Path(path, Reach::Use) => write!(f, "write access to {path}"),
             Self::Path(path, _) => write!(f, "read access to {path}"),
             Self::Prefix(prefix) => write!(f, "read access to {prefix}"),
+            Self::UseAll(prefix) if prefix.is_empty() => f.write_str("write access to all paths"),
             Self::UseAll(prefix) => write!(f, "write access to all of {prefix}"),
             Self::Enclosing(path) => write!(f, "ownership of a space around {path}"),
             Self::Service(name) => write!(f, "rights or spaces that service:{name} has"),

@@ -51,9 +51,12 @@ pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
         .with_previous(args.previous)
         .after_revision(args.after_revision.unwrap_or_default())
         .cursor(args.cursor.unwrap_or_default());
-    let mut watch = app.client.watch_values(options)?;
+    let (mut watch, mut is_first) = (app.client.watch_values(options)?, true);
     while let Some(answer) = watch.next().await {
-        let v1::WatchValuesResponse { cursor, message, previous, .. } = answer?;
+        let v1::WatchValuesResponse { header, cursor, message, previous, .. } = answer?;
+        if std::mem::take(&mut is_first) {
+            app.note_filtered(header.as_ref());
+        }
         let previous = previous.as_ref();
         let line = |event| ValueChange { event, cursor: &cursor, previous: previous.map(Into::into), ..<_>::default() };
         match message {
