@@ -53,8 +53,8 @@ class ValueServiceStub:
     """
     PutValue: _grpc.UnaryUnaryMultiCallable[_value_pb2.PutValueRequest, _value_pb2.PutValueResponse]
     """Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-    `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
-    account has its own request ids.
+    `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. An id
+    that is a UUID, or 26 digits of base 32, is recognised under any account. Other ids are separate for each account.
 
     Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
     OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
@@ -84,7 +84,8 @@ class ValueServiceStub:
     GrantLease: _grpc.UnaryUnaryMultiCallable[_value_pb2.GrantLeaseRequest, _value_pb2.GrantLeaseResponse]
     """Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
     restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
-    it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+    it; a lease of `anonymous` works for every account. A cluster has at most 100,000 leases. Blocks and can be retried
+    like PutValue.
 
     Errors: those of PutValue.
     """
@@ -150,8 +151,8 @@ class ValueServiceAsyncStub(ValueServiceStub):
     """
     PutValue: _aio.UnaryUnaryMultiCallable[_value_pb2.PutValueRequest, _value_pb2.PutValueResponse]  # type: ignore[assignment]
     """Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-    `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
-    account has its own request ids.
+    `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. An id
+    that is a UUID, or 26 digits of base 32, is recognised under any account. Other ids are separate for each account.
 
     Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
     OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
@@ -181,7 +182,8 @@ class ValueServiceAsyncStub(ValueServiceStub):
     GrantLease: _aio.UnaryUnaryMultiCallable[_value_pb2.GrantLeaseRequest, _value_pb2.GrantLeaseResponse]  # type: ignore[assignment]
     """Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
     restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
-    it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+    it; a lease of `anonymous` works for every account. A cluster has at most 100,000 leases. Blocks and can be retried
+    like PutValue.
 
     Errors: those of PutValue.
     """
@@ -256,8 +258,8 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_value_pb2.PutValueResponse, _abc.Awaitable[_value_pb2.PutValueResponse]]:
         """Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-        `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
-        account has its own request ids.
+        `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. An id
+        that is a UUID, or 26 digits of base 32, is recognised under any account. Other ids are separate for each account.
 
         Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
         OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
@@ -317,7 +319,8 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_value_pb2.GrantLeaseResponse, _abc.Awaitable[_value_pb2.GrantLeaseResponse]]:
         """Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
         restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
-        it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+        it; a lease of `anonymous` works for every account. A cluster has at most 100,000 leases. Blocks and can be retried
+        like PutValue.
 
         Errors: those of PutValue.
         """

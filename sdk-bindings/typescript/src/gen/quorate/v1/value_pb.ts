@@ -1352,8 +1352,8 @@ export const ValueService: GenService<{
   },
   /**
    * Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
-   * `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. Each
-   * account has its own request ids.
+   * `request_id`, also at another agent: a retry gets the first response, be it a success or a failed condition. An id
+   * that is a UUID, or 26 digits of base 32, is recognised under any account. Other ids are separate for each account.
    *
    * Errors: BAD_REQUEST, VALUE_CHANGED, NAME_NOT_HELD, LIMIT_REACHED, REQUEST_ID_USED, CLUSTER_STATE, QUORUM_LOST,
    * OUTCOME_UNKNOWN, REQUEST_FORGOTTEN, LEASE_NOT_FOUND.
@@ -1418,7 +1418,8 @@ export const ValueService: GenService<{
   /**
    * Grants a durable lease. When it expires or is revoked, all its values are deleted in one revision. A lease survives
    * restarts of all agents, and a new leader starts its time to live again. Only the account that got a lease can use
-   * it. A cluster has at most 100,000 leases. Blocks and can be retried like PutValue.
+   * it; a lease of `anonymous` works for every account. A cluster has at most 100,000 leases. Blocks and can be retried
+   * like PutValue.
    *
    * Errors: those of PutValue.
    *
