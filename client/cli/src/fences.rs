@@ -1,13 +1,19 @@
 //! The locks, elections and names that a command runs under, as its environment lists them.
 
-use quorate::{Client, v1};
+use std::time::Duration;
+
+use quorate::{Client, Error, v1};
+use tokio::time::timeout;
 
 use crate::edits::held_under;
 use crate::failure::Failure;
 use crate::text::coordination::token;
 
 /// Variable with a line `TOKEN CLUSTER PATH` for each grant, the outermost first. Paths have no line breaks.
+/// `CLUSTER` is `NAME/UID`, since two clusters may have one name. The uid is empty if the agent did not tell it.
 const HELD: &str = "QUORATE_HELD";
+/// Time for which the start of a command waits for the uid.
+const UID_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// One line of [`HELD`].
 struct Fence<'a> {
@@ -23,17 +29,30 @@ impl<'a> Fence<'a> {
             _ => Err(Failure::Usage(format!("{HELD} has {line:?}, which is not TOKEN CLUSTER PATH"))),
         }
     }
+
+    fn belongs_to(&self, (name, uid): &(String, String)) -> bool {
+        let (own_name, own_uid) = self.cluster.split_once('/').unwrap_or((self.cluster, ""));
+        own_name == name && (own_uid == uid || own_uid.is_empty() || uid.is_empty())
+    }
+}
+
+/// Returns the name and the uid of the cluster.
+async fn cluster(client: &Client) -> Result<(String, String), Error> {
+    let answer = client.quorum().await?;
+    Ok((answer.header.unwrap_or_default().cluster_id, answer.quorum.unwrap_or_default().cluster_uid))
 }
 
 /// Returns the variable for a command that runs under one more grant than this program.
-pub fn extended(
+pub async fn extended(
+    client: &Client,
     path: &str,
     granted: Option<&v1::Token>,
     header: Option<&v1::ResponseHeader>,
 ) -> (&'static str, String) {
     let outer = variable(HELD).map(|outer| outer + "\n").unwrap_or_default();
-    let cluster = header.map_or("", |header| &header.cluster_id);
-    (HELD, format!("{outer}{} {cluster} {path}", token(granted)))
+    let (_, uid) = timeout(UID_TIMEOUT, cluster(client)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let name = header.map_or("", |header| &header.cluster_id);
+    (HELD, format!("{outer}{} {name}/{uid} {path}", token(granted)))
 }
 
 /// Returns the conditions of `--fenced`.
@@ -44,9 +63,9 @@ pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Fail
     let name = ["QUORATE_LOCK", "QUORATE_ELECTION", "QUORATE_NAME"].into_iter().find_map(variable);
     let unlisted = name.zip(variable("QUORATE_TOKEN").filter(|token| fences.iter().all(|fence| fence.token != token)));
     // A cluster can check only its own grants, and not those of a level above it.
-    if fences.iter().any(|fence| fence.cluster != fences[0].cluster) {
-        let cluster = client.quorum().await?.header.unwrap_or_default().cluster_id;
-        fences.retain(|fence| fence.cluster == cluster);
+    if !fences.is_empty() {
+        let cluster = cluster(client).await?;
+        fences.retain(|fence| fence.belongs_to(&cluster));
     }
     fences.extend(unlisted.iter().map(|(path, token)| Fence { token, cluster: "", path }));
     if fences.is_empty() {

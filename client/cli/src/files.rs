@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::fs::{File, Permissions};
-use std::io;
+use std::io::{self, Seek};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
@@ -38,6 +38,17 @@ pub fn private_stdout() -> io::Result<File> {
         let _ = file.set_permissions(Permissions::from_mode(OWNER_ONLY));
     }
     Ok(file)
+}
+
+/// Has `fill` write a temporary file without a name. An error of that file names its folder.
+pub fn temporary(fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<File> {
+    use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+    let named = |why| io::Error::other(format!("cannot copy it to {} (TMPDIR): {why}", std::env::temp_dir().display()));
+    let mut file = tempfile::tempfile().map_err(named)?;
+    match fill(&mut file) {
+        Err(why) if matches!(why.kind(), FileTooLarge | QuotaExceeded | StorageFull) => Err(named(why)),
+        filled => filled.and_then(|()| file.rewind()).map(|()| file),
+    }
 }
 
 /// Has `fill` write a file that only its owner can read. The file appears whole and durable, or not at all.

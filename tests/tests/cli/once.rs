@@ -190,3 +190,12 @@ async fn c1_job_learns_that_its_change_was_made_although_the_output_failed() {
     assert!(ran.code == 1 && ran.stderr.contains("change has been made"), "{ran:?}");
     assert_eq!(cli.stdout(&["value", "get", "a"]).await.trim(), "1");
 }
+
+#[tokio::test]
+async fn refused_session_options_claim_no_period() {
+    let (_cluster, cli) = single().await;
+    for option in ["--ttl=2h", "--label=a\tb"] {
+        assert_eq!(cli.run(&["once", "job", "--every=1week", "--retry", option, "--", "true"]).await.code, 2);
+        assert_eq!(cli.stdout(&["value", "count"]).await.trim(), "0");
+    }
+}

@@ -144,3 +144,34 @@ async fn force_replaces_only_regular_files() {
         }
     }
 }
+
+#[tokio::test]
+async fn grant_of_another_cluster_with_the_same_name_is_no_fence() {
+    let ((_first, first), (_second, second)) = tokio::join!(single(), single());
+    let foreign = first.stdout(&words("lock x -- printenv QUORATE_HELD")).await;
+    for (held, code) in [("$0", 2), ("$0\n$QUORATE_HELD", 0)] {
+        let script = format!("QUORATE_TOKEN= QUORATE_HELD=\"{held}\" /proc/$PPID/exe value put a 1 --fenced");
+        let ran = second.run(&["lock", "x", "--", "sh", "-c", &script, foreign.trim()]).await;
+        assert_eq!(ran.code, code, "{ran:?}");
+    }
+}
+
+#[tokio::test]
+async fn revision_zero_is_not_read_as_the_current_one() {
+    let (_cluster, cli) = single().await;
+    cli.stdout(&words("value put a 1")).await;
+    assert_eq!(cli.run(&words("value get a --revision 0")).await.code, 2);
+}
+
+#[tokio::test]
+async fn c1_local_failures_of_restores_and_imports_name_their_cause() {
+    let (_cluster, cli) = single().await;
+    for (script, cause) in [
+        ("$Q backup - | $Q restore - --yes >/dev/full", "change has been made"),
+        ("$Q backup - | TMPDIR=/missing $Q restore - --yes", "/missing (TMPDIR)"),
+        ("$Q value export - | TMPDIR=/missing $Q value import -", "/missing (TMPDIR)"),
+    ] {
+        let ran = cli.run(&["lock", "x", "--", "sh", "-c", &format!("Q=/proc/$PPID/exe; {script}")]).await;
+        assert!(ran.code != 0 && ran.stderr.contains(cause), "{ran:?}");
+    }
+}

@@ -164,8 +164,8 @@ pub enum LeaseAction {
 /// Flags of all reads.
 #[derive(Debug, Args)]
 pub struct ReadArgs {
-    /// Read the state of this revision [default: the current one]
-    #[arg(long)]
+    /// Read the state of this revision, 1 or more [default: the current one]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     revision: Option<u64>,
     /// Read the agent's own copy, which may be out of date; works without quorum at a voter
     #[arg(long)]
@@ -225,7 +225,7 @@ pub struct WatchArgs {
     /// Resume after this cursor, which -o json prints
     #[arg(long, allow_hyphen_values = true)]
     pub cursor: Option<String>,
-    /// Start with the changes after this revision, instead of the current values
+    /// Start with the changes after this revision, instead of the current values; 0 starts with those
     #[arg(long, value_name = "REVISION", conflicts_with = "cursor")]
     pub after_revision: Option<u64>,
     /// Show the value that each change replaced

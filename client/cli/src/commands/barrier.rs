@@ -42,7 +42,9 @@ async fn close(mut app: App, path: &str) -> Result<(), Failure> {
         session.close().await?;
         closed?;
     }
-    Ok(app.out.show(&json::Closed { path, open: false }, |_| format!("barrier '{}' is closed\n", clean(path)))?)
+    app.out
+        .show(&json::Closed { path, open: false }, |_| format!("barrier '{}' is closed\n", clean(path)))
+        .map_err(Failure::Unreported)
 }
 
 /// Comes to a barrier. Whoever leaves together as well keeps the session while the command runs; else it ends before that.

@@ -104,5 +104,5 @@ fn refusal(error: Error) -> Failure {
 fn report(app: &mut App, change: &Change, text: &str) -> Result<(), Failure> {
     // Without a confirmation, the failure says what happened.
     let is_done = change.confirmed != Some(false);
-    Ok(app.out.show(change, |_| if is_done { format!("{text}\n") } else { String::new() })?)
+    app.out.show(change, |_| if is_done { format!("{text}\n") } else { String::new() }).map_err(Failure::Unreported)
 }

@@ -10,5 +10,7 @@ pub async fn run(mut app: App, args: ForceArgs) -> Result<(), Failure> {
     app.one_endpoint("this")?;
     let forced = args.cluster_uid.is_some();
     let answer = app.client.force_new_cluster(args.cluster_uid.as_deref().unwrap_or_default(), !forced).await?;
-    Ok(app.out.show(&json::Forced::new(&answer, forced), |paint| text::history::forced(&answer, forced, paint))?)
+    app.out
+        .show(&json::Forced::new(&answer, forced), |paint| text::history::forced(&answer, forced, paint))
+        .map_err(Failure::Unreported)
 }

@@ -234,13 +234,16 @@ impl HeldSession {
             app.report_line(&told, &format!("{event}: {what}, token {number}, until Ctrl-C"))?;
         }
         let env = [
-            fences::extended(path, Some(&granted), header.as_ref()),
+            fences::extended(&app.client, path, Some(&granted), header.as_ref()).await,
             (variable, path.to_owned()),
             (SESSION, self.session.id().to_owned()),
             ("QUORATE_TOKEN", number),
             ("QUORATE_EPOCH", granted.epoch.to_string()),
             ("QUORATE_COUNTER", granted.counter.to_string()),
         ];
+        if !command.is_empty() && !self.session.is_live() {
+            return Err(Failure::Lost(format!("{what} was lost before its command was started")));
+        }
         self.hold(what, command, &env).await
     }
 }

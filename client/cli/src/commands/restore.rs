@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::future::pending;
-use std::io::{self, Read, Seek};
+use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -49,16 +49,16 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
         answer =
             v1::RestoreResponse { values_kept: answer.values_kept, ..send(&app.client, &file, &args, false).await? };
     }
-    Ok(app.out.show(&json::Restored::new(&answer, !args.dry_run), |_| history::restored(&answer, !args.dry_run))?)
+    app.out
+        .show(&json::Restored::new(&answer, !args.dry_run), |_| history::restored(&answer, !args.dry_run))
+        .map_err(Failure::Unreported)
 }
 
 /// Opens a backup that is read several times. What comes from a pipe is copied to a temporary file, which has no name.
 fn open(path: &Path) -> io::Result<File> {
     let mut file = files::open(path)?;
     if files::is_standard(path) || !file.metadata()?.is_file() {
-        let source = std::mem::replace(&mut file, tempfile::tempfile()?);
-        io::copy(&mut source.take(MOST + 1), &mut file)?;
-        file.rewind()?;
+        file = files::temporary(|copy| io::copy(&mut file.take(MOST + 1), copy).map(drop))?;
     }
     if file.metadata()?.len() > MOST {
         return Err(io::Error::other(format!("the file has more than {MOST} bytes, so it is not a backup")));

@@ -111,7 +111,7 @@ async fn carry_out(
     let recovery = follow(app, manner.follow, Goal::after(answer.revision, changed).up(up.clone())).await?;
     let done = || format!("applied; the definitions are at revision {}\n", answer.revision);
     let plan = json::Plan::new(&answer, applied, recovery.as_ref());
-    app.out.show(&plan, |_| if applied { done() } else { String::new() })?;
+    app.out.show(&plan, |_| if applied { done() } else { String::new() }).map_err(Failure::Unreported)?;
     match recovery {
         Some(recovery) => check(app, &up, &recovery).await,
         None => Ok(()),

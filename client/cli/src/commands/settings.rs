@@ -16,5 +16,7 @@ pub async fn run(mut app: App, args: SettingsArgs) -> Result<(), Failure> {
         None => {}
     }
     let answer = app.client.settings().await?;
-    Ok(app.out.show(&json::Settings::from(&answer), |paint| text::history::settings(&answer, paint))?)
+    app.out
+        .show(&json::Settings::from(&answer), |paint| text::history::settings(&answer, paint))
+        .map_err(Failure::Unreported)
 }

@@ -4,6 +4,7 @@
 //! see the marker queue for the lock of the same path. The holder runs the job if the marker is still that of its period, and
 //! deletes the marker after a success. A failure needs no write, so the death of a machine is handled like any other.
 
+use std::ops::RangeInclusive;
 use std::pin::pin;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -26,6 +27,8 @@ const DUE: &str = "due since ";
 const LAST_ATTEMPT: Duration = Duration::from_secs(2);
 /// Time for which a waiting machine tries to get a new session.
 const MAX_OUTAGE: Duration = Duration::from_secs(60);
+/// Times to live that every agent accepts for a session.
+const SESSION_TTL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
 
 /// One machine's part in a job.
 struct Candidate<'a> {
@@ -47,6 +50,13 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) 
     let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}{MARKER}") };
     // An account that may not read must fail before it claims the period.
     candidate.read(claim_path).await?;
+    // So must options that the agent may refuse.
+    if args.session.tied || args.session.label.is_some() || !SESSION_TTL.contains(&args.session.ttl) {
+        match with_session(client.clone(), &args.session, "", None, async |_| Ok(())).await {
+            Err(Failure::Call(error)) if is_outage(&error) || error.reason() == Some(&Reason::LimitReached) => {}
+            checked => checked?,
+        }
+    }
     // The content tells the markers of two periods apart.
     let due = format!("{DUE}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
     candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
@@ -106,10 +116,10 @@ impl Candidate<'_> {
                 }
             };
         };
+        let fence = fences::extended(self.client, &self.marker_path, grant.token.as_ref(), grant.header.as_ref()).await;
         if !session.is_live() {
             return Err(Failure::Lost(format!("{what} was lost before its command was started")));
         }
-        let fence = fences::extended(&self.marker_path, grant.token.as_ref(), grant.header.as_ref());
         let unrelated = guard::running_children();
         let ended = held.hold(&what, &self.args.command, &[(VARIABLE, self.args.name.clone()), fence]).await;
         // Many programs exit with 0 when they are told to stop.

@@ -45,6 +45,10 @@ pub async fn count(mut app: App, args: &SelectionArgs) -> Result<(), Failure> {
 }
 
 pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
+    if args.after_revision == Some(0) {
+        app.out
+            .warn("revision", "after revision 0, the watch starts with the current values, not with earlier changes");
+    }
     let skips_snapshot = args.after_revision.is_some_and(|revision| revision > 0);
     let options = ValueWatchOptions::new(args.prefix.unwrap_or_default())
         .exact(args.exact)

@@ -85,9 +85,7 @@ pub async fn import(mut app: App, args: ImportArgs) -> Result<(), Failure> {
 
 /// Copies the file, which may be a pipe, or change between its check and its use.
 fn private_copy(path: &Path) -> io::Result<File> {
-    let copy = tempfile::tempfile()?;
-    copy_as_utf8(files::open(path)?, &copy)?;
-    Ok(copy)
+    files::temporary(|copy| copy_as_utf8(files::open(path)?, copy))
 }
 
 fn reader(mut file: &File) -> Result<Reader<&File>, String> {
