@@ -76,3 +76,22 @@ async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart
         }
     }
 }
+
+#[tokio::test]
+async fn c4_agent_with_a_new_disk_does_not_end_a_watch_for_good() {
+    let mut cluster = start(plan(3)).await;
+    let mut stream = stub(&cluster, "n1").watch_values(watch("")).await.unwrap().into_inner();
+    let cursor = next_batch(&mut stream).await.pop().unwrap().cursor;
+    ["n1", "n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    std::fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
+    cluster.agent_mut("n3").restart();
+    let is_unformed = async || {
+        let counted = stub(&cluster, "n3").count_values(v1::CountValuesRequest::default()).await;
+        counted.is_err_and(|status| status.message().contains("never formed"))
+    };
+    quorate_tests::wait_until("the end of the search for a cluster", is_unformed).await;
+    for cursor in [cursor, String::new()] {
+        let refusal = stub(&cluster, "n3").watch_values(v1::WatchValuesRequest { cursor, ..watch("") }).await;
+        assert_eq!(refusal.unwrap_err().code(), tonic::Code::Unavailable);
+    }
+}

@@ -80,6 +80,15 @@ impl Context {
         self.handle.cluster().map(drop).ok_or_else(|| self.no_cluster())
     }
 
+    /// Checks that this node belongs to a cluster, for a caller that continues a watch or a list.
+    /// That caller has seen a cluster, so it must try again instead of giving up.
+    ///
+    /// # Errors
+    /// [`ApiError::Stale`].
+    pub fn check_joined(&self) -> Result<(), ApiError> {
+        self.handle.cluster().map(drop).ok_or(ApiError::Stale(StaleReason::NotJoined))
+    }
+
     async fn read_database(
         &self,
         read: impl Future<Output = Result<Database, ApiError>>,

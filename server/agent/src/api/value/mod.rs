@@ -174,6 +174,9 @@ impl ValueService for Values {
         let range = self.range(request.prefix.clone(), request.start_path, request.end_path).await?;
         let (count, listing) = (page::size(request.page_size, PAGE)? as u32, Listing::of("values", &request.prefix));
         let token = listing.text(&request.page_token)?.unwrap_or_default();
+        if !token.is_empty() {
+            self.0.check_joined()?;
+        }
         let (after, revision) = position::parse(&token, request.revision, self.0.handle.cluster())?;
         let _memory = self.0.memory.admit_page().await;
         let query = Query { range, after, count, paths_only: request.paths_only, revision, ..Query::default() };

@@ -17,8 +17,7 @@ pub(super) fn format(path: &str, revision: u64, cluster: Option<ClusterUid>) -> 
 pub(super) fn parse(text: &str, requested: u64, cluster: Option<ClusterUid>) -> Result<(String, u64), ApiError> {
     let (path, revision) = match text.split('\0').collect::<Vec<_>>()[..] {
         [path] => (path, Some(requested)),
-        // A node without a cluster refuses the read itself, so that the client asks another one.
-        [path, revision, origin] if cluster.is_none_or(|uid| uid.to_string() == origin) => {
+        [path, revision, origin] if cluster.is_some_and(|uid| uid.to_string() == origin) => {
             (path, revision.parse().ok())
         }
         _ => return Err(ApiError::BadPageToken),
