@@ -2326,9 +2326,9 @@ pub mod values_answer {
         /// The times of a lease.
         #[prost(message, tag = "9")]
         Lease(super::LeaseTimes),
-        /// True if the disk has space for more values.
-        #[prost(bool, tag = "10")]
-        HasSpace(bool),
+        /// Whether the disk has space for more values.
+        #[prost(enumeration = "super::DiskSpace", tag = "10")]
+        HasSpace(i32),
         /// The last entry of the log.
         #[prost(message, tag = "11")]
         LogEnd(super::LogPosition),
@@ -2495,6 +2495,43 @@ impl RecoveryRefusalKind {
             "RECOVERY_REFUSAL_KIND_UNKNOWN_SERVICE" => Some(Self::UnknownService),
             "RECOVERY_REFUSAL_KIND_UNKNOWN_NODE" => Some(Self::UnknownNode),
             "RECOVERY_REFUSAL_KIND_CANNOT_MOVE" => Some(Self::CannotMove),
+            _ => None,
+        }
+    }
+}
+/// The space on the disk of a voter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum DiskSpace {
+    /// Not known.
+    Unspecified = 0,
+    /// The disk has space for more values.
+    Available = 1,
+    /// The disk is nearly full. The cluster goes on while a majority has space.
+    Full = 2,
+    /// The disk is nearly full, mostly with the cluster's data, and the voter is current. The cluster refuses new values.
+    AtCapacity = 3,
+}
+impl DiskSpace {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "DISK_SPACE_UNSPECIFIED",
+            Self::Available => "DISK_SPACE_AVAILABLE",
+            Self::Full => "DISK_SPACE_FULL",
+            Self::AtCapacity => "DISK_SPACE_AT_CAPACITY",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "DISK_SPACE_UNSPECIFIED" => Some(Self::Unspecified),
+            "DISK_SPACE_AVAILABLE" => Some(Self::Available),
+            "DISK_SPACE_FULL" => Some(Self::Full),
+            "DISK_SPACE_AT_CAPACITY" => Some(Self::AtCapacity),
             _ => None,
         }
     }

@@ -118,6 +118,7 @@ impl Agent {
         let serving = runtimes.serving;
         let known = Known::load(&config.data_dir);
         let tls = tls(config, &known)?;
+        let set_aside = folder::set_aside_report(&config.data_dir);
         let folder::Opened { store, identity, durable, council } =
             folder::open(config, runtimes.consensus, &problems).await?;
         let starts = store.starts();
@@ -186,7 +187,11 @@ impl Agent {
         });
         let at = AtLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
         tokio::spawn(end_holders(ended, handle.clone()));
-        serving.spawn(cancel.clone().run_until_cancelled_owned(free_space::watch(handle.clone(), problems.clone())));
+        serving.spawn(cancel.clone().run_until_cancelled_owned(free_space::watch(
+            handle.clone(),
+            (&config.data_dir).into(),
+            problems.clone(),
+        )));
         serving.spawn(
             cancel.clone().run_until_cancelled_owned(lost_files::watch(config.data_dir.clone(), problems.clone())),
         );
@@ -213,6 +218,7 @@ impl Agent {
         ));
         let alive = Alive::new();
         let pulse = Pulse {
+            set_aside,
             handle: handle.clone(),
             alive: alive.clone(),
             metrics: metrics.clone(),

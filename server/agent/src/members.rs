@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, future::join_all, stream};
 use quorate_core::types::NodeName;
+use quorate_proto::store::v1::DiskSpace;
 use quorate_proto::store::v1::ProgramRequest;
 use tokio::time::{sleep, timeout};
 
@@ -60,11 +61,16 @@ pub async fn can_vote(handle: &Handle, name: &NodeName) -> bool {
     timeout(CONFIRMATION, confirmed).await.is_ok()
 }
 
-/// Returns the number of voters that report a nearly full disk, and the number of all voters.
-pub async fn full_voters(handle: &Handle) -> (usize, usize) {
+/// Returns the disk space of each voter. That of a voter without an answer is unspecified.
+pub async fn voter_disks(handle: &Handle) -> Vec<DiskSpace> {
     let voters = handle.quorum().await.map(|status| status.voters).unwrap_or_default();
     let answers = join_all(voters.into_iter().map(|voter| handle.request(Some(voter.name), HasSpace))).await;
-    (answers.iter().filter(|answer| **answer == Ok(false)).count(), answers.len())
+    answers.into_iter().map(Result::unwrap_or_default).collect()
+}
+
+/// Returns whether the disk of any voter is nearly full.
+pub async fn is_any_voter_full(handle: &Handle) -> bool {
+    voter_disks(handle).await.iter().any(|disk| matches!(disk, DiskSpace::Full | DiskSpace::AtCapacity))
 }
 
 /// Returns the member with the most recent log, if that is ahead of the log of `own`. Agents before 0.4.0 do not tell theirs.

@@ -58,6 +58,14 @@ impl Files {
         fs::metadata(folder.join(name)).map_or(0, |file| file.blocks() * 512)
     }
 
+    /// Returns whether these files and the reserve take more than half of the disk.
+    #[must_use]
+    pub fn take_most_of_disk(&self, names: &[&str]) -> bool {
+        let Self::Folder(folder) = self else { return false };
+        let bytes: u64 = names.iter().chain(&[RESERVE_FILE]).map(|name| self.disk_bytes(name)).sum();
+        statvfs(folder).is_ok_and(|disk| bytes > disk.f_blocks.saturating_mul(disk.f_frsize) / 2)
+    }
+
     /// Makes the reserve, if it is missing and there is room.
     pub fn keep_reserve(&self) {
         let Self::Folder(folder) = self else { return };

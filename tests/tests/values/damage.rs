@@ -184,3 +184,17 @@ async fn d2_old_file_under_a_running_agent_is_repaired_without_an_operator() {
     fs::write(file, old).unwrap();
     quorate_tests::wait_until("a repaired copy", has_all).await;
 }
+
+#[tokio::test]
+async fn d2_only_voter_reports_its_damage_again_after_a_restart() {
+    let mut cluster = start(plan(1)).await;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    fs::write(cluster.agent("n1").spec().data.join("values.redb"), "").unwrap();
+    for _ in 0..2 {
+        cluster.agent_mut("n1").restart();
+        let is_reported = async || cluster.cli(&["n1"]).run(&["status"]).await.stdout.contains("set-aside-");
+        quorate_tests::wait_until("a report", is_reported).await;
+        cluster.agent_mut("n1").kill_dash_nine();
+    }
+}

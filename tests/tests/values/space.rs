@@ -131,7 +131,7 @@ mod as_root {
     #[tokio::test]
     async fn d5_restore_stops_before_it_fills_the_disk_of_any_voter() {
         let mut plan = plan(3);
-        let _disk = SmallDisk::under(&mut plan.specs()[2], "120m");
+        let _disk = SmallDisk::under(&mut plan.specs()[2], "135m");
         let cluster = start(plan).await;
         let client = client(&cluster);
         for number in 0..100 {
@@ -202,6 +202,35 @@ mod as_root {
         let file = cluster.agent(&cluster.holder().await).spec().data.join("database.redb");
         let mib = || fs::metadata(&file).unwrap().blocks() / 2048;
         wait_for("a small log", LIMIT, async || if mib() < 45 { Ok(()) } else { Err(mib()) }).await;
+    }
+
+    #[tokio::test]
+    async fn d5_values_do_not_overrun_the_smallest_disk() {
+        let mut plan = plan(3);
+        let _disk = SmallDisk::under(&mut plan.specs()[2], "130m");
+        let mut cluster = start(plan).await;
+        // After a restart, this voter does not lead.
+        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.quorum_all().await;
+        cluster.agent_mut("n3").restart();
+        cluster.quorum_all().await;
+        let client = client(&cluster);
+        for number in 0.. {
+            let path = format!("big/{number}");
+            if let Err(refusal) = client.put_value(&path, vec![7; MIB / 4]).await {
+                assert!(refusal.to_string().contains("free disk space"), "{refusal}");
+                break;
+            }
+            let read = v1::GetValueRequest { path, consistency: v1::Consistency::Local.into(), ..<_>::default() };
+            let has_it = async || {
+                stub(&cluster, "n3").get_value(read.clone()).await.is_ok_and(|it| it.get_ref().value.is_some())
+            };
+            quorate_tests::wait_until("the value at the small voter", has_it).await;
+        }
+        stub(&cluster, "n1").delete_values(under("big/")).await.unwrap();
+        wait_for("a write", LIMIT, async || client.put_value("a", "1").await).await;
+        let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
+        quorate_tests::wait_until("the space to return", is_healthy).await;
     }
 
     #[tokio::test]

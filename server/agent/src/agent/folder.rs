@@ -85,6 +85,17 @@ pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems
     try_open(config, runtime, problems).await
 }
 
+/// Returns the report of the last folder that an earlier start has set aside.
+pub(super) fn set_aside_report(folder: &Path) -> Option<String> {
+    let names = folder.read_dir().ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let kept = folder.join(names.filter(|name| name.starts_with(store::SET_ASIDE_PREFIX)).max()?);
+    Some(format!(
+        "this node has moved damaged or outdated data to {}, and has no quorum. If no other node has the cluster's data, \
+         restore a backup into a new cluster",
+        kept.display()
+    ))
+}
+
 async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Result<Opened, AgentError> {
     let (store, identity, durable) = Store::open(&config.data_dir, &config.cluster, &config.node_name)?;
     let lacking = durable.features_used.without(config.features());

@@ -2,22 +2,25 @@
 
 use std::time::Duration;
 
+use quorate_proto::store::v1::DiskSpace;
 use quorate_values::Store;
+use quorate_volume::Files;
 use tokio::time::sleep;
 
 use crate::{
     driver::Handle,
-    members::full_voters,
+    members::voter_disks,
     problems::{Problems, Subject},
     values::read_blocking,
 };
 
 const INTERVAL: Duration = Duration::from_millis(250);
+/// Bytes of values whose deletion gives a disk no space to speak of.
+const FEW_BYTES: u64 = 4 * 1024 * 1024;
 const PROBLEM: &str = "nearly full";
-const TEXT: &str = "the disk of the data folder is nearly full: when that is so on the leader or on half of the voters, the cluster refuses \
-                    new values; delete values, or free disk space";
+const TEXT: &str = "the disk of the data folder is nearly full, so the cluster may refuse new values: delete values, or free disk space";
 
-pub(super) async fn watch(handle: Handle, problems: Problems) {
+pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
     let Some(values) = handle.own_values() else { return };
     let (mut usage, mut polls) = (values.store().watch(), false);
     while polls || usage.changed().await.is_ok() {
@@ -28,6 +31,9 @@ pub(super) async fn watch(handle: Handle, problems: Problems) {
         } else {
             problems.end(Subject::DataFolder, PROBLEM);
         }
+        // A voter that lags gets no deletions, so a refusal would not help it.
+        let is_current = handle.readiness().stale.is_none();
+        values.set_at_capacity(is_full && is_current && is_filled_by_values(values.store(), files.clone()).await);
         let are_voters_full = values.leads() && are_voters_full(&handle).await;
         values.set_voters_full(are_voters_full);
         polls = is_full || are_voters_full;
@@ -35,7 +41,16 @@ pub(super) async fn watch(handle: Handle, problems: Problems) {
     }
 }
 
+/// Returns whether only a deletion of values can give this disk much space.
+async fn is_filled_by_values(store: &Store, files: Files) -> bool {
+    let names = [quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE];
+    let usage = store.usage();
+    usage.bytes + usage.history_bytes > FEW_BYTES
+        && read_blocking(store, move |_| files.take_most_of_disk(&names)).await
+}
+
 async fn are_voters_full(handle: &Handle) -> bool {
-    let (full, voters) = full_voters(handle).await;
-    full > 0 && 2 * full >= voters
+    let disks = voter_disks(handle).await;
+    let full = disks.iter().filter(|disk| **disk == DiskSpace::Full).count();
+    disks.contains(&DiskSpace::AtCapacity) || full > 0 && 2 * full >= disks.len()
 }

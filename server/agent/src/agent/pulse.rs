@@ -27,6 +27,7 @@ const DEAD_AFTER: Duration = Duration::from_secs(10);
 const LAG_LIMIT: Duration = Duration::from_secs(15);
 /// Time for which a failed copy is reported. The leader tries again meanwhile.
 const COPY_FAILURE_TIME: Duration = Duration::from_secs(30);
+const SET_ASIDE_EARLIER: &str = "set aside earlier";
 
 /// When the driver answered last.
 #[derive(Clone, Debug)]
@@ -56,6 +57,8 @@ pub(super) struct Pulse {
     pub(super) traffic: Arc<Traffic>,
     pub(super) disk: Disk,
     pub(super) problems: Problems,
+    /// The report of data that an earlier start has set aside. It appears if this start gets no quorum.
+    pub(super) set_aside: Option<String>,
 }
 
 impl Pulse {
@@ -67,7 +70,7 @@ impl Pulse {
     async fn beat(&self) -> Result<(), HandleError> {
         let mut ticks = interval(PULSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut current_at = Instant::now();
+        let (mut current_at, mut set_aside) = (Instant::now(), self.set_aside.clone());
         for n in 0_u64.. {
             ticks.tick().await;
             let database = self.handle.look(|access| access.database()).await?;
@@ -78,6 +81,10 @@ impl Pulse {
                 let quorum = self.metrics.look_at(&self.handle, &self.traffic).await?;
                 if quorum.granted.is_some() {
                     self.problems.end(Subject::DataFolder, SET_ASIDE);
+                    self.problems.end(Subject::DataFolder, SET_ASIDE_EARLIER);
+                    set_aside = None;
+                } else if let Some(text) = set_aside.take_if(|_| n > 0) {
+                    self.problems.begin(Subject::DataFolder, SET_ASIDE_EARLIER, text);
                 }
                 self.metrics.problems(&self.problems.list());
             }
@@ -91,8 +98,8 @@ impl Pulse {
             *current_at = Instant::now();
             self.problems.end(Subject::DataFolder, "behind");
         } else if current_at.elapsed() >= LAG_LIMIT {
-            let text =
-                "this voter lacks recent changes, so the cluster has one copy fewer: if that lasts, check its disk";
+            let text = "this voter lacks recent changes, so the cluster has one copy fewer: if that lasts, check its disk. \
+                 If the disk stays full while the other voters are healthy, stop this agent and empty its data folder";
             self.problems.begin(Subject::DataFolder, "behind", text.to_owned());
         }
         if let Some(why) = self.handle.own_values().and_then(|values| values.store().take_copy_failure()) {

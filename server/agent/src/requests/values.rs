@@ -6,7 +6,7 @@ use quorate_core::{
     types::{Path, Token},
     values::{LeaseTimes, Outcome, Page, Query, RevisionUnavailable, Since, ValuesChange},
 };
-use quorate_proto::store::v1::{Author, LeaseQuery};
+use quorate_proto::store::v1::{Author, DiskSpace, LeaseQuery};
 
 use super::{Obstacle, Request, RequestError, Response, TypedRequest, unexpected};
 
@@ -39,7 +39,7 @@ pub enum ValuesResponse {
     /// The current revision, and the times of the lease if it exists.
     Lease((u64, Option<LeaseTimes>)),
     /// Whether there is space.
-    HasSpace(bool),
+    HasSpace(DiskSpace),
     /// The term and the index of the last entry.
     LogEnd((u64, u64)),
 }
@@ -110,6 +110,6 @@ query! {
     Read(Query) -> Result<Page, RevisionUnavailable>, 3000;
     ChangesAfter(ChangesAfter) -> Since, 3000;
     Lease(LeaseQuery) -> (u64, Option<LeaseTimes>), 3000;
-    HasSpace(HasSpace) -> bool, 500;
+    HasSpace(HasSpace) -> DiskSpace, 500;
     LogEnd(LogEnd) -> (u64, u64), 2000;
 }

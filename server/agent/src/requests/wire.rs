@@ -172,7 +172,7 @@ fn encode_values_response(response: ValuesResponse) -> pb::ValuesAnswer {
                 times.map_or([0; 2], |times| [times.ttl, times.remaining].map(values::millis));
             (revision, Kind::Lease(pb::LeaseTimes { ttl_millis, remaining_millis }))
         }
-        ValuesResponse::HasSpace(has) => (0, Kind::HasSpace(has)),
+        ValuesResponse::HasSpace(has) => (0, Kind::HasSpace(has.into())),
         ValuesResponse::LogEnd((term, index)) => (0, Kind::LogEnd(pb::LogPosition { term, index })),
     };
     pb::ValuesAnswer { revision, kind: Some(kind) }
@@ -194,7 +194,7 @@ fn decode_values_response(pb::ValuesAnswer { revision, kind }: pb::ValuesAnswer)
             let [ttl, remaining] = [times.ttl_millis, times.remaining_millis].map(Duration::from_millis);
             ValuesResponse::Lease((revision, (!ttl.is_zero()).then_some(LeaseTimes { ttl, remaining })))
         }
-        Kind::HasSpace(has) => ValuesResponse::HasSpace(has),
+        Kind::HasSpace(has) => ValuesResponse::HasSpace(has.try_into().unwrap_or_default()),
         Kind::LogEnd(pb::LogPosition { term, index }) => ValuesResponse::LogEnd((term, index)),
     })
 }

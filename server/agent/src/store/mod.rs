@@ -31,6 +31,8 @@ use crate::clock::wall;
 
 /// The file that holds everything.
 const FILE: &str = "identity.quorate";
+/// Beginning of the name of a folder with data that the node no longer uses.
+pub const SET_ASIDE_PREFIX: &str = "set-aside-";
 /// How it begins.
 const SHELL: Shell = Shell { magic: b"QUORATE\n", version: 1 };
 
@@ -130,7 +132,7 @@ pub fn renew(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<
     let _lock = Lock::take(dir)?;
     let identity = load(dir, cluster, name).ok().flatten().and_then(|body| body.durable.cluster);
     let belongs = identity.or_else(|| quorate_consensus::cluster_in(dir));
-    let kept = dir.join(format!("set-aside-{}", wall().0));
+    let kept = dir.join(format!("{SET_ASIDE_PREFIX}{}", wall().0));
     disk::make_folder(&kept)?;
     for file in
         [FILE, quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_consensus::WATERMARK, quorate_values::FILE]

@@ -75,7 +75,12 @@ impl<M: Machine> Local<M> {
         self.space.take(&self.store, bytes).await
     }
 
-    /// Records whether the voters with disk space are no majority.
+    /// Records whether the values have filled the disk of this node, so that the cluster must refuse more.
+    pub fn set_at_capacity(&self, is_at_capacity: bool) {
+        self.space.is_at_capacity.store(is_at_capacity, Ordering::Relaxed);
+    }
+
+    /// Records whether the disks of the voters allow no new values.
     pub fn set_voters_full(&self, are_full: bool) {
         self.space.are_voters_full.store(are_full, Ordering::Relaxed);
     }
@@ -119,9 +124,7 @@ impl<M: Machine> Local<M> {
             ),
             ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
             ValuesRequest::LogEnd(_) => ValuesResponse::LogEnd(self.consensus()?.log_end().unwrap_or_default()),
-            ValuesRequest::HasSpace(_) => {
-                ValuesResponse::HasSpace(read_blocking(&self.store, Store::spare_bytes).await > 0)
-            }
+            ValuesRequest::HasSpace(_) => ValuesResponse::HasSpace(self.space.state(&self.store).await),
         }))
     }
 

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_proto::store::v1::DiskSpace;
 use quorate_values::Store;
 use tokio::time::Instant;
 
@@ -23,11 +24,22 @@ const FACTOR: u64 = 3;
 pub struct Space {
     /// The time of the last measurement, and the bytes that remain of it.
     budget: Mutex<Option<(Instant, u64)>>,
-    /// Whether the voters with space are no majority.
+    /// Whether the values have filled the disk of this node.
+    pub is_at_capacity: AtomicBool,
+    /// Whether the disks of the voters allow no new values.
     pub are_voters_full: AtomicBool,
 }
 
 impl Space {
+    /// Returns the state of this node's disk.
+    pub async fn state(&self, store: &Store) -> DiskSpace {
+        match read_blocking(store, Store::spare_bytes).await {
+            0 if self.is_at_capacity.load(Ordering::Relaxed) => DiskSpace::AtCapacity,
+            0 => DiskSpace::Full,
+            _ => DiskSpace::Available,
+        }
+    }
+
     /// Returns whether there is space, and counts these bytes as used.
     pub async fn take(&self, store: &Store, bytes: usize) -> bool {
         if lock(&self.budget).is_none_or(|(time, left)| left == 0 || time.elapsed() > VALIDITY) {

@@ -97,7 +97,8 @@ async fn values(context: &Context) -> Result<(Option<Arc<View>>, u64, bool), Api
     let has_copy =
         context.handle.look(move |access| access.keeps_database() || is_cut_off && access.has_copy()).await?;
     let Some(store) = context.handle.own_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
-        let text = "this node does not vote, so it has no copy of the durable values: take the backup from a voter";
+        let text =
+            "this node does not vote, so it has no current copy of the durable values: take the backup from a voter";
         let page = Some(latest.await?).filter(|page| page.values.is_empty());
         return page
             .map(|page| (None, page.revision, false))

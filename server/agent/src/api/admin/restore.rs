@@ -23,7 +23,7 @@ use crate::{
         Proposal,
         backup::{self, Backup, DISCARD},
     },
-    members::full_voters,
+    members::is_any_voter_full,
     values::read_blocking,
 };
 
@@ -157,7 +157,7 @@ impl Staging<'_> {
     async fn add(&mut self, piece: Vec<u8>) -> Result<(), ApiError> {
         if self.pieces == 0 {
             self.context.start_value_history(self.needs_history).await?;
-        } else if self.pieces.is_multiple_of(SPACE_CHECK) && full_voters(&self.context.handle).await.0 > 0 {
+        } else if self.pieces.is_multiple_of(SPACE_CHECK) && is_any_voter_full(&self.context.handle).await {
             return Err(ApiError::DISK_FULL);
         }
         self.pieces += 1;
@@ -180,7 +180,7 @@ async fn check_space(context: &Context, bytes: u64) -> Result<(), ApiError> {
         Some(store) => read_blocking(&store, Store::spare_bytes).await,
         None => u64::MAX,
     };
-    let is_full = bytes > UNCHECKED_BYTES && (bytes > spare || full_voters(&context.handle).await.0 > 0);
+    let is_full = bytes > UNCHECKED_BYTES && (bytes > spare || is_any_voter_full(&context.handle).await);
     if is_full { Err(ApiError::DISK_FULL) } else { Ok(()) }
 }
 
