@@ -72,6 +72,11 @@ impl Job {
         matches!(ended, Err(Failure::Command(guard::KILLED))) && self.deadline.as_ref().is_some_and(Sender::has_passed)
     }
 
+    /// Whether it has ended. After a pause of this program, [`ended`](Self::ended) may learn that late.
+    pub fn has_ended(&mut self) -> bool {
+        matches!(self.guard.try_wait(), Ok(Some(_)))
+    }
+
     /// Waits until it ends, and extends its deadline meanwhile.
     pub async fn ended(&mut self) -> Result<(), Failure> {
         let status = tokio::select! {

@@ -98,6 +98,25 @@ async fn job_named_like_a_marker_does_not_repeat_another_job() {
     let (_cluster, cli) = single().await;
     assert_eq!(cli.stdout(&job("echo ran")).await, "ran\n");
     cli.stdout(&["once", "job/.pending", "--every", "1h", "--", "true"]).await;
+    let refused = cli.run(&job("echo ran")).await;
+    assert!(refused.code == 2 && refused.stdout.is_empty() && refused.stderr.contains("another job"), "{refused:?}");
+}
+
+#[tokio::test]
+async fn success_during_a_pause_of_quorate_is_recorded() {
+    let (_cluster, cli) = single().await;
+    let folder = tempfile::tempdir().unwrap();
+    let [began, done] = ["began", "done"].map(|name| folder.path().join(name));
+    let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", began.display(), done.display());
+    let mut first = cli.start(&job(&script));
+    let pid = Pid::from_raw(first.id().unwrap().cast_signed()).unwrap();
+    wait_until("the job runs", async || began.exists()).await;
+    kill_process(pid, Signal::STOP).unwrap();
+    std::fs::write(done, "").unwrap();
+    let is_free = async || cli.json(&["lock", "once/job/.pending", "--show"]).await["holder_count"] == 0;
+    wait_until("the session expires", is_free).await;
+    kill_process(pid, Signal::CONT).unwrap();
+    assert!(first.wait().await.unwrap().success());
     assert_eq!(cli.stdout(&job("echo ran")).await, "");
 }
 

@@ -161,6 +161,9 @@ impl HeldSession {
                     return ended;
                 }
                 loss = self.session.lost(self.session.ttl() / 3) => {
+                    if job.has_ended() {
+                        continue;
+                    }
                     self.stop(&mut job, &loss).await;
                     return Err(lost(what, &loss, "; the command was stopped"));
                 }

@@ -49,7 +49,12 @@ struct Pending {
 pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) -> Result<bool, Failure> {
     let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}{MARKER}") };
     // An account that may not read must fail before it claims the period.
-    candidate.read(claim_path).await?;
+    if candidate.read(&candidate.marker_path).await?.is_some_and(|marker| !marker.value.starts_with(DUE.as_bytes())) {
+        let path = clean(&candidate.marker_path);
+        return Err(Failure::Usage(format!(
+            "--retry needs the value '{path}', which another job uses: rename one of them"
+        )));
+    }
     // So must options that the agent may refuse.
     if args.session.tied || args.session.label.is_some() || !SESSION_TTL.contains(&args.session.ttl) {
         match with_session(client.clone(), &args.session, "", None, async |_| Ok(())).await {
