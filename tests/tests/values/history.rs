@@ -78,7 +78,7 @@ async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart
 }
 
 #[tokio::test]
-async fn c4_agent_with_a_new_disk_does_not_end_a_watch_for_good() {
+async fn c4_agent_with_a_new_disk_sends_watches_and_local_reads_elsewhere() {
     let mut cluster = start(plan(3)).await;
     let mut stream = stub(&cluster, "n1").watch_values(watch("")).await.unwrap().into_inner();
     let cursor = next_batch(&mut stream).await.pop().unwrap().cursor;
@@ -90,6 +90,8 @@ async fn c4_agent_with_a_new_disk_does_not_end_a_watch_for_good() {
         counted.is_err_and(|status| status.message().contains("never formed"))
     };
     quorate_tests::wait_until("the end of the search for a cluster", is_unformed).await;
+    let local = v1::GetValueRequest { path: "a".into(), consistency: v1::Consistency::Local.into(), ..<_>::default() };
+    assert_reason(stub(&cluster, "n3").get_value(local).await, "STALE");
     for cursor in [cursor, String::new()] {
         let refusal = stub(&cluster, "n3").watch_values(v1::WatchValuesRequest { cursor, ..watch("") }).await;
         assert_eq!(refusal.unwrap_err().code(), tonic::Code::Unavailable);

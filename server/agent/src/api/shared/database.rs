@@ -3,6 +3,7 @@
 use quorate_core::{
     StaleReason,
     database::{Applied, Change, ChangeKind, Database},
+    quorum::Lack,
 };
 use quorate_proto::{store::v1::ReadPiece, v1::ResponseHeader};
 
@@ -80,13 +81,22 @@ impl Context {
         self.handle.cluster().map(drop).ok_or_else(|| self.no_cluster())
     }
 
-    /// Checks that this node belongs to a cluster, for a caller that continues a watch or a list.
-    /// That caller has seen a cluster, so it must try again instead of giving up.
+    /// Checks that this node belongs to a cluster, for a call that another agent may serve without quorum.
+    /// The error has the caller try again instead of giving up.
     ///
     /// # Errors
     /// [`ApiError::Stale`].
     pub fn check_joined(&self) -> Result<(), ApiError> {
         self.handle.cluster().map(drop).ok_or(ApiError::Stale(StaleReason::NotJoined))
+    }
+
+    /// Returns whether this node has no cluster, and waits for other voters. Those may have formed one without it.
+    ///
+    /// # Errors
+    /// [`ApiError::Stopping`].
+    pub async fn expects_cluster(&self) -> Result<bool, ApiError> {
+        Ok(self.handle.cluster().is_none()
+            && matches!(self.handle.quorum().await?.lack, Some(Lack::Unformed { expected: 1.. } | Lack::Transition)))
     }
 
     async fn read_database(

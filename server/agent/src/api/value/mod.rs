@@ -45,6 +45,14 @@ impl Values {
         self.0.header().map(|header| ResponseHeader { revision, ..header })
     }
 
+    /// Returns whether a read needs the leader. A node that has not joined sends an explicit local read to another agent.
+    async fn is_latest(&self, consistency: i32) -> Result<bool, ApiError> {
+        if consistency == i32::from(v1::Consistency::Local) && self.0.expects_cluster().await? {
+            self.0.check_joined()?;
+        }
+        Ok(is_latest(consistency))
+    }
+
     /// Checks a range for a read. A leader of an earlier release would ignore its bounds.
     async fn range(&self, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
         let range = request::range(prefix, start, end)?;
@@ -71,7 +79,7 @@ impl ValueService for Values {
         let v1::GetValueRequest { path, consistency, revision, .. } = request.into_inner();
         let query = Query { path: Some(readable("path", &path)?), revision, ..Query::default() };
         check_own(&path)?;
-        let page = at_revision(revision, self.0.read_values(query, is_latest(consistency)).await?)?;
+        let page = at_revision(revision, self.0.read_values(query, self.is_latest(consistency).await?).await?)?;
         let value = page.values.first().map(|(path, found)| value(path, found));
         Ok(Response::new(v1::GetValueResponse { header: self.header(page.revision), value }))
     }
@@ -136,7 +144,7 @@ impl ValueService for Values {
         let query =
             Query { range: self.range(prefix.clone(), start_path, end_path).await?, revision, ..Query::default() };
         let sight = Permit::current().sight();
-        let (revision, count) = self.0.count_values(query, is_latest(consistency), &sight).await?;
+        let (revision, count) = self.0.count_values(query, self.is_latest(consistency).await?, &sight).await?;
         Ok(Response::new(v1::CountValuesResponse { header: filtered(self.header(revision), &sight, &prefix), count }))
     }
 
@@ -181,8 +189,10 @@ impl ValueService for Values {
         let _memory = self.0.memory.admit_page().await;
         let query = Query { range, after, count, paths_only: request.paths_only, revision, ..Query::default() };
         let sight = Permit::current().sight();
-        let page =
-            at_revision(request.revision, self.0.visible_values(query, is_latest(request.consistency), &sight).await?)?;
+        let page = at_revision(
+            request.revision,
+            self.0.visible_values(query, self.is_latest(request.consistency).await?, &sight).await?,
+        )?;
         let last = page.values.last().filter(|_| page.more);
         Ok(Response::new(v1::ListValuesResponse {
             header: filtered(self.header(page.revision), &sight, &request.prefix),

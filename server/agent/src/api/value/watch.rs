@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use quorate_core::{
     access::Sight,
-    quorum::Lack,
     types::{Epoch, Features, Revision},
     values::{Feed, FeedMessage, Page, Query},
 };
@@ -50,19 +49,13 @@ fn mark(sight: &Sight) -> u32 {
     if sight.is_full() { WHOLE } else { sight.fingerprint() }
 }
 
-/// Returns whether this node has no cluster, and waits for other voters to form one.
-async fn expects_cluster(context: &Context) -> Result<bool, ApiError> {
-    Ok(context.handle.cluster().is_none()
-        && matches!(context.handle.quorum().await?.lack, Some(Lack::Unformed { expected: 1.. } | Lack::Transition)))
-}
-
 impl ValueWatch {
     pub async fn open(context: &Arc<Context>, request: WatchValuesRequest) -> Result<Self, ApiError> {
         let WatchValuesRequest { prefix, cursor, exact, with_previous, after_revision: revision, .. } = request;
         check_own(&prefix)?;
         let path = exact.then(|| readable("prefix", &prefix)).transpose()?;
         let (prefix, sight) = (request::prefix("prefix", prefix)?, Permit::current().sight());
-        if !cursor.is_empty() || revision != 0 || expects_cluster(context).await? {
+        if !cursor.is_empty() || revision != 0 || context.expects_cluster().await? {
             context.check_joined()?;
         }
         let (at, reason) = match context.cursors.read_point(&cursor)? {
