@@ -90,7 +90,7 @@ impl App {
 }
 
 fn warn_of_stale_data(format: Format, endpoint: &str) {
-    let message = format!("the agent at {endpoint} is cut off or has not joined, so its data may be stale");
+    let message = format!("the agent at {endpoint} is cut off, lags or has not joined, so its data may be stale");
     warn(format, &message, serde_json::json!({"kind": "stale", "endpoint": endpoint}));
 }
 

@@ -35,6 +35,7 @@ mod since;
 mod standing;
 mod text;
 mod upgrade;
+mod watch;
 mod words;
 
 use std::process::ExitCode;

@@ -54,6 +54,10 @@ impl Output {
         if self.is_json() { self.json_line(json) } else { self.text(&text(self.paint)) }
     }
 
+    pub fn format(&self) -> Format {
+        self.format
+    }
+
     /// Warns on standard error. Programs match on `kind`.
     pub fn warn(&self, kind: &str, message: &str) {
         warn(self.format, message, serde_json::json!({"kind": kind}));

@@ -218,3 +218,17 @@ async fn refused_session_options_claim_no_period() {
         assert_eq!(cli.stdout(&["value", "count"]).await.trim(), "0");
     }
 }
+
+#[tokio::test]
+async fn waiting_machine_reports_no_success_after_the_record_was_made_again() {
+    let (_cluster, cli) = single().await;
+    let mut first = cli.start(&job("sleep 600"));
+    wait_for_queue(&cli, 0).await;
+    let waiting = start(&cli, &job("true"));
+    wait_for_queue(&cli, 1).await;
+    cli.stdout(&["value", "delete", "once/job"]).await;
+    let again = start(&cli, &job("exit 7"));
+    wait_for_queue(&cli, 2).await;
+    first.kill().await.unwrap();
+    assert_eq!((waiting.await.unwrap().code, again.await.unwrap().code), (9, 7));
+}

@@ -175,3 +175,14 @@ async fn c1_local_failures_of_restores_and_imports_name_their_cause() {
         assert!(ran.code != 0 && ran.stderr.contains(cause), "{ran:?}");
     }
 }
+
+#[tokio::test]
+async fn watch_without_an_agent_says_so() {
+    use tokio::io::{AsyncBufReadExt, BufReader};
+    let (mut cluster, cli) = single().await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    let mut watch = cli.start(&words("value watch"));
+    let mut lines = BufReader::new(watch.stderr.take().unwrap()).lines();
+    let line = tokio::time::timeout(quorate_tests::LIMIT, lines.next_line()).await.unwrap().unwrap().unwrap();
+    assert!(line.contains("has no agent"), "{line}");
+}

@@ -11,6 +11,7 @@ use crate::app::App;
 use crate::args::ElectArgs;
 use crate::failure::Failure;
 use crate::signals::{Signals, until_interrupted};
+use crate::watch::with_warnings;
 use crate::words::clean;
 use crate::{json, text};
 
@@ -50,7 +51,7 @@ fn show(app: &mut App, header: Option<&v1::ResponseHeader>, leader: Option<&v1::
 
 /// Shows the leader after each change. A watch that reconnects sends the present leader again, which is not shown twice.
 async fn observe(mut app: App, path: &str) -> Result<(), Failure> {
-    let mut watch = app.client.observe_leader(path);
+    let mut watch = with_warnings(app.client.observe_leader(path), app.out.format());
     let mut shown: Option<Option<v1::Binding>> = None;
     while let Some(answer) = watch.next().await {
         let v1::ObserveLeaderResponse { header, message } = answer?;

@@ -14,6 +14,7 @@ use quorate::v1::{self, EventKind, SnapshotReason, event::Kind, watch_events_res
 use super::selection::Selection;
 use crate::app::App;
 use crate::failure::Failure;
+use crate::watch::with_warnings;
 use crate::words::word;
 use crate::{json, text};
 
@@ -41,7 +42,7 @@ pub async fn run(mut app: App, selection: Selection, end: End) -> Result<(), Fai
     if !end.cursor.is_empty() {
         options = options.cursor(end.cursor);
     }
-    let mut watch = app.client.watch_events(options)?;
+    let mut watch = with_warnings(app.client.watch_events(options)?, app.out.format());
     let mut held = Held { view: None, newest: end.newest };
     let mut quorum = LastQuorum::default();
     let mut recovery_told = false;

@@ -11,6 +11,7 @@ use crate::failure::Failure;
 use crate::json::{self, NameChange};
 use crate::signals::until_interrupted;
 use crate::text::coordination as text;
+use crate::watch::with_warnings;
 use crate::words::{clean, word};
 
 /// Lists bindings.
@@ -45,7 +46,7 @@ pub async fn watch(app: App, args: PrefixArgs) -> Result<(), Failure> {
 }
 
 async fn follow(mut app: App, prefix: String) -> Result<(), Failure> {
-    let mut watch = app.client.watch_names(NameWatchOptions::new(prefix))?;
+    let mut watch = with_warnings(app.client.watch_names(NameWatchOptions::new(prefix))?, app.out.format());
     while let Some(answer) = watch.next().await {
         let v1::WatchNamesResponse { cursor, message, .. } = answer?;
         match message {

@@ -115,7 +115,14 @@ impl Candidate<'_> {
         let why = async { Some("another machine runs it".to_owned()) };
         let (grant, Some(revision)) = held.wait_for(&what, why, turn).await? else {
             return match self.read(self.claim_path).await? {
-                Some(claim) if claim.modified_revision >= period.claim.modified_revision => Ok(false),
+                // After a deletion, the new record may be that of a run that has not succeeded.
+                Some(claim)
+                    if claim.modified_revision >= period.claim.modified_revision
+                        && (claim.created_revision == period.claim.created_revision
+                            || self.pending().await?.is_none()) =>
+                {
+                    Ok(false)
+                }
                 _ => {
                     Err(Failure::Lost(format!("the outcome of {what} is unknown: its record was deleted or restored")))
                 }

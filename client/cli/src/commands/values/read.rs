@@ -11,6 +11,7 @@ use crate::args::values::{SelectionArgs, WatchArgs};
 use crate::failure::Failure;
 use crate::json::{self, ValueChange};
 use crate::text::values as text;
+use crate::watch::with_warnings;
 use crate::words::{clean, word};
 
 /// Writes the bytes as they are: they may be a file.
@@ -55,7 +56,7 @@ pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
         .with_previous(args.previous)
         .after_revision(args.after_revision.unwrap_or_default())
         .cursor(args.cursor.unwrap_or_default());
-    let (mut watch, mut is_first) = (app.client.watch_values(options)?, true);
+    let (mut watch, mut is_first) = (with_warnings(app.client.watch_values(options)?, app.out.format()), true);
     while let Some(answer) = watch.next().await {
         let v1::WatchValuesResponse { header, cursor, message, previous, .. } = answer?;
         if std::mem::take(&mut is_first) {
