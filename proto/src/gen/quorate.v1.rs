@@ -517,8 +517,8 @@ pub enum ErrorReason {
     /// why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
     /// agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
     /// does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-    /// disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum) or
-    /// "behind" (the member in "node_name" has later changes).
+    /// disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum),
+    /// "disk" (the disk of the node is full or fails) or "behind" (the member in "node_name" has later changes).
     ClusterState = 13,
     /// INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
     /// says which. Nothing was changed. Do not retry.
@@ -6232,7 +6232,8 @@ pub mod quorum_service_client {
         /// BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         /// get it without force, was never formed, or is in a transition, and if the answering node does not vote and
         /// therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
-        /// new cluster at the same time.
+        /// new cluster at the same time. A full or failing disk gives CLUSTER_STATE. If it fails during the call, the error is
+        /// OUTCOME_UNKNOWN: the node forms the cluster when the disk works again, unless its agent is restarted first.
         pub async fn force_new_cluster(
             &mut self,
             request: impl tonic::IntoRequest<super::ForceNewClusterRequest>,
@@ -6349,7 +6350,8 @@ pub mod quorum_service_server {
         /// BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
         /// get it without force, was never formed, or is in a transition, and if the answering node does not vote and
         /// therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
-        /// new cluster at the same time.
+        /// new cluster at the same time. A full or failing disk gives CLUSTER_STATE. If it fails during the call, the error is
+        /// OUTCOME_UNKNOWN: the node forms the cluster when the disk works again, unless its agent is restarted first.
         async fn force_new_cluster(
             &self,
             request: tonic::Request<super::ForceNewClusterRequest>,

@@ -67,8 +67,8 @@ const (
 	// why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
 	// agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
 	// does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-	// disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum) or
-	// "behind" (the member in "node_name" has later changes).
+	// disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum),
+	// "disk" (the disk of the node is full or fails) or "behind" (the member in "node_name" has later changes).
 	ErrorReason_ERROR_REASON_CLUSTER_STATE ErrorReason = 13
 	// INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
 	// says which. Nothing was changed. Do not retry.

@@ -192,9 +192,11 @@ impl Agent {
             (&config.data_dir).into(),
             problems.clone(),
         )));
-        serving.spawn(
-            cancel.clone().run_until_cancelled_owned(lost_files::watch(config.data_dir.clone(), problems.clone())),
-        );
+        serving.spawn(cancel.clone().run_until_cancelled_owned(lost_files::watch(
+            config.data_dir.clone(),
+            handle.own_values().map(|values| values.store().clone()),
+            problems.clone(),
+        )));
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
         tokio::spawn(remembered::run(folder, name, handle.clone(), findings, cancel.clone()));

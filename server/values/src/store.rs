@@ -168,6 +168,15 @@ impl Store {
         self.checked(if unsettled == 0 { tables.0.abort().map_err(error) } else { tables.sync() })
     }
 
+    /// Syncs the file also without changes, which notices a file that was cut short.
+    pub fn verify_length(&self) -> io::Result<()> {
+        self.with_file(|file| {
+            file.unsettled += 1;
+            Ok(())
+        })?;
+        self.settle()
+    }
+
     /// Closes the file for all clones. Waits up to 5 s for readers.
     pub fn close(&self) {
         let file = self.lock().take();

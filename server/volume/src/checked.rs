@@ -20,19 +20,35 @@ const UNKNOWN: u32 = 0;
 pub struct Checked {
     storage: Arc<dyn StorageBackend>,
     checksums: Arc<Mutex<Vec<u32>>>,
+    /// The length that the file must have at least; 0 while it is unknown.
+    length: Arc<Mutex<u64>>,
 }
 
 impl Checked {
     /// Wraps storage. The first read of each page is trusted, so the database must verify it.
     #[must_use]
     pub fn new(storage: Arc<dyn StorageBackend>) -> Self {
-        Self { storage, checksums: Arc::default() }
+        Self { storage, checksums: Arc::default(), length: Arc::default() }
     }
 
     /// Wraps another handle of the same file.
     #[must_use]
     pub fn reopened(self, storage: Arc<dyn StorageBackend>) -> Self {
         Self { storage, ..self }
+    }
+
+    /// Locks the length of the file, and fails if another program has cut the file short.
+    fn verified_length(&self) -> io::Result<MutexGuard<'_, u64>> {
+        let mut known = self.length.lock().unwrap_or_else(PoisonError::into_inner);
+        let found = self.storage.len()?;
+        if found < *known {
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("it was cut from {known} to {found} bytes"),
+            ));
+        }
+        *known = found;
+        Ok(known)
     }
 
     /// Locks the checksums, of which there are at least so many.
@@ -70,10 +86,13 @@ impl StorageBackend for Checked {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.checksums(0).truncate((len / PAGE as u64) as usize);
-        self.storage.set_len(len)
+        let mut known = self.verified_length()?;
+        *known = 0;
+        self.storage.set_len(len).map(|()| *known = len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        drop(self.verified_length()?);
         self.storage.sync_data()
     }
 

@@ -106,7 +106,7 @@ async fn d1_a_node_whose_file_is_gone_or_empty_or_that_of_another_votes_as_a_new
     fs::remove_file(&file).unwrap();
     is_set_aside(&mut cluster, &file, "is missing or empty").await;
     fs::copy(cluster.agent("n1").spec().data.join(FILE), &file).unwrap();
-    is_set_aside(&mut cluster, &file, "belongs to node").await;
+    is_set_aside(&mut cluster, &file, "is that of another node").await;
     probe.without_a_gap(&["n1", "n2"]);
 }
 

@@ -198,3 +198,33 @@ async fn failed_job_stays_due_when_a_restore_renumbers_its_claim() {
     client.restore(&backup, Some(&uid), false).await.unwrap();
     assert_eq!(cluster.cli(&["n1"]).run(&job).await.code, 7);
 }
+
+#[tokio::test]
+async fn forced_cluster_that_a_disk_delays_takes_no_data_from_returned_voters() {
+    let mut plan = plan(3);
+    let disk = quorate_tests::BrokenDisk::under(&mut plan.specs()[2]);
+    let mut cluster = start(plan).await;
+    let uid = cluster.quorum("n3").await.cluster_uid;
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    cluster.minority("n3").await;
+    wait_until("a dry run", async || cluster.agent("n3").client().force_new_cluster("", true).await.is_ok()).await;
+    disk.break_down();
+    let mut quorum = v1::quorum_service_client::QuorumServiceClient::new(cluster.agent("n3").channel());
+    let forced =
+        quorum.force_new_cluster(v1::ForceNewClusterRequest { cluster_uid: uid.clone(), dry_run: false }).await;
+    // A write of the log may find the disk broken first. The call is then refused.
+    let is_pending = !forced.as_ref().is_err_and(|why| why.code() == tonic::Code::FailedPrecondition);
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).restart());
+    let returned = cluster.agent("n1").client();
+    wait_until("a write", async || returned.put_value("later", "1").await.is_ok()).await;
+    disk.mend();
+    wait_until("the late cluster", async || !is_pending || cluster.quorum("n3").await.cluster_uid != uid).await;
+    cluster.agent_mut("n3").kill_dash_nine();
+    for name in ["n1", "n2"] {
+        cluster.agent_mut(name).kill_dash_nine();
+        let _ = std::fs::remove_file(cluster.agent(name).spec().data.join("superseded"));
+        cluster.agent_mut(name).restart();
+    }
+    assert_eq!(all(&client(&cluster)).await["later"], b"1");
+    assert!(forced.unwrap_err().message().contains("disk"));
+}

@@ -198,3 +198,21 @@ async fn d2_only_voter_reports_its_damage_again_after_a_restart() {
         cluster.agent_mut("n1").kill_dash_nine();
     }
 }
+
+#[tokio::test]
+async fn d2_values_cut_short_under_a_running_agent_are_reported_without_a_read() {
+    let cluster = start(plan(3)).await;
+    put_all(&client(&cluster), ["a"], &vec![7; MIB]).await;
+    let file = fs::File::options().write(true).open(cluster.agent("n3").spec().data.join("values.redb")).unwrap();
+    file.set_len(5000).unwrap();
+    cluster.agent("n3").logged(&["values.redb is damaged"]).await;
+}
+
+#[tokio::test]
+async fn d2_missing_identity_is_named() {
+    let mut cluster = start(plan(1)).await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    fs::remove_file(cluster.agent("n1").spec().data.join("identity.quorate")).unwrap();
+    cluster.agent_mut("n1").restart();
+    cluster.agent("n1").logged(&["identity.quorate was missing"]).await;
+}

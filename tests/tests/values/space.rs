@@ -234,6 +234,24 @@ mod as_root {
     }
 
     #[tokio::test]
+    async fn d5_last_voter_on_a_full_disk_forces_no_cluster() {
+        let mut plan = plan(3);
+        let disk = SmallDisk::under(&mut plan.specs()[2], "100m");
+        let mut cluster = start(plan).await;
+        ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+        cluster.minority("n3").await;
+        let _ = fs::remove_file(disk.folder().join("reserve"));
+        let dry_run = async || cluster.agent("n3").client().force_new_cluster("", true).await;
+        disk.fill();
+        quorate_tests::wait_until("a refusal", async || {
+            dry_run().await.is_err_and(|why| why.to_string().contains("disk"))
+        })
+        .await;
+        disk.free();
+        wait_for("a dry run", LIMIT, dry_run).await;
+    }
+
+    #[tokio::test]
     async fn d5_leader_with_space_refuses_values_while_the_other_voters_have_none() {
         let mut plan = plan(3);
         let disks: Vec<_> =

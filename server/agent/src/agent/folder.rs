@@ -70,9 +70,10 @@ pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems
     let why = match try_open(config, runtime, problems).await {
         // A disk may lose the beginning of a file as well as its end.
         Err(AgentError::Store(why @ (StoreError::Damaged { .. } | StoreError::Foreign { .. }))) => why.to_string(),
-        Err(AgentError::Database(
-            why @ (OpenError::Damaged { .. } | OpenError::Missing { .. } | OpenError::OtherNode { .. }),
-        )) => why.to_string(),
+        Err(AgentError::Database(OpenError::OtherNode { path, .. })) => {
+            format!("{} was missing, or is that of another node than {}", store::FILE, path.display())
+        }
+        Err(AgentError::Database(why @ (OpenError::Damaged { .. } | OpenError::Missing { .. }))) => why.to_string(),
         opened => return opened,
     };
     let kept = store::renew(&config.data_dir, &config.cluster, &config.node_name, 0)?;

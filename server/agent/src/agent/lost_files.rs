@@ -1,5 +1,5 @@
-//! Reports of database files that were deleted or replaced while they are open (D2).
-//! The agent can use them until it ends, so a backup still saves their data.
+//! Reports of database files that were deleted, replaced or cut short while they are open (D2).
+//! The agent can use a deleted or replaced file until it ends, so a backup still saves its data.
 
 use std::{
     fs, io,
@@ -8,9 +8,13 @@ use std::{
     time::Duration,
 };
 
+use quorate_values::Store;
 use tokio::{task::spawn_blocking, time::sleep};
 
-use crate::problems::{Problems, Subject};
+use crate::{
+    problems::{Problems, Subject},
+    values::read_blocking,
+};
 
 /// Time between two checks.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -18,12 +22,17 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// The device and the inode of a file.
 type FileId = (u64, u64);
 
-pub(super) async fn watch(folder: PathBuf, problems: Problems) {
+pub(super) async fn watch(folder: PathBuf, values: Option<Store>, problems: Problems) {
     // A node that started on a full disk has no journal.
     let names = [quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE];
     let mut files: Vec<_> =
         names.into_iter().filter_map(|name| Some((name, file_id(&folder.join(name)).ok()?))).collect();
+    let mut length = 0;
     loop {
+        if let Some(store) = &values {
+            let path = folder.join(quorate_values::FILE);
+            length = read_blocking(store, move |store| check_length(store, &path, length)).await;
+        }
         sleep(INTERVAL).await;
         for (name, id) in &mut files {
             let (path, known) = (folder.join(*name), *id);
@@ -42,6 +51,15 @@ pub(super) async fn watch(folder: PathBuf, problems: Problems) {
             }
         }
     }
+}
+
+/// Returns the length of the file of the values. The store verifies each new length, and reports damage itself.
+fn check_length(store: &Store, path: &Path, known: u64) -> u64 {
+    let length = path.metadata().map_or(known, |file| file.len());
+    if known != 0 && length != known {
+        let _ = store.verify_length();
+    }
+    length
 }
 
 /// Returns the id of a file, or how the file was lost. `known` is the id that passed the last check.

@@ -30,7 +30,7 @@ use self::{body::Body, error::StoreError, lock::Lock};
 use crate::clock::wall;
 
 /// The file that holds everything.
-const FILE: &str = "identity.quorate";
+pub const FILE: &str = "identity.quorate";
 /// Beginning of the name of a folder with data that the node no longer uses.
 pub const SET_ASIDE_PREFIX: &str = "set-aside-";
 /// How it begins.

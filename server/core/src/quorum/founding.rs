@@ -44,6 +44,8 @@ pub struct Move {
     to: ClusterUid,
     /// Whether this node forms it; otherwise its own log must go first.
     founder: bool,
+    /// The members at the time of the command. Only these follow: a slow disk delays the move, and lost voters may return meanwhile.
+    followers: Vec<NodeId>,
 }
 
 impl Quorum {
@@ -131,7 +133,8 @@ impl Quorum {
     pub fn refound(&mut self, now: Now, out: Out<'_>) -> Result<ClusterUid, NotRefounded> {
         let (view, from) = self.may_refound(now)?;
         let to = from.successor(uid(&self.me, &view, Some(from)));
-        self.moving = Some(Move { from, to, founder: true });
+        let followers = view.members.iter().map(|member| member.identity.id).collect();
+        self.moving = Some(Move { from, to, founder: true, followers });
         out.push(Effect::Consensus(Order::Refound { cluster: to }));
         Ok(to)
     }
@@ -160,13 +163,15 @@ impl Quorum {
     }
 
     /// The sender has created a new cluster. This node follows as soon as its own log is deleted.
-    pub(super) fn on_refounded(&mut self, sender: &Identity, from: ClusterUid, to: ClusterUid, out: Out<'_>) {
+    pub(super) fn on_refounded(&mut self, now: Now, sender: &Identity, from: ClusterUid, to: ClusterUid, out: Out<'_>) {
         // Of two clusters that members announce at the same time, the one with the lower uid wins.
         let known = self.moving.as_ref().filter(|next| !next.founder).map(|next| next.to).or(self.cluster);
         let wins =
             known.is_some_and(|known| known == from || known.supersedes(from) && !known.supersedes(to) && to < known);
-        if wins && self.is_member(sender) {
-            self.moving = Some(Move { from, to, founder: false });
+        // A cluster that has quorum again may have confirmed changes that the sender lacks.
+        let has_recovered = self.cluster == Some(from) && self.granted(now).is_some();
+        if wins && !has_recovered && self.is_member(sender) {
+            self.moving = Some(Move { from, to, founder: false, followers: Vec::new() });
             out.push(Effect::Consensus(Order::Forget));
             self.on_moved(out);
         }
@@ -174,17 +179,15 @@ impl Quorum {
 
     /// The log tells whether this node has moved to the new cluster.
     pub(super) fn on_moved(&mut self, out: Out<'_>) {
-        let Some(Move { from, to, founder }) = self.moving.clone() else { return };
+        let Some(Move { from, to, founder, followers }) = self.moving.clone() else { return };
         if self.state.cluster != founder.then_some(to) {
             return;
         }
         self.moving = None;
         self.abandon();
         self.adopt(to, out);
-        if founder {
-            let peers = self.others().map(|peer| peer.name.clone());
-            out.extend(peers.map(|peer| say(&peer, Word::Refounded { from, to })));
-        }
+        let peers = self.others().filter(|peer| followers.contains(&peer.id));
+        out.extend(peers.map(|peer| say(&peer.name, Word::Refounded { from, to })));
     }
 
     /// Leases and votes of the old cluster are void.
@@ -204,4 +207,65 @@ fn uid(founder: &Identity, view: &ViewRecord, from: Option<ClusterUid>) -> Clust
     hasher.write_u64(view.id.incarnation.0);
     hasher.write(&from.unwrap_or_default().0);
     ClusterUid(hasher.finish128().as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::{format, vec};
+
+    use super::*;
+    use crate::{
+        quorum::consensus::State,
+        settings::Settings,
+        types::{Boot, Epoch, Grant, Incarnation, Instant, Member, NodeName, ViewId, VoterSets, WallTime},
+    };
+
+    fn node(number: u8) -> Identity {
+        Identity {
+            name: NodeName::new(&format!("n{number}")).unwrap(),
+            id: NodeId([number; 16]),
+            boot: Boot::default(),
+        }
+    }
+
+    fn view(size: u8) -> Arc<ViewRecord> {
+        let id = ViewId { incarnation: Incarnation(size.into()), controller: node(1).name };
+        let members: Vec<_> =
+            (1..=size).map(|number| Member { identity: node(number), since: id.incarnation }).collect();
+        Arc::new(ViewRecord::plain(id, members.into(), Vec::new()))
+    }
+
+    #[test]
+    fn voters_that_return_before_a_forced_cluster_is_stored_do_not_follow_it() {
+        let (from, now) = (ClusterUid([7; 16]), Now { at: Instant::from_nanos(1), wall: WallTime(1) });
+        let mut quorum = Quorum::new(&Settings::new("c", node(1), Vec::new()), Some(from));
+        let voters = vec![(1..=5).map(node).map(|node| (node.id, node.name)).collect()];
+        quorum.state = State { cluster: Some(from), voters, ..State::default() };
+        (quorum.view, quorum.stable) = (Some(view(2)), Some(now.at));
+        let mut out = Vec::new();
+        let to = quorum.refound(now, &mut out).unwrap();
+
+        (quorum.view, quorum.state.cluster) = (Some(view(5)), Some(to));
+        quorum.on_moved(&mut out);
+        out.retain(|effect| matches!(effect, Effect::Send { .. }));
+        assert_eq!(out, [say(&node(2).name, Word::Refounded { from, to })]);
+    }
+
+    #[test]
+    fn node_with_quorum_keeps_its_log_when_a_forced_cluster_is_announced() {
+        let (from, now) = (ClusterUid([7; 16]), Now { at: Instant::from_nanos(1), wall: WallTime(1) });
+        for has_quorum in [false, true] {
+            let (mut quorum, view) = (Quorum::new(&Settings::new("c", node(1), Vec::new()), Some(from)), view(2));
+            if has_quorum {
+                let grant = Grant { epoch: Epoch(1), view: view.id.clone(), primary: node(1) };
+                quorum.right.enter(&grant, &view, &view);
+                let sets = vec![[node(1).id].into_iter().collect()];
+                quorum.votes.rest_on(grant.epoch, &Arc::new(VoterSets { number: 1, index: 1, sets }));
+            }
+            (quorum.view, quorum.state.cluster) = (Some(view), Some(from));
+            let mut out = Vec::new();
+            quorum.on_refounded(now, &node(2), from, from.successor(ClusterUid([8; 16])), &mut out);
+            assert_eq!(out.contains(&Effect::Consensus(Order::Forget)), !has_quorum);
+        }
+    }
 }

@@ -329,7 +329,7 @@ impl Quorum {
             Word::Granted { grant, cluster } => self.on_granted(&grant, cluster, out),
             Word::Voters { index, voters } => self.on_voters(index, voters),
             Word::Resigned => self.election.on_resigned(&from.name),
-            Word::Refounded { from: old, to } => self.on_refounded(from, old, to, out),
+            Word::Refounded { from: old, to } => self.on_refounded(now, from, old, to, out),
         }
     }
 

@@ -15,6 +15,7 @@ use crate::tables::error;
 const ROW_BYTES: u64 = 96;
 /// Disk bytes for each byte of a log entry, in the log and in the values together.
 const BACKLOG_FACTOR: u64 = 3;
+const SMALL_WRITE: u64 = 256 * 1024;
 /// From so many bytes on, a compaction in place would keep callers waiting for too long.
 const REBUILD_FROM: u64 = 8 * 1024 * 1024;
 /// Time for which a compaction waits for readers. A backup or a copy for a peer postpones it.
@@ -48,6 +49,13 @@ impl Store {
     /// Gives up the reserve if the disk is full. Blocks.
     pub fn use_reserve(&self) {
         self.0.place.files.iter().for_each(quorate_volume::Files::use_reserve);
+    }
+
+    /// Gives up the reserve if the disk is full, and returns whether a few small writes fit. Blocks.
+    #[must_use]
+    pub fn make_working_room(&self) -> bool {
+        self.use_reserve();
+        self.0.place.files.iter().all(|files| files.has_room(SMALL_WRITE).is_ok())
     }
 
     /// Returns unused space to the file system, if there is much. Returns false if that must be tried again later. Blocks.

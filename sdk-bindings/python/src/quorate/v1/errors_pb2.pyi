@@ -68,8 +68,8 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
     agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
     does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-    disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum) or
-    "behind" (the member in "node_name" has later changes).
+    disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum),
+    "disk" (the disk of the node is full or fails) or "behind" (the member in "node_name" has later changes).
     """
     ERROR_REASON_BAD_BACKUP: _ErrorReason.ValueType  # 14
     """INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message
@@ -233,8 +233,8 @@ ERROR_REASON_CLUSTER_STATE: ErrorReason.ValueType  # 13
 why, and the metadata "state" is one of: "unformed" (the cluster was never formed), "transition" (the members are
 agreeing on a new view), "majority" (the cluster has quorum, or will get it without force), "satellite" (the node
 does not vote, so it has no copy of the data), "member" (the node is in the cluster), "disabled" (the service is
-disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum) or
-"behind" (the member in "node_name" has later changes).
+disabled), "agent" (the session belongs to an agent), "ends_quorum" (the remaining nodes would lose quorum),
+"disk" (the disk of the node is full or fails) or "behind" (the member in "node_name" has later changes).
 """
 ERROR_REASON_BAD_BACKUP: ErrorReason.ValueType  # 14
 """INVALID_ARGUMENT: the file is not a backup, or is damaged, of a later version or of another cluster. The message

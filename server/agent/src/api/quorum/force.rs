@@ -8,11 +8,13 @@ use quorate_core::{
     types::{ClusterUid, NodeId},
 };
 use quorate_proto::v1::{ForceNewClusterRequest, ForceNewClusterResponse};
+use quorate_values::Store;
 use tokio::time::timeout;
 
 use crate::{
     api::shared::{context::Context, error::ApiError, quorum},
     members::member_ahead_of,
+    values::read_blocking,
 };
 
 /// How long the new cluster may take until it has quorum.
@@ -22,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 ///
 /// # Errors
 /// [`ApiError::BadRequest`] without the right confirmation, [`ApiError::ClusterState`], [`ApiError::Behind`],
-/// [`ApiError::SilentMember`], [`ApiError::Conflict`], [`ApiError::Stopping`].
+/// [`ApiError::SilentMember`], [`ApiError::Conflict`], [`ApiError::ForcePending`], [`ApiError::Stopping`].
 pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result<ForceNewClusterResponse, ApiError> {
     let before = context.handle.quorum().await?;
     let present = before.cluster.ok_or_else(ApiError::unformed)?;
@@ -31,6 +33,7 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
     context.handle.may_refound().await?.map_err(refused)?;
+    check_disk(context).await?;
     if let Some(name) = member_ahead_of(&context.handle, &context.about.identity.name)
         .await
         .map_err(|name| ApiError::SilentMember(name.to_string()))?
@@ -60,6 +63,9 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
             "another member formed a new cluster at the same time, and this node has joined that one",
         ));
     }
+    if now.cluster != Some(cluster) {
+        return Err(ApiError::ForcePending);
+    }
     Ok(ForceNewClusterResponse {
         header: context.header(),
         cluster_uid: cluster.to_string(),
@@ -68,6 +74,16 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         lost_voters: lost_voters.into_iter().collect(),
         quorum: Some(quorum::quorum(&now)),
     })
+}
+
+/// Checks that the disk can store the new cluster now. Otherwise the command would take effect at some later time.
+async fn check_disk(context: &Context) -> Result<(), ApiError> {
+    let has_room = match context.handle.own_values() {
+        Some(values) => read_blocking(values.store(), Store::make_working_room).await,
+        None => true,
+    };
+    let text = "the disk of this node is full or fails, so it cannot store a new cluster: see `quorate status`";
+    if has_room && !context.is_disk_failing() { Ok(()) } else { Err(ApiError::ClusterState { state: "disk", text }) }
 }
 
 fn members(context: &Context) -> Vec<(NodeId, String)> {

@@ -25,7 +25,7 @@ use crate::{
     config::memory::memory_limit,
     driver::Handle,
     metrics::Metrics,
-    problems::Problems,
+    problems::{Problems, Subject},
 };
 
 /// What the agent says of itself.
@@ -166,6 +166,11 @@ impl Context {
     #[must_use]
     pub fn header(&self) -> Option<ResponseHeader> {
         self.header_at(self.handle.view().view.as_ref().map(|view| &view.id))
+    }
+
+    /// Returns whether the disk under the cluster database fails.
+    pub fn is_disk_failing(&self) -> bool {
+        self.problems.first(Subject::Database).is_some()
     }
 
     /// Records in the history what the caller did. Changes of the cluster database need no such call.

@@ -78,6 +78,16 @@ pub enum ApiError {
         "the leader did not respond in time: the change may have been made, or may still be made; retrying is safe"
     )]
     OutcomeUnknown,
+    /// The disk has not stored a forced cluster in time.
+    #[error(
+        "the disk of this node has not stored the new cluster yet: the node forms it as soon as the disk works, unless its agent is restarted first"
+    )]
+    ForcePending,
+    /// Neither the copy of this node nor a leader can answer a local read.
+    #[error(
+        "this node has no quorum, and cannot open its own copy while its disk is full or fails: see `quorate status`"
+    )]
+    NoReadableCopy,
     /// The state of the cluster does not allow it. Nothing was changed.
     #[error("{text}")]
     ClusterState {
@@ -355,8 +365,8 @@ impl ApiError {
                 (Code::ResourceExhausted, ErrorReason::LimitReached)
             }
             Self::EvictionState { .. } => (Code::FailedPrecondition, ErrorReason::EvictionState),
-            Self::QuorumLost | Self::NoSeat => (Code::Unavailable, ErrorReason::QuorumLost),
-            Self::OutcomeUnknown => (Code::Unavailable, ErrorReason::OutcomeUnknown),
+            Self::NoReadableCopy | Self::QuorumLost | Self::NoSeat => (Code::Unavailable, ErrorReason::QuorumLost),
+            Self::ForcePending | Self::OutcomeUnknown => (Code::Unavailable, ErrorReason::OutcomeUnknown),
             Self::Stale(_) | Self::EvictionWithoutQuorum(_) => (Code::Unavailable, ErrorReason::Stale),
             Self::ClusterState { .. }
             | Self::Behind(_)

@@ -32,7 +32,10 @@ impl Context {
                 _ => {}
             }
         }
-        self.ask_leader(query).await?.map_err(|known| unavailable(revision, known))
+        match self.ask_leader(query).await {
+            Err(ApiError::QuorumLost) if !latest && self.is_disk_failing() => Err(ApiError::NoReadableCopy),
+            page => page?.map_err(|known| unavailable(revision, known)),
+        }
     }
 
     /// Returns the changes after a revision, and waits about `quiet` if there are none.

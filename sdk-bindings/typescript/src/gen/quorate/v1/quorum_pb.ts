@@ -744,7 +744,8 @@ export const QuorumService: GenService<{
    * BAD_REQUEST if `cluster_uid` is not that of the current cluster; CLUSTER_STATE if the cluster has quorum or will
    * get it without force, was never formed, or is in a transition, and if the answering node does not vote and
    * therefore has no copy, or another member has later changes or does not answer; CONFLICT if another member formed a
-   * new cluster at the same time.
+   * new cluster at the same time. A full or failing disk gives CLUSTER_STATE. If it fails during the call, the error is
+   * OUTCOME_UNKNOWN: the node forms the cluster when the disk works again, unless its agent is restarted first.
    *
    * @generated from rpc quorate.v1.QuorumService.ForceNewCluster
    */
