@@ -110,7 +110,8 @@ impl Store {
         Ok(result)
     }
 
-    fn clusters(&self) -> io::Result<Vec<[u8; 16]>> {
+    /// Returns the uids of the clusters that the values belong to, the oldest first.
+    pub fn clusters(&self) -> io::Result<Vec<[u8; 16]>> {
         self.consult(|_, tables| Ok(tables.get(Table::Meta, CLUSTERS)?.unwrap_or_default().as_chunks().0.to_vec()))
     }
 

@@ -216,3 +216,36 @@ async fn d2_missing_identity_is_named() {
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").logged(&["identity.quorate was missing"]).await;
 }
+
+/// Returns the folder that an agent has set aside.
+fn set_aside(data: &Path) -> std::path::PathBuf {
+    let mut paths = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
+    paths.find(|path| path.to_string_lossy().contains("set-aside-")).unwrap()
+}
+
+#[tokio::test]
+async fn d2_values_without_the_other_files_of_their_cluster_are_kept() {
+    for has_new_cluster in [false, true] {
+        let mut cluster = start(plan(1)).await;
+        put_all(&client(&cluster), ["a"], b"precious").await;
+        let (data, uid) = (cluster.agent("n1").spec().data.clone(), cluster.quorum("n1").await.cluster_uid);
+        cluster.agent("n1").sigterm();
+        cluster.agent_mut("n1").exit().await;
+        let values = fs::read(data.join("values.redb")).unwrap();
+        fs::remove_dir_all(&data).unwrap();
+        fs::create_dir(&data).unwrap();
+        if has_new_cluster {
+            cluster.agent_mut("n1").restart();
+            cluster.quorum_all().await;
+            cluster.agent("n1").sigterm();
+            cluster.agent_mut("n1").exit().await;
+        }
+        fs::write(data.join("values.redb"), values).unwrap();
+        cluster.agent_mut("n1").restart();
+        cluster.agent("n1").logged(&["WARN", "set-aside-"]).await;
+        let kept = fs::read(set_aside(&data).join("values.redb")).unwrap();
+        assert!(kept.windows(8).any(|bytes| bytes == b"precious"));
+        cluster.agree(&["n1"]).await;
+        assert!(has_new_cluster || cluster.quorum("n1").await.cluster_uid == uid, "an empty cluster has formed");
+    }
+}

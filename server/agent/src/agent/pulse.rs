@@ -83,7 +83,9 @@ impl Pulse {
                     self.problems.end(Subject::DataFolder, SET_ASIDE);
                     self.problems.end(Subject::DataFolder, SET_ASIDE_EARLIER);
                     set_aside = None;
-                } else if let Some(text) = set_aside.take_if(|_| n > 0) {
+                } else if let Some(text) = set_aside.take_if(|_| n > 0)
+                    && self.handle.stale_database().await?.is_none_or(|own| own.epoch.0 == 0)
+                {
                     self.problems.begin(Subject::DataFolder, SET_ASIDE_EARLIER, text);
                 }
                 self.metrics.problems(&self.problems.list());

@@ -122,10 +122,9 @@ impl Council {
         let options = Options { must_exist: was_part, cache_bytes: cache_bytes / 4, ..options(lease) };
         let opened = runtime.spawn(async move {
             let place = files.clone();
-            let opened = spawn_blocking(move || Store::open(place, cache_bytes / 4 * 3))
+            let values = spawn_blocking(move || open_values(&place, was_part, cache_bytes / 4 * 3))
                 .await
-                .unwrap_or_else(|died| Err(died.into()));
-            let values = opened.map_err(|why| misfit(&files, why))?;
+                .map_err(|died| misfit(&files, died.into()))??;
             Consensus::open(files, member, Keeper::with(values), options).await
         });
         let opened = opened.await.unwrap_or_else(|died| std::panic::resume_unwind(died.into_panic()))?;
@@ -302,6 +301,25 @@ impl Council {
     /// Ends it: what was acknowledged is on the disk.
     pub async fn close(self) {
         self.consensus.close().await;
+    }
+}
+
+/// Opens the values. Refuses values without the database of their cluster, because another cluster would erase them.
+fn open_values(files: &Files, was_part: bool, cache_bytes: usize) -> Result<Store, OpenError> {
+    let values = Store::open(files.clone(), cache_bytes).map_err(|why| misfit(files, why))?;
+    if values.usage().count == 0 {
+        return Ok(values);
+    }
+    let owners = values.clusters().map_err(|why| misfit(files, why))?;
+    match quorate_consensus::cluster_in(files.clone()) {
+        None if !was_part => Err(OpenError::Missing { path: files.path(quorate_consensus::FILE) }),
+        Some(cluster)
+            if !owners.into_iter().any(|owner| cluster.has_origin_of(quorate_core::types::ClusterUid(owner))) =>
+        {
+            let what = "it has the values of another cluster".to_owned();
+            Err(OpenError::Damaged { path: files.path(quorate_values::FILE), what })
+        }
+        _ => Ok(values),
     }
 }
 

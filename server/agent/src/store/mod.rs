@@ -20,7 +20,7 @@ use std::{
 
 use quorate_core::{
     Durable,
-    types::{Boot, Identity, NodeId, NodeName},
+    types::{Boot, ClusterUid, Identity, NodeId, NodeName},
 };
 use quorate_files::frame::{Fault, Shell};
 use uuid::Uuid;
@@ -131,7 +131,7 @@ pub fn reserve(dir: &Path, cluster: &str, name: &NodeName) -> Result<impl Sized 
 pub fn renew(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<PathBuf, StoreError> {
     let _lock = Lock::take(dir)?;
     let identity = load(dir, cluster, name).ok().flatten().and_then(|body| body.durable.cluster);
-    let belongs = identity.or_else(|| quorate_consensus::cluster_in(dir));
+    let belongs = identity.or_else(|| quorate_consensus::cluster_in(dir)).or_else(|| cluster_of_values(dir));
     let kept = dir.join(format!("{SET_ASIDE_PREFIX}{}", wall().0));
     disk::make_folder(&kept)?;
     for file in
@@ -152,6 +152,11 @@ pub fn renew(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<
     };
     replace(dir, FILE, &SHELL.pack(&body.encode()))?;
     Ok(kept)
+}
+
+fn cluster_of_values(dir: &Path) -> Option<ClusterUid> {
+    let values = dir.join(quorate_values::FILE).exists().then(|| quorate_values::Store::open(dir, 1 << 20))?;
+    values.and_then(|values| values.clusters()).ok()?.pop().map(ClusterUid)
 }
 
 /// The error for a file that does not fit.

@@ -47,7 +47,13 @@ impl ClusterUid {
     /// Returns whether this cluster has replaced another one, directly or through others.
     #[must_use]
     pub fn supersedes(self, other: Self) -> bool {
-        self.0[8..] == other.0[8..] && self.generation().wrapping_sub(other.generation()) > 0
+        self.has_origin_of(other) && self.generation().wrapping_sub(other.generation()) > 0
+    }
+
+    /// Returns whether two clusters are the same, or were forced from one original.
+    #[must_use]
+    pub fn has_origin_of(self, other: Self) -> bool {
+        self.0[8..] == other.0[8..]
     }
 
     fn generation(self) -> i16 {
