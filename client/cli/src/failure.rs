@@ -83,6 +83,11 @@ pub enum Failure {
     /// A signal asked this program to end.
     #[error("interrupted")]
     Interrupted(Signal),
+    /// A signal came before the success of a job was recorded.
+    #[error(
+        "{job} succeeded, but another machine may repeat it: a signal came before the cluster confirmed the record"
+    )]
+    Unrecorded { job: String, signal: Signal },
     /// The command that was run failed; it has said why itself.
     #[error("the command failed with {0}")]
     Command(u8),
@@ -183,7 +188,9 @@ impl Failure {
             Self::CannotRun { found: true, .. } => 126,
             Self::CannotRun { found: false, .. } => 127,
             Self::Command(code) => *code,
-            Self::Interrupted(signal) => u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX),
+            Self::Interrupted(signal) | Self::Unrecorded { signal, .. } => {
+                u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX)
+            }
             Self::Declined | Self::BadBackup(_) | Self::Io(_) | Self::Unreported(_) => 1,
         }
     }

@@ -12,6 +12,8 @@ use crate::text::coordination::token;
 /// Variable with a line `TOKEN CLUSTER PATH` for each grant, the outermost first. Paths have no line breaks.
 /// `CLUSTER` is `NAME/UID`, since two clusters may have one name. The uid is empty if the agent did not tell it.
 const HELD: &str = "QUORATE_HELD";
+/// Offset of the part of a uid that a forced cluster keeps.
+const ORIGIN: usize = 19;
 /// Time for which the start of a command waits for the uid.
 const UID_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -32,7 +34,8 @@ impl<'a> Fence<'a> {
 
     fn belongs_to(&self, (name, uid): &(String, String)) -> bool {
         let (own_name, own_uid) = self.cluster.split_once('/').unwrap_or((self.cluster, ""));
-        own_name == name && (own_uid == uid || own_uid.is_empty() || uid.is_empty())
+        // A forced cluster must refuse the grants of the cluster that it has replaced.
+        own_name == name && own_uid.get(ORIGIN..).zip(uid.get(ORIGIN..)).is_none_or(|(own, other)| own == other)
     }
 }
 
@@ -77,4 +80,17 @@ pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Fail
 
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Fence;
+
+    #[test]
+    fn grant_is_checked_by_its_cluster_and_by_forced_successors() {
+        let fence = Fence { token: "1.1", cluster: "shop/ab0bf04d-5d8e-3eeb-87b8-c151fa69afa9", path: "a" };
+        let belongs_to = |uid: &str| fence.belongs_to(&("shop".to_owned(), uid.to_owned()));
+        assert!(belongs_to("b72e4544-1040-3eec-87b8-c151fa69afa9") && belongs_to(""));
+        assert!(!belongs_to("b72e4544-1040-3d4c-5177-544ccc698e38"));
+    }
 }

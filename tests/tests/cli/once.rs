@@ -232,3 +232,13 @@ async fn waiting_machine_reports_no_success_after_the_record_was_made_again() {
     first.kill().await.unwrap();
     assert_eq!((waiting.await.unwrap().code, again.await.unwrap().code), (9, 7));
 }
+
+#[tokio::test]
+async fn signal_before_the_record_reports_the_success() {
+    let (cluster, cli) = single().await;
+    // The signal comes when quorate has reaped the guard, which is the parent of the shell.
+    let signal = "(while [ -e /proc/$PPID ]; do sleep 0.1; done; kill $quorate) >/dev/null 2>&1 &";
+    let script = format!("kill -9 {}; read _ _ _ quorate _ </proc/$PPID/stat; {signal}", cluster.agent("n1").pid());
+    let ended = cli.run(&job(&script)).await;
+    assert!(ended.code == 143 && ended.stderr.contains("succeeded, but"), "{ended:?}");
+}

@@ -149,7 +149,7 @@ impl Candidate<'_> {
         match held.wait_for(&what, why, &mut record).await {
             Err(Failure::Interrupted(signal)) => match timeout(LAST_ATTEMPT, record).await {
                 Ok(Ok(())) => Ok(true),
-                _ => Err(Failure::Interrupted(signal)),
+                _ => Err(Failure::Unrecorded { job: what, signal }),
             },
             Err(Failure::Call(error)) => Err(Failure::Partial {
                 done: format!("{what} succeeded, but another machine may repeat it").into(),

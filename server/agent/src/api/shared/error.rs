@@ -74,9 +74,7 @@ pub enum ApiError {
     #[error("this cluster has no quorum, or does not take part in the cluster above yet; nothing was changed")]
     NoSeat,
     /// The leader did not answer in time.
-    #[error(
-        "the leader did not respond in time: the change may have been made, or may still be made; retrying is safe"
-    )]
+    #[error("the leader did not respond in time: the change may have been made, or may still be made")]
     OutcomeUnknown,
     /// The disk has not stored a forced cluster in time.
     #[error(
@@ -246,9 +244,7 @@ fn denied(denial: &Denial) -> String {
         Denial::OfAgent => {
             "the session belongs to an agent and its services: stop or move these services instead".into()
         }
-        Denial::Uncertain => {
-            "the change may or may not have been made: this agent missed the result; retrying is safe".into()
-        }
+        Denial::Uncertain => "the change may or may not have been made: this agent missed the result".into(),
         Denial::OutOfRange(kind) => {
             let (field, allowed) = range_of(*kind);
             format!("{field}: {allowed}")
