@@ -18,6 +18,7 @@ use hyper::{
     header::HeaderValue,
 };
 use prost::Message;
+use quorate_core::{Readiness, StaleReason};
 use quorate_proto::v1::{EventKind, Right, WatchEventsRequest};
 use tonic::{Status, body::Body};
 use tower::{Layer, Service};
@@ -121,7 +122,7 @@ where
     let (mut request, is_required) = requirement(method, request).await?;
     if !is_required {
         let Ok(mut response) = service.call(request).await;
-        if context.handle.readiness().stale.is_some() {
+        if criterion(method)(&context.handle.readiness()).is_some() {
             response.headers_mut().insert(STALE, HeaderValue::from_static("true"));
         }
         return Ok(response);
@@ -135,7 +136,7 @@ where
     if !method.streams || !may_interrupt(method) || response.body().is_end_stream() {
         return Ok(response);
     }
-    let stale = Some(Box::pin(context.until_stale()) as BoxFuture<'static, ApiError>);
+    let stale = Some(Box::pin(context.until(criterion(method))) as BoxFuture<'static, ApiError>);
     Ok(response.map(|body| Body::new(UntilStale { body, stale })))
 }
 
@@ -165,6 +166,17 @@ fn is_about_membership(request: &WatchEventsRequest) -> bool {
         && request.kinds().all(|kind| matches!(kind, View | TransitionStarted | ViewStable | Quorum))
 }
 
+/// A function that tells why the data of a method is stale.
+type Criterion = fn(&Readiness) -> Option<StaleReason>;
+
+fn criterion(method: &Method) -> Criterion {
+    if method.name.starts_with("ValueService/") || method.name == "AdminService/Backup" {
+        Readiness::stale_storage
+    } else {
+        |now| now.stale
+    }
+}
+
 /// Whether a call can end at any moment without leaving its outcome unknown: it reads, or it waits in a queue.
 fn may_interrupt(method: &Method) -> bool {
     method.right == Right::See || WAITING.contains(&&*method.name)
@@ -180,21 +192,25 @@ impl Context {
         method: &Method,
         call: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Status> {
-        if let Some(reason) = self.handle.readiness().stale {
+        if let Some(reason) = criterion(method)(&self.handle.readiness()) {
             return Err(ApiError::Stale(reason).into());
         }
         tokio::select! {
             biased;
             result = call => result,
-            stale = self.until_stale(), if may_interrupt(method) => Err(stale.into()),
+            stale = self.until(criterion(method)), if may_interrupt(method) => Err(stale.into()),
         }
     }
 
     /// Waits until the data of this agent is stale, and returns the error that says so.
     pub fn until_stale(&self) -> impl Future<Output = ApiError> + Send + use<> {
+        self.until(|now| now.stale)
+    }
+
+    fn until(&self, stale: Criterion) -> impl Future<Output = ApiError> + Send + use<> {
         let mut readiness = self.handle.watch_readiness();
         async move {
-            let reason = readiness.wait_for(|now| now.stale.is_some()).await.ok().and_then(|now| now.stale);
+            let reason = readiness.wait_for(|now| stale(now).is_some()).await.ok().and_then(|now| stale(&now));
             reason.map_or(ApiError::Stopping, ApiError::Stale)
         }
     }

@@ -24,7 +24,7 @@ pub enum StaleReason {
     /// The node has no quorum.
     #[error("has no quorum")]
     NoQuorum,
-    /// The node lacks the present sessions, names and barriers.
+    /// The node lacks the present sessions, names and barriers. Its database and values are current.
     #[error("has no current copy of the sessions and locks")]
     Coordination,
     /// The node votes, and has not applied the present grant, lags behind other voters, or its disk fails.
@@ -61,6 +61,14 @@ pub struct Readiness {
     pub not_ready: Option<NotReady>,
     /// Whether the node is in a minority or in no cluster. Unlike a change of leader, that lasts.
     pub is_cut_off: bool,
+}
+
+impl Readiness {
+    /// Returns why the database and the values may be out of date. They do not depend on sessions.
+    #[must_use]
+    pub fn stale_storage(&self) -> Option<StaleReason> {
+        self.stale.filter(|reason| *reason != StaleReason::Coordination)
+    }
 }
 
 impl Default for Readiness {
@@ -189,11 +197,10 @@ impl Node {
         let Some((epoch, ..)) = self.quorum.granted(now) else {
             return Some(if self.quorum.cluster().is_some() { StaleReason::NoQuorum } else { StaleReason::NotJoined });
         };
-        if !self.coordination.is_served() || self.coordination.state().is_none() {
-            return Some(StaleReason::Coordination);
+        if self.quorum.votes() && (applied < Some(epoch) || self.progress.replication.lags(now.at)) {
+            return Some(StaleReason::Database);
         }
-        let lags = applied < Some(epoch) || self.progress.replication.lags(now.at);
-        (self.quorum.votes() && lags).then_some(StaleReason::Database)
+        (!self.coordination.is_served() || self.coordination.state().is_none()).then_some(StaleReason::Coordination)
     }
 
     /// Nodes that expect no quorum have only their view, which is current unless they are alone in it.

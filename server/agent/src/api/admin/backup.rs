@@ -46,7 +46,7 @@ pub async fn backup(
     }
     // The database is read last, so that it has all features that the values need.
     let database = if stale { context.stale_database().await? } else { context.latest_database().await? };
-    let mut header = context.header_of(&database);
+    let mut header = context.storage_header(database.revision);
     header.iter_mut().for_each(|header| header.stale |= stale);
     let (uid, made) = (context.handle.cluster().ok_or_else(ApiError::unformed)?, wall());
     // The values are read twice, since the head announces them.

@@ -162,6 +162,13 @@ impl Context {
         })
     }
 
+    /// Returns the header of a response from the database or the values.
+    #[must_use]
+    pub fn storage_header(&self, revision: u64) -> Option<ResponseHeader> {
+        let stale = self.handle.readiness().stale_storage().is_some();
+        self.header().map(|header| ResponseHeader { revision, stale, ..header })
+    }
+
     /// What an answer is true at now.
     #[must_use]
     pub fn header(&self) -> Option<ResponseHeader> {

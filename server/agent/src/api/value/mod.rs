@@ -42,7 +42,7 @@ pub struct Values(pub Arc<Context>);
 
 impl Values {
     fn header(&self, revision: u64) -> Option<ResponseHeader> {
-        self.0.header().map(|header| ResponseHeader { revision, ..header })
+        self.0.storage_header(revision)
     }
 
     /// Returns whether a read needs the leader. A node that has not joined sends an explicit local read to another agent.

@@ -8,7 +8,7 @@ use quorate_core::{
     values::{Feed, FeedMessage, Page, Query},
 };
 use quorate_proto::v1::{
-    Bookmark, ResponseHeader, SnapshotReason, ValueDeleted, ValueSnapshot, WatchValuesRequest, WatchValuesResponse,
+    Bookmark, SnapshotReason, ValueDeleted, ValueSnapshot, WatchValuesRequest, WatchValuesResponse,
     watch_values_response::Message,
 };
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
@@ -146,7 +146,7 @@ impl ValueWatch {
             FeedMessage::Bookmark => (self.feed.revision(), Message::Bookmark(Bookmark {})),
         };
         let point = cursor.map(|at| Point { origin: Epoch(0), revision: Revision(at), told: mark(&self.sight) });
-        let header = self.context.header().map(|header| ResponseHeader { revision, ..header });
+        let header = self.context.storage_header(revision);
         Ok(Some(WatchValuesResponse {
             header: filtered(header, &self.sight, &self.prefix),
             cursor: point.map(|point| self.context.cursors.write_point(point)).unwrap_or_default(),
