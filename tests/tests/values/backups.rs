@@ -148,7 +148,7 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
 }
 
 #[tokio::test]
-async fn d3_backup_is_current_while_only_the_sessions_wait_for_a_lost_voter() {
+async fn backup_and_values_are_current_while_only_the_sessions_wait_for_a_lost_voter() {
     let mut cluster = start(plan(3).flags(&["--voter-grace=1h"])).await;
     ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
     cluster.agent_mut("n2").restart();
@@ -156,6 +156,10 @@ async fn d3_backup_is_current_while_only_the_sessions_wait_for_a_lost_voter() {
     let is_current = |file: Vec<u8>| !quorate_backup::verify(file.as_slice()).unwrap().stale;
     cluster.quorum_all().await;
     wait_until("a current backup", async || client.backup().await.is_ok_and(is_current)).await;
+    let list = async || {
+        stub(&cluster, "n2").list_values(v1::ListValuesRequest { require_quorum: true, ..<_>::default() }).await
+    };
+    wait_until("current values", async || list().await.is_ok_and(|it| !it.into_inner().header.unwrap().stale)).await;
 }
 
 #[tokio::test]
@@ -227,4 +231,18 @@ async fn forced_cluster_that_a_disk_delays_takes_no_data_from_returned_voters() 
     }
     assert_eq!(all(&client(&cluster)).await["later"], b"1");
     assert!(forced.unwrap_err().message().contains("disk"));
+}
+
+#[tokio::test]
+async fn d4_epoch_stays_near_the_clock_when_restores_and_a_force_follow_each_other() {
+    let mut cluster = start(plan(3)).await;
+    let (client, uid) = (cluster.agent("n1").client().clone(), cluster.quorum("n1").await.cluster_uid);
+    let backup = client.backup().await.unwrap();
+    client.restore(&backup, None, false).await.unwrap();
+    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    wait_until("a forced cluster", async || client.force_new_cluster(&uid, false).await.is_ok()).await;
+    cluster.quorum_of(&["n1"]).await;
+    client.restore(&backup, Some(&uid), false).await.unwrap();
+    let epoch = client.restore(&client.backup().await.unwrap(), None, true).await.unwrap().epoch;
+    assert!(epoch < std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() + 10, "a later restore would repeat {epoch}");
 }

@@ -25,6 +25,17 @@ pub const EPOCHS_SKIPPED: u64 = 1_000_000_000;
 const PLAUSIBLE_MILLIS: u64 = 1_000_000_000_000;
 /// Most difference between the clocks of two machines that counts as skew.
 const CLOCK_SKEW_SECONDS: u64 = 1000;
+/// Longest result of [`delay_before_skip`].
+const MAX_DELAY_MILLIS: u64 = 10_000;
+
+/// Returns the time that a restore or a forced cluster waits, so that its epoch can come from the clock (D4).
+///
+/// The epoch is slightly ahead of the clock just after another such command. [`skip_numbers`] would take that for skew.
+#[must_use]
+pub fn delay_before_skip(known: Epoch, now: WallTime) -> Duration {
+    let millis = known.0.saturating_add(1).saturating_mul(1000).saturating_sub(now.0);
+    Duration::from_millis(if now.0 >= PLAUSIBLE_MILLIS && millis <= MAX_DELAY_MILLIS { millis } else { 0 })
+}
 
 /// Returns a number above all that another copy of a counter may have reached from `known`, at less than `per_second` (D4).
 ///
@@ -186,7 +197,7 @@ impl Database {
         match (self.rules.features.contains(Features::VALUE_HISTORY), own) {
             // Earlier releases ignore the clock, and all voters must reach the same epoch.
             (false, _) => self.skip_epochs(epoch, WallTime(0)),
-            (true, false) => self.skip_epochs(epoch, wall),
+            (true, false) => self.continue_at(self.epoch.next().max(Epoch(skip_numbers(epoch.0, wall, 1)))),
             // This log has granted all epochs since the backup, so they need not run ahead of the clock.
             (true, true) => self.continue_at(Epoch(self.epoch.max(epoch).0.saturating_add(1).max(wall.0 / 1000))),
         }
@@ -264,8 +275,11 @@ mod tests {
         empty.rules.features = super::Features::VALUE_HISTORY;
         for series in 0..4_u64.pow(5) {
             let (mut database, mut backup, mut last) = (empty.clone(), empty.clone(), Epoch(0));
+            let mut now = WallTime(1_800_000_000_000);
             for step in 0..5 {
-                let now = WallTime(1_800_000_000_000 + step * 10_000);
+                while super::delay_before_skip(database.epoch, now) > Duration::ZERO {
+                    now.0 += 100;
+                }
                 match (series >> (2 * step)) & 3 {
                     0 => backup = database.clone(),
                     1 => (0..2).for_each(|_| database.restore(now, backup.clone(), now, true)),
@@ -276,6 +290,7 @@ mod tests {
                     }
                 }
                 let epoch = grant(&mut database);
+                assert!(epoch.0 < now.0 / 1000 + 5, "series {series}, step {step}: far ahead of the clock");
                 assert!(epoch > core::mem::replace(&mut last, epoch), "series {series}, step {step}");
             }
         }

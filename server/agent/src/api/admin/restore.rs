@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_backup::{Decoder, Part};
 use quorate_core::{
-    database::Applied,
+    database::{Applied, delay_before_skip},
     types::{ClusterUid, Features},
     values::check_piece,
 };
@@ -13,12 +13,13 @@ use quorate_proto::{
     v1::{RestoreRequest, RestoreResponse},
 };
 use quorate_values::Store;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tonic::{Status, Streaming};
 use uuid::Uuid;
 
 use crate::{
     api::shared::{context::Context, error::ApiError, map},
+    clock::wall,
     consensus::{
         Proposal,
         backup::{self, Backup, DISCARD},
@@ -102,6 +103,7 @@ impl Restore {
                 staging.add(piece).await?;
             }
             context.use_features(rules.features).await?;
+            sleep(delay_before_skip(backup.database.epoch.max(context.database().await?.epoch), wall())).await;
             for piece in backup::restoring(&head, staging.restore_id, (backup.uid == here, values.is_some())) {
                 propose(context, piece).await?;
             }

@@ -4,15 +4,17 @@ use std::{collections::BTreeSet, time::Duration};
 
 use quorate_core::{
     Outcome,
+    database::delay_before_skip,
     quorum::{NotRefounded, QuorumStatus},
     types::{ClusterUid, NodeId},
 };
 use quorate_proto::v1::{ForceNewClusterRequest, ForceNewClusterResponse};
 use quorate_values::Store;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::{
     api::shared::{context::Context, error::ApiError, quorum},
+    clock::wall,
     members::member_ahead_of,
     values::read_blocking,
 };
@@ -33,6 +35,9 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
     context.handle.may_refound().await?.map_err(refused)?;
+    if !request.dry_run {
+        sleep(delay_before_skip(context.stale_database().await?.epoch, wall())).await;
+    }
     check_disk(context).await?;
     if let Some(name) = member_ahead_of(&context.handle, &context.about.identity.name)
         .await
