@@ -1,9 +1,15 @@
 //! `quorate once`.
 
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_tests::{Cli, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, TcpStream},
+    sync::Notify,
+};
 
 use crate::{held::start, values::single};
 
@@ -241,4 +247,57 @@ async fn signal_before_the_record_reports_the_success() {
     let script = format!("kill -9 {}; read _ _ _ quorate _ </proc/$PPID/stat; {signal}", cluster.agent("n1").pid());
     let ended = cli.run(&job(&script)).await;
     assert!(ended.code == 143 && ended.stderr.contains("succeeded, but"), "{ended:?}");
+}
+
+/// A proxy that holds the responses back from the first request for the job until `release` is notified. Then it closes that connection.
+async fn lossy_proxy(agent: &str, release: Arc<Notify>) -> Cli {
+    let (listener, agent) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), agent.to_owned());
+    let (cli, mut release) = (Cli::new([listener.local_addr().unwrap().to_string()]), Some(release));
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut server = TcpStream::connect(&agent).await.unwrap();
+            let Some(release) = release.take() else {
+                tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
+                continue;
+            };
+            let (mut request, mut response) = (Vec::new(), Vec::new());
+            while !request.windows(8).any(|bytes| bytes == b"once/job") {
+                let known = request.len();
+                tokio::select! {
+                    _ = client.read_buf(&mut request) => server.write_all(&request[known..]).await.unwrap(),
+                    _ = server.read_buf(&mut response) => client.write_all(&std::mem::take(&mut response)).await.unwrap(),
+                }
+            }
+            tokio::select! {
+                () = release.notified() => {}
+                _ = tokio::io::copy(&mut client, &mut server) => release.notified().await,
+            }
+        }
+    });
+    cli
+}
+
+#[tokio::test]
+async fn late_claim_does_not_run_beside_the_next_period() {
+    let ((cluster, cli), release) = (single().await, Arc::new(Notify::new()));
+    let args = ["once", "job", "--every", "2s", "--", "echo", "ran"];
+    let late = start(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
+    wait_until("the claim", async || cli.run(&["value", "get", "once/job"]).await.code == 0).await;
+    for _ in 0..2 {
+        wait_until("a later period", async || cli.stdout(&args).await == "ran\n").await;
+    }
+    release.notify_one();
+    let late = late.await.unwrap();
+    assert_eq!((late.code, late.stdout.as_str()), (0, ""), "{late:?}");
+}
+
+#[tokio::test]
+async fn job_runs_although_the_first_response_is_lost() {
+    let ((cluster, _), release) = (single().await, Arc::new(Notify::new()));
+    let args = [&["--timeout", "1s"], &job("echo ran")[..]].concat();
+    let job = start(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
+    // The length of the outage is the fault.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    release.notify_one();
+    assert_eq!(job.await.unwrap().stdout, "ran\n");
 }

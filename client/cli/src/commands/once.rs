@@ -3,15 +3,15 @@
 mod record;
 mod retry;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use quorate::new_period;
+use quorate::{Client, Error, new_period, v1};
 use rustix::process::Signal;
 use rustix::system::uname;
 
 use crate::app::App;
 use crate::args::values::OnceArgs;
-use crate::edits::put;
+use crate::edits::{changed_at, put};
 use crate::failure::Failure;
 use crate::job::Job;
 use crate::signals::Signals;
@@ -24,6 +24,8 @@ const VARIABLE: &str = "QUORATE_ONCE";
 pub const PREFIX: &str = "once/";
 /// Suffix of the value that marks a job as unfinished.
 pub const MARKER: &str = "/.pending";
+/// Most writes of one claim. The job also runs in a cluster whose responses are always late.
+const MAX_CLAIMS: usize = 3;
 /// The lengths of `1month` and `1year` on the command line.
 const MONTH_SECONDS: u64 = 2_630_016;
 const YEAR_SECONDS: u64 = 31_557_600;
@@ -39,7 +41,7 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
         if retry::run(&app.client, &args, &path, &who).await? {
             return Ok(());
         }
-    } else if record::change(&app.client, new_period(&path, args.every), vec![put(&path, who)]).await?.is_some() {
+    } else if claim(&app.client, &path, &who, args.every).await? {
         return carry_out(&args).await;
     }
     if app.out.is_terminal() {
@@ -47,6 +49,21 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
         app.out.text(&text::ran_before(&clean(&args.name), before.as_ref()))?;
     }
     Ok(())
+}
+
+/// Returns whether this machine runs the job now. A claim with a late response is renewed, since the next period may have begun.
+async fn claim(client: &Client, path: &str, who: &str, period: Duration) -> Result<bool, Error> {
+    let late = (period / 20).clamp(Duration::from_secs(1), Duration::from_secs(30));
+    let mut request = new_period(path, period);
+    for _ in 0..MAX_CLAIMS {
+        let sent = Instant::now();
+        let Some(revision) = record::change(client, request, vec![put(path, who)]).await? else { return Ok(false) };
+        if sent.elapsed() < late || period.is_zero() {
+            break;
+        }
+        request = v1::ChangeValuesRequest { conditions: vec![changed_at(path, revision)], ..<_>::default() };
+    }
+    Ok(true)
 }
 
 /// These periods are rarely meant, but released scripts may use them.

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::pin::pin;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate::{Client, Error, Reason, new_period, retry_at_limit, v1};
+use quorate::{Cause, Client, Error, Reason, new_period, retry_at_limit, v1};
 use tokio::time::{Instant, timeout};
 
 use super::record::{LIMIT_TIMEOUT, PAUSE, change, repeat_while};
@@ -49,7 +49,11 @@ struct Pending {
 pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) -> Result<bool, Failure> {
     let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}{MARKER}") };
     // An account that may not read must fail before it claims the period.
-    if candidate.read(&candidate.marker_path).await?.is_some_and(|marker| !marker.value.starts_with(DUE.as_bytes())) {
+    let marker = match candidate.read(&candidate.marker_path).await {
+        Err(error) if has_reached_agent(&error) => outlast(async || candidate.read(&candidate.marker_path).await).await,
+        marker => marker,
+    };
+    if marker?.is_some_and(|marker| !marker.value.starts_with(DUE.as_bytes())) {
         let path = clean(&candidate.marker_path);
         return Err(Failure::Usage(format!(
             "--retry needs the value '{path}', which another job uses: rename one of them"
@@ -65,7 +69,7 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) 
     // The content tells the markers of two periods apart.
     let due = format!("{DUE}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
     candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
-    let Some(period) = candidate.pending().await? else { return Ok(false) };
+    let Some(period) = outlast(async || candidate.pending().await).await? else { return Ok(false) };
     // A machine that loses its session in the queue joins the queue again. Once the command has begun, no failure is that of a call.
     let mut last_served = Instant::now();
     loop {
@@ -86,6 +90,18 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) 
             return Err(Failure::Interrupted(signal));
         }
     }
+}
+
+/// Repeats a read during an outage.
+async fn outlast<T>(read: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+    let end = Instant::now() + MAX_OUTAGE;
+    repeat_while(|error| is_unanswered(error) && Instant::now() < end, read).await
+}
+
+/// Whether a response was lost. A wrong endpoint must fail at once.
+fn has_reached_agent(error: &Error) -> bool {
+    let (Error::Unavailable { tried } | Error::Deadline { tried, .. }) = error else { return false };
+    tried.iter().any(|one| matches!(one.cause, Cause::Lost(_) | Cause::Silent(_) | Cause::Ended))
 }
 
 fn is_outage(error: &Error) -> bool {
