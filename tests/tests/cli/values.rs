@@ -186,3 +186,14 @@ async fn watch_without_an_agent_says_so() {
     let line = tokio::time::timeout(quorate_tests::LIMIT, lines.next_line()).await.unwrap().unwrap().unwrap();
     assert!(line.contains("has no agent"), "{line}");
 }
+
+#[tokio::test]
+async fn confirmed_read_after_a_restart_gives_no_warning() {
+    let mut cluster = Plan::new(1).quorate().flags(&quorate_tests::services::PATIENT).start();
+    cluster.quorum_all().await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").restart();
+    let cli = cluster.cli(&["n1"]);
+    wait_until("a write", async || cli.run(&words("value put a 1")).await.code == 0).await;
+    assert_eq!(cli.run(&words("value get a")).await.stderr, "");
+}

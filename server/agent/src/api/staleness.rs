@@ -64,6 +64,10 @@ struct Requirement {
 #[derive(Clone, Copy, Debug)]
 pub struct RequiresQuorum;
 
+/// Marks a response with values from this agent's own copy.
+#[derive(Clone, Copy, Debug)]
+pub struct LocalRead;
+
 /// Checks the calls of one level.
 #[derive(Clone, Debug)]
 pub struct StalenessLayer(pub Arc<Context>);
@@ -122,7 +126,7 @@ where
     let (mut request, is_required) = requirement(method, request).await?;
     if !is_required {
         let Ok(mut response) = service.call(request).await;
-        if criterion(method)(&context.handle.readiness()).is_some() {
+        if !is_confirmed(method, &response) && criterion(method)(&context.handle.readiness()).is_some() {
             response.headers_mut().insert(STALE, HeaderValue::from_static("true"));
         }
         return Ok(response);
@@ -164,6 +168,14 @@ fn is_about_membership(request: &WatchEventsRequest) -> bool {
     use EventKind::{Quorum, TransitionStarted, View, ViewStable};
     !request.kinds.is_empty()
         && request.kinds().all(|kind| matches!(kind, View | TransitionStarted | ViewStable | Quorum))
+}
+
+/// Whether a quorum has confirmed a response. Values can have a leader before this agent has a grant.
+fn is_confirmed(method: &Method, response: &Response<Body>) -> bool {
+    method.name.starts_with("ValueService/")
+        && !method.streams
+        && !response.headers().contains_key(Status::GRPC_STATUS)
+        && response.extensions().get::<LocalRead>().is_none()
 }
 
 /// A function that tells why the data of a method is stale.

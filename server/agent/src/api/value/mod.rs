@@ -29,6 +29,7 @@ use super::shared::{
     request::{claimable, is_latest, readable, require},
     watch::stream,
 };
+use super::staleness::LocalRead;
 use crate::access::Permit;
 
 /// How many values a page has when the client says nothing.
@@ -41,8 +42,24 @@ type Reply<T> = Result<Response<T>, Status>;
 pub struct Values(pub Arc<Context>);
 
 impl Values {
+    /// Returns the header of a response that a quorum has confirmed.
     fn header(&self, revision: u64) -> Option<ResponseHeader> {
-        self.0.storage_header(revision)
+        self.0.header().map(|header| ResponseHeader { revision, stale: false, ..header })
+    }
+
+    /// Returns the response of a read. Only a local read can be stale.
+    fn read_response<T>(
+        &self,
+        consistency: i32,
+        revision: u64,
+        message: impl FnOnce(Option<ResponseHeader>) -> T,
+    ) -> Reply<T> {
+        if is_latest(consistency) {
+            return Ok(Response::new(message(self.header(revision))));
+        }
+        let mut response = Response::new(message(self.0.storage_header(revision)));
+        response.extensions_mut().insert(LocalRead);
+        Ok(response)
     }
 
     /// Returns whether a read needs the leader. A node that has not joined sends an explicit local read to another agent.
@@ -81,7 +98,7 @@ impl ValueService for Values {
         check_own(&path)?;
         let page = at_revision(revision, self.0.read_values(query, self.is_latest(consistency).await?).await?)?;
         let value = page.values.first().map(|(path, found)| value(path, found));
-        Ok(Response::new(v1::GetValueResponse { header: self.header(page.revision), value }))
+        self.read_response(consistency, page.revision, |header| v1::GetValueResponse { header, value })
     }
 
     async fn put_value(&self, request: Request<v1::PutValueRequest>) -> Reply<v1::PutValueResponse> {
@@ -145,7 +162,10 @@ impl ValueService for Values {
             Query { range: self.range(prefix.clone(), start_path, end_path).await?, revision, ..Query::default() };
         let sight = Permit::current().sight();
         let (revision, count) = self.0.count_values(query, self.is_latest(consistency).await?, &sight).await?;
-        Ok(Response::new(v1::CountValuesResponse { header: filtered(self.header(revision), &sight, &prefix), count }))
+        self.read_response(consistency, revision, |header| v1::CountValuesResponse {
+            header: filtered(header, &sight, &prefix),
+            count,
+        })
     }
 
     async fn grant_lease(&self, request: Request<v1::GrantLeaseRequest>) -> Reply<v1::GrantLeaseResponse> {
@@ -194,15 +214,15 @@ impl ValueService for Values {
             self.0.visible_values(query, self.is_latest(request.consistency).await?, &sight).await?,
         )?;
         let last = page.values.last().filter(|_| page.more);
-        Ok(Response::new(v1::ListValuesResponse {
-            header: filtered(self.header(page.revision), &sight, &request.prefix),
+        self.read_response(request.consistency, page.revision, |header| v1::ListValuesResponse {
+            header: filtered(header, &sight, &request.prefix),
             values: page.values.iter().map(|(path, found)| value(path, found)).collect(),
             next_page_token: last
                 .map(|(path, _)| {
                     listing.after_text(&position::format(path.as_str(), page.revision, self.0.handle.cluster()))
                 })
                 .unwrap_or_default(),
-        }))
+        })
     }
 
     async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> Reply<Self::WatchValuesStream> {
