@@ -5,7 +5,7 @@ use std::io::Seek;
 use std::path::Path;
 
 use quorate::{BackupReader, Client, Error};
-use quorate_backup::{Decoder, Error as FormatError};
+use quorate_backup::{Decoder, Error as FormatError, Summary};
 use tokio::io::AsyncWriteExt;
 
 use crate::app::App;
@@ -22,17 +22,39 @@ const MAX_STARTS: usize = 3;
 /// A backup that was written.
 struct Written {
     bytes: u64,
-    is_stale: bool,
+    /// The summary, if the backup is stale.
+    stale: Option<Summary>,
 }
 
 pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
     if files::is_standard(&args.file) {
         return copy(app.client.read_backup().await?, &files::private_stdout()?, &app.out).await.map(drop);
     }
-    let written = files::create(&args.file, args.force, async |file| fetch(&app.client, file, &app.out).await).await?;
-    let done =
-        json::BackupFile { file: args.file.display().to_string(), bytes: written.bytes, stale: written.is_stale };
+    let fill = async |file: &File| {
+        let written = fetch(&app.client, file, &app.out).await?;
+        written.stale.iter().try_for_each(|stale| check_replacement(&args.file, stale))?;
+        Ok(written)
+    };
+    let written = files::create(&args.file, args.force, fill).await?;
+    let done = json::BackupFile {
+        file: args.file.display().to_string(),
+        bytes: written.bytes,
+        stale: written.stale.is_some(),
+    };
     app.report(&done, &format!("{} bytes written to {}", done.bytes, done.file))
+}
+
+/// Keeps a stale backup from replacing one that may have later changes.
+fn check_replacement(path: &Path, stale: &Summary) -> Result<(), Failure> {
+    match File::open(path).ok().and_then(|file| quorate_backup::verify(file).ok()) {
+        Some(old) if !old.stale || old.epoch > stale.epoch || old.revision > stale.revision => {
+            Err(Failure::Usage(format!(
+                "{} is kept, since it may have later changes than this stale backup: give another file",
+                path.display()
+            )))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Checks a file without an agent.
@@ -73,18 +95,18 @@ async fn copy(mut from: BackupReader, to: &File, out: &Output) -> Result<Written
         decoder = decoder.and_then(|decoder| check(decoder, &piece));
         to.flush().await?;
     }
-    let is_stale = match decoder.and_then(Decoder::finish) {
-        Ok(summary) => summary.stale,
+    let stale = match decoder.and_then(Decoder::finish) {
+        Ok(summary) => summary.stale.then_some(summary),
         Err(why @ FormatError::Newer { .. }) => {
             out.warn("unverified", &format!("the backup was not verified: {why}"));
-            false
+            None
         }
         Err(why) => return Err(Failure::BadBackup(why)),
     };
-    if is_stale {
+    if stale.is_some() {
         out.warn("stale_backup", text::STALE);
     }
-    Ok(Written { bytes: from.total_bytes(), is_stale })
+    Ok(Written { bytes: from.total_bytes(), stale })
 }
 
 fn check(mut decoder: Decoder, piece: &[u8]) -> Result<Decoder, FormatError> {

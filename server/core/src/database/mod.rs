@@ -25,12 +25,14 @@ pub const EPOCHS_SKIPPED: u64 = 1_000_000_000;
 const PLAUSIBLE_MILLIS: u64 = 1_000_000_000_000;
 /// Most difference between the clocks of two machines that counts as skew.
 const CLOCK_SKEW_SECONDS: u64 = 1000;
+/// Lead over the clock below which a number is taken for recent, and not for skew.
+const RECENT_SECONDS: u64 = 5;
 /// Longest result of [`delay_before_skip`].
 const MAX_DELAY_MILLIS: u64 = 10_000;
 
 /// Returns the time that a restore or a forced cluster waits, so that its epoch can come from the clock (D4).
 ///
-/// The epoch is slightly ahead of the clock just after another such command. [`skip_numbers`] would take that for skew.
+/// The epoch is slightly ahead of the clock just after another such command. [`skip_numbers`] would move it further ahead.
 #[must_use]
 pub fn delay_before_skip(known: Epoch, now: WallTime) -> Duration {
     let millis = known.0.saturating_add(1).saturating_mul(1000).saturating_sub(now.0);
@@ -45,6 +47,8 @@ pub fn skip_numbers(known: u64, now: WallTime, per_second: u64) -> u64 {
     let clock = now.0.saturating_mul(per_second) / 1000;
     match (now.0 >= PLAUSIBLE_MILLIS, known.checked_sub(clock)) {
         (true, None) => clock,
+        // A forced cluster can find a restore of a moment ago in the part of its log that it had not applied.
+        (true, Some(lead)) if lead / per_second < RECENT_SECONDS => known + RECENT_SECONDS * per_second,
         // The clock must overtake the number soon, or the next disaster would lower it.
         (true, Some(lead)) if lead / per_second < CLOCK_SKEW_SECONDS => known + CLOCK_SKEW_SECONDS * per_second,
         _ => known.saturating_add(EPOCHS_SKIPPED),
