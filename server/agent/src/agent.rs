@@ -119,7 +119,7 @@ impl Agent {
         let known = Known::load(&config.data_dir);
         let tls = tls(config, &known)?;
         let set_aside = folder::set_aside_report(&config.data_dir);
-        let folder::Opened { store, identity, durable, council } =
+        let folder::Opened { store, identity, durable, council, damage } =
             folder::open(config, runtimes.consensus, &problems).await?;
         let starts = store.starts();
         let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &council)?;
@@ -221,6 +221,7 @@ impl Agent {
         let alive = Alive::new();
         let pulse = Pulse {
             set_aside,
+            damage,
             handle: handle.clone(),
             alive: alive.clone(),
             metrics: metrics.clone(),

@@ -74,6 +74,10 @@ async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_
     let survivor = cluster.agent("n3").client();
     let stale = survivor.backup().await.unwrap();
     assert_eq!([&early, &stale].map(|file| quorate_backup::verify(file.as_slice()).unwrap().stale), [false, true]);
+    let file = cluster.agent("n3").spec().data.join("nightly");
+    std::fs::write(&file, &early).unwrap();
+    let refused = cluster.cli(&["n3"]).run(&["backup", "--force", file.to_str().unwrap()]).await;
+    assert!(refused.code == 2 && std::fs::read(&file).unwrap() == early, "{refused:?}");
 
     wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
     cluster.quorum_all().await;
@@ -245,4 +249,28 @@ async fn d4_epoch_stays_near_the_clock_when_restores_and_a_force_follow_each_oth
     client.restore(&backup, Some(&uid), false).await.unwrap();
     let epoch = client.restore(&client.backup().await.unwrap(), None, true).await.unwrap().epoch;
     assert!(epoch < std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() + 10, "a later restore would repeat {epoch}");
+}
+
+#[tokio::test]
+async fn status_is_clean_only_when_a_forced_cluster_has_copied_its_data() {
+    let mut cluster = start(plan(3)).await;
+    let uid = cluster.quorum("n3").await.cluster_uid;
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    let survivor = cluster.agent("n3").client().clone();
+    wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
+    put_all(&survivor, ["a"], b"1").await;
+    for name in ["n1", "n2"] {
+        std::fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
+        let seed = cluster.agent("n3").client().agent().await.unwrap().agent.unwrap().peer_advertise_addresses[0]
+            .address
+            .clone();
+        cluster.agent_mut(name).seek(&seed);
+        cluster.agent_mut(name).restart();
+    }
+    cluster.quorum_all().await;
+    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    wait_until("a clean status", async || cli.run(&["status", "--check"]).await.code == 0).await;
+    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.quorum_all().await;
+    assert_eq!(all(&client(&cluster)).await["a"], b"1");
 }

@@ -68,7 +68,13 @@ async fn damage_each(damage: Damage) {
 
 async fn catches_up(cluster: &Cluster, node: &str, states: &BTreeMap<u64, BTreeMap<String, Vec<u8>>>) {
     wait_for(format!("{node} to vote and to have all values"), LIMIT, async || {
-        let is_healthy = cluster.cli(&[node]).run(&["status", "--check"]).await.code == 0;
+        let status = cluster.cli(&[node]).run(&["status", "--check"]).await;
+        if let Some(folder) =
+            set_aside(&cluster.agent(node).spec().data).filter(|_| status.stdout.contains("joined again"))
+        {
+            fs::remove_dir_all(folder).unwrap();
+        }
+        let is_healthy = status.code == 0;
         let request =
             v1::ListValuesRequest { page_size: 1000, consistency: v1::Consistency::Local.into(), ..<_>::default() };
         let list = stub(cluster, node).list_values(request).await.map_err(|why| why.to_string())?.into_inner();
@@ -218,9 +224,9 @@ async fn d2_missing_identity_is_named() {
 }
 
 /// Returns the folder that an agent has set aside.
-fn set_aside(data: &Path) -> std::path::PathBuf {
+fn set_aside(data: &Path) -> Option<std::path::PathBuf> {
     let mut paths = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
-    paths.find(|path| path.to_string_lossy().contains("set-aside-")).unwrap()
+    paths.find(|path| path.to_string_lossy().contains("set-aside-"))
 }
 
 #[tokio::test]
@@ -243,9 +249,22 @@ async fn d2_values_without_the_other_files_of_their_cluster_are_kept() {
         fs::write(data.join("values.redb"), values).unwrap();
         cluster.agent_mut("n1").restart();
         cluster.agent("n1").logged(&["WARN", "set-aside-"]).await;
-        let kept = fs::read(set_aside(&data).join("values.redb")).unwrap();
+        let kept = fs::read(set_aside(&data).unwrap().join("values.redb")).unwrap();
         assert!(kept.windows(8).any(|bytes| bytes == b"precious"));
         cluster.agree(&["n1"]).await;
         assert!(has_new_cluster || cluster.quorum("n1").await.cluster_uid == uid, "an empty cluster has formed");
     }
+}
+
+#[tokio::test]
+async fn d2_repaired_damage_is_reported_until_the_old_files_are_deleted() {
+    let mut cluster = start(plan(3)).await;
+    cluster.agent_mut("n3").kill_dash_nine();
+    let data = cluster.agent("n3").spec().data.clone();
+    fs::write(data.join("database.redb"), "damage").unwrap();
+    cluster.agent_mut("n3").restart();
+    let status = async || cluster.cli(&["n3"]).run(&["status"]).await.stdout;
+    quorate_tests::wait_until("a report", async || status().await.contains("joined again")).await;
+    fs::remove_dir_all(set_aside(&data).unwrap()).unwrap();
+    quorate_tests::wait_until("its end", async || !status().await.contains("set-aside")).await;
 }

@@ -1,6 +1,10 @@
 //! The state of the data folder. The agent sets damaged files aside, and waits for a failing disk.
 
-use std::{io, path::Path, time::Duration};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use quorate_consensus::OpenError;
 use quorate_core::{Durable, types::Identity};
@@ -33,6 +37,27 @@ pub(super) struct Opened {
     pub(super) identity: Identity,
     pub(super) durable: Durable,
     pub(super) council: Council,
+    pub(super) damage: Option<Damage>,
+}
+
+/// Damage that this start has found.
+#[derive(Clone, Debug)]
+pub(super) struct Damage {
+    why: String,
+    kept: PathBuf,
+}
+
+impl Damage {
+    /// Reports the damage of a repaired node until an operator has deleted the old files.
+    pub(super) fn report(&self, problems: &Problems) {
+        if self.kept.exists() {
+            let text =
+                format!("{}. The node has joined again: check its disk, and delete {}", self.why, self.kept.display());
+            problems.begin(Subject::DataFolder, "repaired", text);
+        } else {
+            problems.end(Subject::DataFolder, "repaired");
+        }
+    }
 }
 
 /// Waits while the disk cannot be written for a reason that may pass. A folder that is not there is made later, when all else is
@@ -83,7 +108,7 @@ pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems
         kept.display()
     );
     problems.begin(Subject::DataFolder, SET_ASIDE, text);
-    try_open(config, runtime, problems).await
+    Ok(Opened { damage: Some(Damage { why, kept }), ..try_open(config, runtime, problems).await? })
 }
 
 /// Returns the report of the last folder that an earlier start has set aside.
@@ -136,7 +161,7 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
                     return Err(OpenError::Io { source, path, action }.into());
                 }
             }
-            council => return Ok(Opened { council: council?, store, identity, durable }),
+            council => return Ok(Opened { council: council?, store, identity, durable, damage: None }),
         }
     }
 }

@@ -9,7 +9,10 @@ use quorate_core::StaleReason;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use super::{disk::Disk, folder::SET_ASIDE};
+use super::{
+    disk::Disk,
+    folder::{Damage, SET_ASIDE},
+};
 use crate::{
     api::{self, AllowedHosts, Calls},
     driver::{Handle, HandleError},
@@ -59,6 +62,7 @@ pub(super) struct Pulse {
     pub(super) problems: Problems,
     /// The report of data that an earlier start has set aside. It appears if this start gets no quorum.
     pub(super) set_aside: Option<String>,
+    pub(super) damage: Option<Damage>,
 }
 
 impl Pulse {
@@ -80,6 +84,7 @@ impl Pulse {
             if n % (SAMPLE_EVERY.as_secs() / PULSE.as_secs()) == 0 {
                 let quorum = self.metrics.look_at(&self.handle, &self.traffic).await?;
                 if quorum.granted.is_some() {
+                    self.damage.iter().for_each(|damage| damage.report(&self.problems));
                     self.problems.end(Subject::DataFolder, SET_ASIDE);
                     self.problems.end(Subject::DataFolder, SET_ASIDE_EARLIER);
                     set_aside = None;

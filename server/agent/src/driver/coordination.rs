@@ -129,6 +129,12 @@ impl<'a> Access<'a> {
         self.node.is_catching_up()
     }
 
+    /// Whether this node is the only voter, and other members are about to get its data and vote.
+    #[must_use]
+    pub fn awaits_copies(&self) -> bool {
+        self.node.awaits_copies(self.now)
+    }
+
     /// Returns the effect on quorum if this member went now.
     #[must_use]
     pub fn judge_departure(

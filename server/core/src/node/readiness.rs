@@ -154,6 +154,12 @@ impl Node {
         self.quorum.votes() && self.progress.non_voter_at.is_some()
     }
 
+    /// Whether this node is the only voter, and other members are about to get its data and vote.
+    #[must_use]
+    pub fn awaits_copies(&self, now: Now) -> bool {
+        self.quorum.awaits_copies(now, &|name| self.integration.report(name).cloned())
+    }
+
     /// Returns the readiness of the node. Call it after each event. `applied` is the last epoch in this node's copy of the cluster
     /// database; none while its disk fails.
     pub fn readiness(&mut self, now: Now, applied: Option<Epoch>) -> Readiness {

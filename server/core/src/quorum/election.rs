@@ -217,6 +217,15 @@ impl Quorum {
         is_wanted && (is_asked || now.at.since(since) < self.patience())
     }
 
+    /// Whether quorum still depends on this node alone, although other members are to vote.
+    #[must_use]
+    pub fn awaits_copies(&self, now: Now, report_of: ReportOf<'_>) -> bool {
+        let members = self.view.iter().flat_map(|view| &view.members);
+        let reports = || members.filter_map(|member| report_of(&member.identity.name)).collect::<Vec<_>>();
+        self.rests_on().is_some_and(|sets| sets.iter().any(|set| set.iter().eq([&self.me.id])))
+            && self.wanted_voters(now, &self.known_voters.list, &reports()).len() > 1
+    }
+
     /// Returns the members that have announced their departure.
     #[must_use]
     pub fn resigned(&self) -> &BTreeSet<NodeName> {

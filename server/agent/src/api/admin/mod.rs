@@ -33,6 +33,11 @@ fn names_reserved(left: Duration) -> AgentProblem {
     AgentProblem { subject: "names".to_owned(), text }
 }
 
+fn only_copy() -> AgentProblem {
+    let text = "this node has the only sure copy of the cluster's data: keep it running until the other members vote";
+    AgentProblem { subject: "data_folder".to_owned(), text: text.to_owned() }
+}
+
 /// The service.
 #[derive(Clone, Debug)]
 pub struct Admin(pub Arc<Context>);
@@ -84,6 +89,7 @@ impl AdminService for Admin {
         let about = &self.0.about;
         // An agent that is stopping tells nothing of names.
         let reserved = self.0.handle.look(|access| access.all_reserved()).await.ok().flatten().map(names_reserved);
+        let alone = self.0.handle.look(|access| access.awaits_copies()).await.unwrap_or_default().then(only_copy);
         let agent = Agent {
             version: about.version.to_owned(),
             node_name: about.identity.name.to_string(),
@@ -102,7 +108,7 @@ impl AdminService for Admin {
             max_protocol_version: MAX_VERSION,
             // While the agent stops there is nobody left to ask, and nothing to distrust.
             self_distrust: self.0.handle.distrust().await.unwrap_or(0),
-            problems: self.0.problems.list().into_iter().map(problem).chain(reserved).collect(),
+            problems: self.0.problems.list().into_iter().map(problem).chain(reserved).chain(alone).collect(),
         };
         Ok(Response::new(GetAgentResponse { header: self.0.header(), agent: Some(agent) }))
     }
