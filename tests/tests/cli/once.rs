@@ -301,3 +301,15 @@ async fn job_runs_although_the_first_response_is_lost() {
     release.notify_one();
     assert_eq!(job.await.unwrap().stdout, "ran\n");
 }
+
+#[tokio::test]
+async fn signal_during_a_claim_reports_the_missed_run() {
+    let (cluster, cli) = single().await;
+    let proxy = lossy_proxy(cluster.agent("n1").api(), Arc::default()).await;
+    let job = start(&proxy, &["once", "job", "--every", "1day", "--", "true"]);
+    wait_until("the claim", async || cli.run(&["value", "get", "once/job"]).await.code == 0).await;
+    let claim = cli.stdout(&["value", "get", "once/job"]).await;
+    let pid = claim.split_whitespace().last().unwrap().parse().unwrap();
+    kill_process(Pid::from_raw(pid).unwrap(), Signal::TERM).unwrap();
+    assert!(job.await.unwrap().stderr.contains("may count as done"));
+}

@@ -41,8 +41,18 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
         if retry::run(&app.client, &args, &path, &who).await? {
             return Ok(());
         }
-    } else if claim(&app.client, &path, &who, args.every).await? {
-        return carry_out(&args).await;
+    } else {
+        let mut signals = Signals::take()?;
+        let is_claimed = tokio::select! {
+            claimed = claim(&app.client, &path, &who, args.every) => claimed?,
+            signal = signals.next() => {
+                app.out.warn("interrupted", &format!("the job has not run here, but may count as done: see the value '{}'", clean(&path)));
+                return Err(Failure::Interrupted(signal));
+            }
+        };
+        if is_claimed {
+            return carry_out(&args, signals).await;
+        }
     }
     if app.out.is_terminal() {
         let before = app.client.value(&path).await?;
@@ -78,8 +88,7 @@ fn period_warning(period: Duration) -> Option<&'static str> {
     }
 }
 
-async fn carry_out(args: &OnceArgs) -> Result<(), Failure> {
-    let mut signals = Signals::take()?;
+async fn carry_out(args: &OnceArgs, mut signals: Signals) -> Result<(), Failure> {
     let mut job = Job::start(&args.command, &[(VARIABLE, args.name.clone())], None)?;
     loop {
         let signal: Signal = tokio::select! {

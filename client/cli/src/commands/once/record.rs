@@ -21,19 +21,27 @@ pub async fn change(
     edits: Vec<v1::ValueEdit>,
 ) -> Result<Option<u64>, Error> {
     let request = v1::ChangeValuesRequest { edits, request_id: uuid::Uuid::new_v4().to_string(), ..request };
-    let end = Instant::now() + RETRY_WINDOW;
-    match retry_at_limit(LIMIT_TIMEOUT, || send(client, &request)).await {
+    let begun = Instant::now();
+    let end = begun + RETRY_WINDOW;
+    match retry_at_limit(LIMIT_TIMEOUT, || send(client, &request, None)).await {
         Err(error) if error.outcome_unknown() && Instant::now() < end => {
-            timeout_at(end, repeat_while(|_| true, async || send(client, &request).await)).await.unwrap_or(Err(error))
+            timeout_at(end, repeat_while(|_| true, async || send(client, &request, Some(begun)).await))
+                .await
+                .unwrap_or(Err(error))
         }
         result => result,
     }
 }
 
 /// Sends a change under its own id, which [`Client::change_values`] would replace.
-async fn send(client: &Client, request: &v1::ChangeValuesRequest) -> Result<Option<u64>, Error> {
+async fn send(
+    client: &Client,
+    request: &v1::ChangeValuesRequest,
+    first: Option<Instant>,
+) -> Result<Option<u64>, Error> {
     let call = |attempt: Attempt| async move {
-        let request = v1::ChangeValuesRequest { request_age: attempt.request_age(), ..request.clone() };
+        let request_age = first.map_or_else(|| attempt.request_age(), |first| first.elapsed().try_into().ok());
+        let request = v1::ChangeValuesRequest { request_age, ..request.clone() };
         attempt.values().change_values(attempt.request(request)).await
     };
     match client.call(Safety::Idempotent, call).await {
