@@ -1902,6 +1902,9 @@ pub struct ValuesChange {
     /// True for a retry that may only repeat the first response.
     #[prost(bool, tag = "9")]
     pub late: bool,
+    /// True if an earlier attempt got no response, and so may still arrive.
+    #[prost(bool, tag = "10")]
+    pub retry: bool,
 }
 impl ::prost::Name for ValuesChange {
     const NAME: &'static str = "ValuesChange";

@@ -274,3 +274,17 @@ async fn status_is_clean_only_when_a_forced_cluster_has_copied_its_data() {
     cluster.quorum_all().await;
     assert_eq!(all(&client(&cluster)).await["a"], b"1");
 }
+
+#[tokio::test]
+async fn c2_retry_after_a_restore_into_a_new_cluster_changes_nothing() {
+    let mut cluster = start(plan(1)).await;
+    let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
+    let first = v1::PutValueRequest { request_id: "first".to_owned(), ..put("a", "old") };
+    stub(&cluster, "n1").put_value(first.clone()).await.unwrap();
+    put_all(&client, ["a"], b"new").await;
+    let backup = client.backup().await.unwrap();
+    restart_all(&mut cluster, false).await;
+    client.restore(&backup, Some(&uid), false).await.unwrap();
+    let retry = v1::PutValueRequest { request_age: seconds(50), ..first };
+    assert_reason(stub(&cluster, "n1").put_value(retry).await, "REQUEST_FORGOTTEN");
+}

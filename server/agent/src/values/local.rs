@@ -199,6 +199,11 @@ impl<M: Machine> Local<M> {
         .await
     }
 
+    /// Returns the epoch of the last restore or forced cluster.
+    pub(crate) fn least_epoch(&self) -> quorate_core::types::Epoch {
+        self.rules.borrow().least_epoch
+    }
+
     /// Returns a clock for this term. It must be read under the lock of the store, so that its times are in order.
     pub(super) fn leadership(&self) -> Result<impl FnOnce() -> Leadership + Send + use<M>, RequestError> {
         let (term, start) = (self.consensus()?.leader_term().ok_or(NOT_LEADER)?, self.start);

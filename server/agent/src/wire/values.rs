@@ -57,6 +57,7 @@ pub fn change_out(change: &ValuesChange) -> pb::ValuesChange {
         revoke: change.revoke.unwrap_or(0),
         not_held: change.not_held,
         late: change.is_late,
+        retry: change.is_retry,
     }
 }
 
@@ -85,6 +86,7 @@ pub fn change(from: pb::ValuesChange) -> Result<ValuesChange, WireError> {
         revoke: (from.revoke > 0).then_some(from.revoke),
         not_held: from.not_held,
         is_late: from.late,
+        is_retry: from.retry,
         id: (!from.id.is_empty()).then(|| Arc::from(from.id)),
         fence: (from.fence_epoch > 0).then_some(Epoch(from.fence_epoch)),
         conditions: from.conditions.into_iter().map(condition).collect::<Result<_, _>>()?,

@@ -39,6 +39,13 @@ pub fn delay_before_skip(known: Epoch, now: WallTime) -> Duration {
     Duration::from_millis(if now.0 >= PLAUSIBLE_MILLIS && millis <= MAX_DELAY_MILLIS { millis } else { 0 })
 }
 
+/// Returns whether an epoch shows a restore or a forced cluster within the last `age`. Only these take epochs from the clock.
+#[must_use]
+pub fn was_skipped_within(epoch: Epoch, now: WallTime, age: Duration) -> bool {
+    let first = (now.0 / 1000).saturating_sub(age.as_secs() + 1);
+    now.0 >= PLAUSIBLE_MILLIS && (first..=(now.0 + MAX_DELAY_MILLIS) / 1000).contains(&epoch.0)
+}
+
 /// Returns a number above all that another copy of a counter may have reached from `known`, at less than `per_second` (D4).
 ///
 /// A fixed step would give the same numbers twice when one backup is restored twice. So the number comes from the clock, if it can.

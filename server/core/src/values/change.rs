@@ -46,6 +46,8 @@ pub struct ValuesChange {
     pub not_held: bool,
     /// Whether this is a retry that may only repeat the first response.
     pub is_late: bool,
+    /// Whether an earlier attempt got no response, and so may still arrive.
+    pub is_retry: bool,
 }
 
 /// A range of paths, in the order of their bytes.

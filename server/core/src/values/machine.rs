@@ -85,6 +85,7 @@ pub struct Machine {
     pub(super) schedule: Option<Schedule>,
     pub(super) staged_bytes: u64,
     requests: Requests,
+    retries: Requests,
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -92,7 +93,7 @@ impl Machine {
     /// Loads the state. The last changes may take `cache_bytes` of memory.
     pub fn load(tables: &dyn Tables, cache_bytes: usize) -> Result<Self> {
         let head = Head::load(tables)?;
-        let (accounts, requests) = (Accounts::load(tables)?, Requests::load(tables, head.next_request)?);
+        let (accounts, [requests, retries]) = (Accounts::load(tables)?, Requests::load(tables, head.next_request)?);
         let [_, _, _, staged_bytes] = head::read(tables, head::STAGE)?.unwrap_or_default();
         Ok(Self {
             head,
@@ -101,6 +102,7 @@ impl Machine {
             schedule: None,
             staged_bytes,
             requests,
+            retries,
         })
     }
 
@@ -148,7 +150,13 @@ impl Machine {
             (self.head.has_history, self.head.oldest) = (true, self.head.revision);
         }
         match command {
-            Command::Change(change) => return self.change(tables, entry, change),
+            Command::Change(change) => {
+                let outcome = self.change(tables, entry, change)?;
+                if change.is_retry && self.head.has_history && self.retries.recall(tables, change, true)?.is_none() {
+                    self.retries.remember_retry(tables, entry.time, change, &outcome)?;
+                }
+                return Ok(outcome);
+            }
             Command::Cleanup(cleanup) => self.clean_up(tables, cleanup)?,
             Command::Stage { id, number, piece } => self.stage(tables, id, number, piece)?,
             Command::Activate { id, own } => self.activate(tables, id, own, entry.time)?,
@@ -158,6 +166,11 @@ impl Machine {
 
     /// Returns the first response to a request, if it is stored.
     pub fn recall(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Outcome>> {
+        // An id may be used again for another request, once the first one is no longer recent.
+        if let Some(first) = self.retries.recall(tables, change, true)?.filter(|first| *first != Outcome::OtherRequest)
+        {
+            return Ok(Some(first));
+        }
         self.requests.recall(tables, change, self.head.has_history)
     }
 

@@ -20,6 +20,10 @@ use crate::types::{Duration, WallTime};
 pub const RETRY_WINDOW: Duration = Duration::from_secs(60);
 /// Most requests that one log entry forgets.
 const STEP: u64 = 8192;
+/// Number of the first row for the outcomes of retries.
+const FIRST_RETRY: u64 = 1 << 63;
+/// Most outcomes of retries.
+const MAX_RETRIES: u64 = 50_000;
 /// Most requests that format 1 keeps.
 const FORMAT_1_REQUESTS: u64 = 50_000;
 
@@ -82,16 +86,30 @@ fn fields(outcome: &Outcome, change: &ValuesChange) -> Option<(u32, u64, u32, u6
 }
 
 impl Requests {
-    /// Builds the index. `next` applies if there is no row.
-    pub fn load(tables: &dyn Tables, next: u64) -> Result<Self> {
-        let (mut requests, mut cursor) = (Self { next, ..Self::default() }, Cursor::new(Table::Requests, &[]));
+    /// Builds the indexes of all recent requests, and of retries. `next` applies if there is no recent request.
+    pub fn load(tables: &dyn Tables, next: u64) -> Result<[Self; 2]> {
+        let mut both = [next, FIRST_RETRY].map(|next| Self { next, ..Self::default() });
+        let mut cursor = Cursor::new(Table::Requests, &[]);
         while let Some((key, row)) = cursor.next(tables)? {
             let (number, response) = (split_key(&key)?.0, Response::decode(&row)?);
+            let requests = &mut both[usize::from(number >= FIRST_RETRY)];
             requests.index.insert((hash(response.account, response.id), number as u32));
             requests.next = number + 1;
         }
-        requests.first = requests.next - requests.count();
-        Ok(requests)
+        Ok(both.map(|requests| Self { first: requests.next - requests.count(), ..requests }))
+    }
+
+    /// Stores the outcome of a retry without a time limit. An earlier attempt may wait in a paused machine for any time.
+    pub fn remember_retry(
+        &mut self,
+        tables: &mut dyn TablesMut,
+        time: WallTime,
+        change: &ValuesChange,
+        outcome: &Outcome,
+    ) -> Result<()> {
+        (self.first, self.next) = (self.first.max(FIRST_RETRY), self.next.max(FIRST_RETRY));
+        self.remember(tables, time, change, outcome)?;
+        self.forget_before(tables, self.next - MAX_RETRIES)
     }
 
     pub fn count(&self) -> u64 {

@@ -205,3 +205,18 @@ fn d5_huge_deletion_ends_the_history_instead_of_copying_its_rows() {
     store.clean_up(0);
     assert_eq!((store.machine.usage().history_bytes, store.tables.rows(Table::Chunks, &[], 1)), (0, Ok(vec![])));
 }
+
+#[test]
+fn c2_attempt_that_arrives_long_after_its_retry_changes_nothing() {
+    for was_made in [false, true] {
+        let (mut store, first) = (Store::default(), with_id("first", put("a", b"old")));
+        was_made.then(|| store.apply(&first));
+        store.apply(&ValuesChange { is_retry: true, ..first.clone() });
+        store.apply(&put("a", b"new"));
+        [0, 96].into_iter().for_each(|seconds| store.clean_up(seconds));
+        store.machine.flush(&mut store.tables).unwrap();
+        store.machine = Machine::load(&store.tables, 0).unwrap();
+        assert_eq!((store.apply(&first), store.machine.usage().requests), (done(1, 1), 0));
+        assert_eq!(store.apply(&with_id("first", put("a", b"other"))), done(3, 1));
+    }
+}

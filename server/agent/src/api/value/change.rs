@@ -2,6 +2,8 @@
 
 use quorate_core::{
     access::{Need, Reach},
+    database::was_skipped_within,
+    types::Epoch,
     types::Features,
     values::{
         Limit, MAX_CHANGE_BYTES, MAX_LEASES, MAX_REQUESTS, MAX_VALUES, MAX_VALUES_BYTES, Outcome, RETRY_WINDOW,
@@ -18,6 +20,7 @@ use crate::{
         error::ApiError,
         request::{request_id, require, span},
     },
+    clock::wall,
     requests::Change,
 };
 
@@ -36,6 +39,7 @@ impl Context {
         id: &str,
         age: Option<prost_types::Duration>,
     ) -> Result<Receipt, ApiError> {
+        let change = ValuesChange { is_retry: age.is_some(), ..change };
         let (begun, age) = (Instant::now(), span("request_age", age.unwrap_or_default())?);
         change.edits.iter().try_for_each(|edit| require(Need::Path(edit.path.clone(), Reach::Use)))?;
         let mut write = Change { change, held: Vec::new() };
@@ -51,8 +55,16 @@ impl Context {
             Box::pin(self.start_value_history(write.change.needs_history())).await?;
         }
         let _turn = self.memory.admit(write.change.bytes()).await?;
-        write.change.is_late = age.saturating_add(begun.elapsed()) >= RETRY_WINDOW;
+        let age = age.saturating_add(begun.elapsed());
+        // A backup can have the effect of the first attempt, but lacks its response.
+        write.change.is_late =
+            age >= RETRY_WINDOW || write.change.is_retry && was_skipped_within(self.newest_epoch(), wall(), age);
         receipt(self.ask_leader(write).await?)
+    }
+
+    /// Returns the newest epoch that this node knows. A voter knows that of a restore before the next grant.
+    fn newest_epoch(&self) -> Epoch {
+        Epoch(self.handle.epoch()).max(self.handle.own_values().map(|values| values.least_epoch()).unwrap_or_default())
     }
 }
 
