@@ -16641,6 +16641,9 @@ pub struct RestoreResponse {
     /// True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values.
     #[prost(bool, tag = "8")]
     pub values_kept: bool,
+    /// True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match.
+    #[prost(bool, tag = "9")]
+    pub voter_policy_differs: bool,
 }
 /// Generated client implementations.
 pub mod admin_service_client {

@@ -1206,9 +1206,11 @@ type RestoreResponse struct {
 	// Number of durable values in the backup.
 	ValueCount uint64 `protobuf:"varint,7,opt,name=value_count,json=valueCount,proto3" json:"value_count,omitempty"`
 	// True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values.
-	ValuesKept    bool `protobuf:"varint,8,opt,name=values_kept,json=valuesKept,proto3" json:"values_kept,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ValuesKept bool `protobuf:"varint,8,opt,name=values_kept,json=valuesKept,proto3" json:"values_kept,omitempty"`
+	// True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match.
+	VoterPolicyDiffers bool `protobuf:"varint,9,opt,name=voter_policy_differs,json=voterPolicyDiffers,proto3" json:"voter_policy_differs,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *RestoreResponse) Reset() {
@@ -1293,6 +1295,13 @@ func (x *RestoreResponse) GetValueCount() uint64 {
 func (x *RestoreResponse) GetValuesKept() bool {
 	if x != nil {
 		return x.ValuesKept
+	}
+	return false
+}
+
+func (x *RestoreResponse) GetVoterPolicyDiffers() bool {
+	if x != nil {
+		return x.VoterPolicyDiffers
 	}
 	return false
 }
@@ -1382,7 +1391,7 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x0eRestoreRequest\x12\x14\n" +
 	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12(\n" +
 	"\x10from_cluster_uid\x18\x02 \x01(\tR\x0efromClusterUid\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xc3\x02\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xf5\x02\n" +
 	"\x0fRestoreResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x127\n" +
 	"\tmade_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bmadeTime\x12\x1f\n" +
@@ -1394,7 +1403,8 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\vvalue_count\x18\a \x01(\x04R\n" +
 	"valueCount\x12\x1f\n" +
 	"\vvalues_kept\x18\b \x01(\bR\n" +
-	"valuesKept2\xc8\x04\n" +
+	"valuesKept\x120\n" +
+	"\x14voter_policy_differs\x18\t \x01(\bR\x12voterPolicyDiffers2\xc8\x04\n" +
 	"\fAdminService\x12K\n" +
 	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +

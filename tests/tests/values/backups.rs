@@ -288,3 +288,14 @@ async fn c2_retry_after_a_restore_into_a_new_cluster_changes_nothing() {
     let retry = v1::PutValueRequest { request_age: seconds(50), ..first };
     assert_reason(stub(&cluster, "n1").put_value(retry).await, "REQUEST_FORGOTTEN");
 }
+
+#[tokio::test]
+async fn d3_restore_that_would_change_the_voters_warns() {
+    let (cluster, folder) = (start(plan(1)).await, tempfile::tempdir().unwrap());
+    let (cli, file) = (cluster.cli(&["n1"]), folder.path().join("backup").display().to_string());
+    cli.stdout(&["backup", &file]).await;
+    let warns = async || cli.run(&["restore", &file, "--dry-run"]).await.stderr.contains("chooses voters differently");
+    assert!(!warns().await);
+    cli.stdout(&["voters", "pin", "n1"]).await;
+    wait_until("a warning", warns).await;
+}

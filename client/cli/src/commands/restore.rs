@@ -44,6 +44,9 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     if answer.values_kept {
         app.out.warn("values_kept", text::NO_VALUES_WARNING);
     }
+    if answer.voter_policy_differs {
+        app.out.warn("voter_policy_differs", text::VOTER_POLICY_WARNING);
+    }
     if !args.dry_run {
         confirm(&history::restore_question(&answer), args.yes)?;
         answer =

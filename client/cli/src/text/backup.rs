@@ -8,6 +8,10 @@ use crate::words::{clean, count};
 /// Warning about a backup of an agent that was cut off.
 pub const STALE: &str = "the backup is stale: its agent could not confirm with a quorum that it had the latest changes. \
     If most voters are lost, force-new-cluster keeps more than a restore of this file";
+/// Warning about a restore that may change the voters.
+pub const VOTER_POLICY_WARNING: &str = "this backup chooses voters differently than the cluster does now, so a restore may leave \
+    fewer copies of the data; check `quorate voters` afterwards";
+
 /// Warning about a backup that does not say whether it has values.
 pub const NO_VALUES_WARNING: &str = "this backup of a release before 0.4.0 has no values, and cannot prove that it is whole; \
     a restore leaves the existing values alone";

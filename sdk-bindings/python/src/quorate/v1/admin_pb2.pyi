@@ -616,6 +616,7 @@ class RestoreResponse(_message.Message):
     PROGRAM_VERSION_FIELD_NUMBER: _builtins.int
     VALUE_COUNT_FIELD_NUMBER: _builtins.int
     VALUES_KEPT_FIELD_NUMBER: _builtins.int
+    VOTER_POLICY_DIFFERS_FIELD_NUMBER: _builtins.int
     cluster_uid: _builtins.str
     """Unique identity of the cluster in the backup (a UUID)."""
     epoch: _builtins.int
@@ -628,6 +629,8 @@ class RestoreResponse(_message.Message):
     """Number of durable values in the backup."""
     values_kept: _builtins.bool
     """True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values."""
+    voter_policy_differs: _builtins.bool
+    """True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match."""
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
@@ -647,10 +650,11 @@ class RestoreResponse(_message.Message):
         program_version: _builtins.str = ...,
         value_count: _builtins.int = ...,
         values_kept: _builtins.bool = ...,
+        voter_policy_differs: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "made_time", b"made_time"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "epoch", b"epoch", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "epoch", b"epoch", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept", "voter_policy_differs", b"voter_policy_differs"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

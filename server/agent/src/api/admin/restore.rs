@@ -96,6 +96,7 @@ impl Restore {
             }
         }
         let values = self.decoder.finish().map_err(bad_backup)?.value_count;
+        let voter_policy_differs = context.handle.quorum().await.map_err(ApiError::from)?.policy != rules.policy;
         if self.dry_run {
             check_space(context, bytes).await?;
         } else {
@@ -124,6 +125,7 @@ impl Restore {
             program_version: backup.program,
             value_count: values.unwrap_or_default(),
             values_kept: values.is_none(),
+            voter_policy_differs,
         })
     }
 
