@@ -17,7 +17,8 @@ fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; 
 /// Who made a call, in one line.
 pub fn caller(v1::Caller { account, credential, address, node_name }: &v1::Caller) -> String {
     let credential = if credential.is_empty() { String::new() } else { format!(" ({credential})") };
-    clean(&format!("by {account}{credential} from {address} at {node_name}"))
+    let address = if address.is_empty() { String::new() } else { format!(" from {address}") };
+    clean(&format!("by {account}{credential}{address} at {node_name}"))
 }
 
 /// Refused calls, without their caller.

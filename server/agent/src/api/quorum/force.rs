@@ -31,7 +31,7 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
     let before = context.handle.quorum().await?;
     let present = before.cluster.ok_or_else(ApiError::unformed)?;
     if !request.dry_run && request.cluster_uid != present.to_string() {
-        let problem = format!("must be the uid of the old cluster, {present}");
+        let problem = format!("must be the uid of the cluster that this node is in now, {present}");
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
     context.handle.may_refound().await?.map_err(refused)?;
