@@ -13,12 +13,20 @@ impl Agent {
     pub async fn database(&self) -> Database {
         let name = NodeName::new(self.name()).expect("the name of a node");
         let spec = self.spec();
-        let (_store, identity, _) = Store::open(&spec.data, &spec.cluster, &name).expect("a good folder");
+        let (store, identity, _) = Store::open(&spec.data, &spec.cluster, &name).expect("a good folder");
         let lease = std::time::Duration::from_millis(400);
         let runtime = tokio::runtime::Handle::current();
-        let council = Council::open(&spec.data, &identity, true, lease, 1 << 24, &runtime, Problems::default())
-            .await
-            .expect("a good file");
+        let council = Council::open(
+            &spec.data,
+            &identity,
+            Some(store.watermark()),
+            lease,
+            1 << 24,
+            &runtime,
+            Problems::default(),
+        )
+        .await
+        .expect("a good file");
         let (reply, copy) = tokio::sync::oneshot::channel();
         council.copy(reply);
         let database = copy.await.ok().flatten();

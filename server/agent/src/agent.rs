@@ -16,6 +16,7 @@ mod pulse;
 mod remembered;
 mod signals;
 mod socket;
+mod starts;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -121,13 +122,14 @@ impl Agent {
         let set_aside = folder::set_aside_report(&config.data_dir);
         let folder::Opened { store, identity, durable, council, damage } =
             folder::open(config, runtimes.consensus, &problems).await?;
-        let starts = store.starts();
+        let (starts, store) = (store.starts(), Arc::new(store));
         let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &council)?;
         let mut settings = config.settings(identity.clone());
         if !bootstrap::may_form(config, tls.peer.as_ref(), &durable, &listeners.peers).await? {
             Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
         }
         let mut node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
+        node.set_known_starts(store.known_starts());
         node.set_former_owners(store::peers::load_owners(&config.data_dir));
         tracing::info!(?identity, cluster = config.cluster, api = %config.api_listen, version = VERSION, "agent starts");
 
@@ -153,7 +155,7 @@ impl Agent {
             node,
             identity,
             starts,
-            keep: Keep::Folder(disk.writer(store)),
+            keep: Keep::Folder(disk.writer(store.clone())),
             council,
             services,
             service_keys,
@@ -199,6 +201,7 @@ impl Agent {
         )));
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
+        tokio::spawn(starts::record(Arc::downgrade(&store), handle.clone()));
         tokio::spawn(remembered::run(folder, name, handle.clone(), findings, cancel.clone()));
 
         let limits = &config.limits;

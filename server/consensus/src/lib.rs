@@ -45,4 +45,4 @@ pub use ids::{ClusterUid, NodeId, Voter};
 pub use limits::{MAX_CHANGE, MAX_MESSAGE};
 pub use machine::Machine;
 pub use options::{Options, OptionsError};
-pub use store::{Backends, DiskUse, FILE, JOURNAL, WATERMARK, cluster_in};
+pub use store::{Backends, DiskUse, FILE, JOURNAL, Position, WATERMARK, cluster_in, watermark_in};

@@ -36,6 +36,8 @@ pub struct Options {
     pub write_delay: Duration,
     /// Whether there must be a file: this node may have voted, and must not forget how.
     pub must_exist: bool,
+    /// An earlier result of [`watermark_in`](crate::watermark_in). A database that ends before it counts as damaged.
+    pub watermark: (u64, u32),
 }
 
 impl Default for Options {
@@ -54,6 +56,7 @@ impl Default for Options {
             blocking: true,
             write_delay: Duration::ZERO,
             must_exist: false,
+            watermark: (0, 0),
         }
     }
 }

@@ -268,3 +268,63 @@ async fn d2_repaired_damage_is_reported_until_the_old_files_are_deleted() {
     fs::remove_dir_all(set_aside(&data).unwrap()).unwrap();
     quorate_tests::wait_until("its end", async || !status().await.contains("set-aside")).await;
 }
+
+/// Damages n2 while only n1 and n2 have a write. n2 and n3 must not go on without it. `damage` gets the data folder and a copy of it from
+/// before the last start, and n2 must log `report`.
+async fn write_of_a_bare_majority_survives(report: &str, damage: impl FnOnce(&Path, &Path)) {
+    let mut cluster = start(plan(3)).await;
+    put_all(&client(&cluster), ["a"], b"old").await;
+    let (data, old) = (cluster.agent("n2").spec().data.clone(), tempfile::tempdir().unwrap());
+    cluster.agent_mut("n2").kill_dash_nine();
+    copy_files(&FILES, &data, old.path());
+    cluster.agent_mut("n2").restart();
+    cluster.quorum_all().await;
+    cluster.agent("n3").sigterm();
+    cluster.agent_mut("n3").exit().await;
+    cluster.quorum_of(&["n1", "n2"]).await;
+    put_all(cluster.agent("n1").client(), ["a"], b"new").await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n2").kill_dash_nine();
+    damage(&data, old.path());
+    cluster.agent_mut("n2").restart();
+    cluster.agent_mut("n3").restart();
+    cluster.agent("n2").logged(&[report]).await;
+    cluster.agent_mut("n1").restart();
+    cluster.quorum_all().await;
+    assert_eq!(all(&client(&cluster)).await["a"], b"new");
+}
+
+fn copy_files(names: &[&str], from: &Path, to: &Path) {
+    for name in names {
+        fs::copy(from.join(name), to.join(name)).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn d2_empty_journal_and_watermark_lose_no_write() {
+    let empty = |data: &Path, _: &Path| FILES[2..4].iter().for_each(|name| fs::write(data.join(name), "").unwrap());
+    write_of_a_bare_majority_survives("its journal was cut short", empty).await;
+}
+
+#[tokio::test]
+async fn d2_old_copy_of_all_database_files_loses_no_write() {
+    write_of_a_bare_majority_survives("older than the identity", |data, old| copy_files(&FILES[..4], old, data)).await;
+}
+
+#[tokio::test]
+async fn d2_old_folder_is_refused_by_a_peer_that_has_restarted() {
+    write_of_a_bare_majority_survives("is an old copy", |data, old| copy_files(&FILES, old, data)).await;
+}
+
+#[tokio::test]
+async fn d2_journal_cut_under_a_running_agent_is_reported_and_loses_no_write() {
+    let mut cluster = start(plan(1)).await;
+    put_all(&client(&cluster), ["a"], b"1").await;
+    fs::write(cluster.agent("n1").spec().data.join("database.journal"), "").unwrap();
+    cluster.agent("n1").logged(&["database.journal was cut short"]).await;
+    put_all(&client(&cluster), ["b"], b"2").await;
+    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").restart();
+    cluster.quorum_all().await;
+    assert_eq!(all(&client(&cluster)).await.len(), 2);
+}

@@ -97,7 +97,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let council = Council::open(
         volume,
         &identity,
-        kept.durable.cluster.is_some(),
+        kept.durable.cluster.map(|_| quorate_consensus::Position::default()),
         lease,
         config.cache_bytes() / 2,
         threads.handle(),

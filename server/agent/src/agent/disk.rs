@@ -33,7 +33,7 @@ impl Disk {
     }
 
     /// The way to the data folder.
-    pub(super) fn writer(&self, store: Store) -> Writer {
+    pub(super) fn writer(&self, store: Arc<Store>) -> Writer {
         let (disk, metrics) = (self.clone(), self.metrics.clone());
         let write = move |durable: &Durable| {
             disk.begun(Some(Instant::now()));

@@ -136,7 +136,7 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
         match Council::open(
             &config.data_dir,
             &identity,
-            has_voted,
+            has_voted.then(|| store.watermark()),
             lease,
             config.cache_bytes(),
             runtime,

@@ -43,7 +43,7 @@ pub(super) async fn watch(folder: PathBuf, values: Option<Store>, problems: Prob
                 }
                 Err(loss) => {
                     let text = format!(
-                        "{} was {loss}, and this node loses its data when the agent ends: take a backup, then restart the agent",
+                        "{} was {loss}, and this node may lose its data when the agent ends: take a backup, then restart the agent",
                         folder.join(*name).display()
                     );
                     problems.begin(Subject::DataFolder, name, text);
@@ -68,8 +68,14 @@ fn check(path: &Path, known: FileId) -> Result<FileId, &'static str> {
     match file_id(path) {
         Ok(found) if found != known && !is_open(found) && is_open(known) => Err("replaced"),
         Err(why) if why.kind() == io::ErrorKind::NotFound => Err("deleted"),
+        _ if is_short_journal(path) => Err("cut short"),
         found => Ok(found.unwrap_or(known)),
     }
+}
+
+fn is_short_journal(path: &Path) -> bool {
+    let length = quorate_consensus::Options::default().journal_bytes;
+    path.ends_with(quorate_consensus::JOURNAL) && path.metadata().is_ok_and(|file| file.len() < length)
 }
 
 /// Returns whether this process has a file open; true if the system does not tell.

@@ -16,7 +16,9 @@ mod request;
 use std::{io, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
-use quorate_consensus::{Consensus, DiskUse, Error, Event, NodeId, OpenError, Options, State, Voter as Member};
+use quorate_consensus::{
+    Consensus, DiskUse, Error, Event, NodeId, OpenError, Options, Position, State, Voter as Member,
+};
 use quorate_core::{
     database::{Database, Rules},
     quorum::consensus::{Fact, Order, State as CoreState},
@@ -103,15 +105,15 @@ pub enum Happened {
 }
 
 impl Council {
-    /// Opens what there is among these files; it must be something when this node was part of a cluster. Work runs on
-    /// `runtime`.
+    /// Opens what there is among these files; a node that was part of a cluster gives a `watermark`, and its database must exist and
+    /// reach that position. Work runs on `runtime`.
     ///
     /// # Errors
     /// [`OpenError`] when the folder cannot be used; nothing in it was changed.
     pub async fn open(
         files: impl Into<Files>,
         me: &Identity,
-        was_part: bool,
+        watermark: Option<Position>,
         lease: Duration,
         cache_bytes: usize,
         runtime: &Runtime,
@@ -119,7 +121,8 @@ impl Council {
     ) -> Result<Self, OpenError> {
         let member = Member { id: me.id, name: me.name.to_string() };
         let files = files.into();
-        let options = Options { must_exist: was_part, cache_bytes: cache_bytes / 4, ..options(lease) };
+        let (was_part, watermark) = (watermark.is_some(), watermark.unwrap_or_default());
+        let options = Options { must_exist: was_part, watermark, cache_bytes: cache_bytes / 4, ..options(lease) };
         let opened = runtime.spawn(async move {
             let place = files.clone();
             let values = spawn_blocking(move || open_values(&place, was_part, cache_bytes / 4 * 3))

@@ -1,9 +1,10 @@
 //! What the file holds, as protobuf, so that later versions can add to it.
 
 use prost::Message;
+use quorate_consensus::Position;
 use quorate_core::{
     Durable,
-    types::{ClusterUid, Features, Incarnation, NodeId, NodeName},
+    types::{Boot, ClusterUid, Features, Identity, Incarnation, NodeId, NodeName},
     wire::Eviction,
 };
 
@@ -17,6 +18,10 @@ pub(super) struct Body {
     /// When the folder was made, in milliseconds since 1970; 0 in folders that were made before this was noted.
     pub(super) born: u64,
     pub(super) durable: Durable,
+    /// A copy of the watermark of the database.
+    pub(super) watermark: Position,
+    /// The last known starts of members, the most recent members first.
+    pub(super) known_starts: Vec<Identity>,
 }
 
 #[derive(Message)]
@@ -39,6 +44,36 @@ struct BodyMessage {
     born: u64,
     #[prost(uint64, tag = "9")]
     features_used: u64,
+    #[prost(uint64, tag = "10")]
+    journal_generation: u64,
+    #[prost(uint32, tag = "11")]
+    journal_frames: u32,
+    #[prost(message, repeated, tag = "12")]
+    known_starts: Vec<StartMessage>,
+}
+
+#[derive(Message)]
+struct StartMessage {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(bytes = "vec", tag = "2")]
+    node_id: Vec<u8>,
+    #[prost(uint64, tag = "3")]
+    boot_count: u64,
+    #[prost(bytes = "vec", tag = "4")]
+    boot_id: Vec<u8>,
+}
+
+impl StartMessage {
+    fn of(Identity { name, id, boot }: &Identity) -> Self {
+        Self { name: name.to_string(), node_id: id.0.to_vec(), boot_count: boot.count, boot_id: boot.id.to_vec() }
+    }
+
+    fn into_identity(self) -> Result<Identity, String> {
+        let id = |bytes: Vec<u8>| bytes.try_into().map_err(|_| "an id of a member is not 16 bytes long");
+        let boot = Boot { count: self.boot_count, id: id(self.boot_id)? };
+        Ok(Identity { name: named(&self.name)?, id: NodeId(id(self.node_id)?), boot })
+    }
 }
 
 #[derive(Message)]
@@ -54,6 +89,13 @@ struct EvictionMessage {
 }
 
 impl Body {
+    /// Creates a new identity, which has not started yet.
+    pub(super) fn new(cluster: &str, name: &NodeName, born: u64) -> Self {
+        let (cluster, node_name, node_id) = (cluster.into(), name.clone(), NodeId(uuid::Uuid::new_v4().into_bytes()));
+        let (boot_count, durable, watermark, known_starts) = <_>::default();
+        Self { cluster, node_name, node_id, boot_count, born, durable, watermark, known_starts }
+    }
+
     /// The body as bytes.
     pub(super) fn encode(&self) -> Vec<u8> {
         let evictions = self.durable.evictions.iter().map(|eviction| EvictionMessage {
@@ -68,6 +110,9 @@ impl Body {
             node_id: self.node_id.0.to_vec(),
             boot_count: self.boot_count,
             born: self.born,
+            journal_generation: self.watermark.0,
+            journal_frames: self.watermark.1,
+            known_starts: self.known_starts.iter().map(StartMessage::of).collect(),
             features_used: self.durable.features_used.0,
             promised: self.durable.promised.0,
             evictions: evictions.collect(),
@@ -94,6 +139,12 @@ impl Body {
             node_id: NodeId(node_id),
             boot_count: message.boot_count,
             born: message.born,
+            watermark: (message.journal_generation, message.journal_frames),
+            known_starts: message
+                .known_starts
+                .into_iter()
+                .map(StartMessage::into_identity)
+                .collect::<Result<_, _>>()?,
             durable: Durable {
                 promised: Incarnation(message.promised),
                 evictions: evictions.collect::<Result<_, String>>()?,

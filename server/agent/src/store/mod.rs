@@ -4,7 +4,8 @@
 //! and then takes the place of the old one. A file that is not exactly what this program wrote for this node is named
 //! and refused; it is never overwritten, for it may be all that is left of an identity. A lock keeps a second agent out.
 //!
-//! This module knows no core logic: it keeps a [`Durable`] without looking into it. All calls block.
+//! Beside a [`Durable`], the file records what exposes an old copy of other files (D2): the watermark of this node's database, and the
+//! starts of the members. All calls block.
 
 mod body;
 mod disk;
@@ -13,14 +14,16 @@ mod lock;
 pub mod peers;
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
+    sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use quorate_consensus::{Position, watermark_in};
 use quorate_core::{
     Durable,
-    types::{Boot, ClusterUid, Identity, NodeId, NodeName},
+    types::{Boot, ClusterUid, Identity, NodeName},
 };
 use quorate_files::frame::{Fault, Shell};
 use uuid::Uuid;
@@ -33,6 +36,8 @@ use crate::clock::wall;
 pub const FILE: &str = "identity.quorate";
 /// Beginning of the name of a folder with data that the node no longer uses.
 pub const SET_ASIDE_PREFIX: &str = "set-aside-";
+/// Most former members whose last starts are stored.
+const MAX_FORMER_MEMBERS: usize = 64;
 /// How it begins.
 const SHELL: Shell = Shell { magic: b"QUORATE\n", version: 1 };
 
@@ -40,11 +45,7 @@ const SHELL: Shell = Shell { magic: b"QUORATE\n", version: 1 };
 #[derive(Debug)]
 pub struct Store {
     dir: PathBuf,
-    cluster: String,
-    identity: Identity,
-    born: u64,
-    starts: u64,
-    writing: Mutex<()>,
+    body: Mutex<Body>,
     _lock: Lock,
 }
 
@@ -56,31 +57,49 @@ impl Store {
     pub fn open(dir: &Path, cluster: &str, name: &NodeName) -> Result<(Self, Identity, Durable), StoreError> {
         disk::make_folder(dir)?;
         let lock = Lock::take(dir)?;
-        let (id, born, count, durable) = match load(dir, cluster, name)? {
-            Some(body) => (body.node_id, body.born, body.boot_count, body.durable),
-            None => (NodeId(Uuid::new_v4().into_bytes()), wall().0, 0, Durable::default()),
-        };
-        let starts = count + 1;
+        let mut body = load(dir, cluster, name)?.unwrap_or_else(|| Body::new(cluster, name, wall().0));
+        body.boot_count += 1;
         // Later starts have greater numbers, also when a node has lost its folder and begins with a new one.
-        let boot = Boot { count: born.saturating_add(starts), id: Uuid::new_v4().into_bytes() };
-        let identity = Identity { name: name.clone(), id, boot };
-        let store = Self {
-            dir: dir.into(),
-            cluster: cluster.into(),
-            identity: identity.clone(),
-            born,
-            starts,
-            writing: Mutex::new(()),
-            _lock: lock,
-        };
-        store.write(&durable)?;
+        let boot = Boot { count: body.born.saturating_add(body.boot_count), id: Uuid::new_v4().into_bytes() };
+        let identity = Identity { name: name.clone(), id: body.node_id, boot };
+        let durable = body.durable.clone();
+        let store = Self { dir: dir.into(), body: Mutex::new(body), _lock: lock };
+        store.save(&store.body())?;
         Ok((store, identity, durable))
     }
 
     /// How often an agent was started on the folder, this time included.
     #[must_use]
     pub fn starts(&self) -> u64 {
-        self.starts
+        self.body().boot_count
+    }
+
+    /// Returns a position that the database of this node has reached.
+    #[must_use]
+    pub fn watermark(&self) -> Position {
+        self.body().watermark
+    }
+
+    /// Returns the last known starts of members.
+    #[must_use]
+    pub fn known_starts(&self) -> Vec<Identity> {
+        self.body().known_starts.clone()
+    }
+
+    /// Records the starts of the members of a view. Writes only if one of them is new.
+    ///
+    /// # Errors
+    /// [`StoreError::Io`]. The next write stores them then.
+    pub fn record_starts(&self, members: &[Identity]) -> Result<(), StoreError> {
+        let mut body = self.body();
+        let known: BTreeSet<_> = body.known_starts.iter().map(|start| start.boot).collect();
+        if members.iter().all(|member| known.contains(&member.boot)) {
+            return Ok(());
+        }
+        let names: BTreeSet<_> = members.iter().map(|member| &member.name).collect();
+        let former = body.known_starts.iter().filter(|start| !names.contains(&start.name)).take(MAX_FORMER_MEMBERS);
+        body.known_starts = members.iter().chain(former).cloned().collect();
+        self.save(&body)
     }
 
     /// Makes `durable` durable in place of what was there. Blocks; calls from several threads go one after the other.
@@ -88,15 +107,20 @@ impl Store {
     /// # Errors
     /// [`StoreError::Io`]. The old content or the new one is then in the file, never a mixture; which one is unknown.
     pub fn write(&self, durable: &Durable) -> Result<(), StoreError> {
-        let _one = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
-        let body = Body {
-            cluster: self.cluster.clone(),
-            node_name: self.identity.name.clone(),
-            node_id: self.identity.id,
-            boot_count: self.starts,
-            born: self.born,
-            durable: durable.clone(),
-        };
+        let mut body = self.body();
+        body.durable.clone_from(durable);
+        // A node outside any cluster may lose its database, and begin a new one.
+        if let Some(position) = durable.cluster.and_then(|_| watermark_in(&self.dir, body.node_id)) {
+            body.watermark = position.max(body.watermark);
+        }
+        self.save(&body)
+    }
+
+    fn body(&self) -> MutexGuard<'_, Body> {
+        self.body.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn save(&self, body: &Body) -> Result<(), StoreError> {
         disk::exchange(&self.dir, FILE, &SHELL.pack(&body.encode()))
     }
 }
@@ -142,14 +166,8 @@ pub fn renew(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<
             moved => moved.map_err(disk::failed("set aside", &dir.join(file)))?,
         }
     }
-    let body = Body {
-        cluster: cluster.into(),
-        node_name: name.clone(),
-        node_id: NodeId(Uuid::new_v4().into_bytes()),
-        boot_count: 0,
-        born: wall().0.max(newest),
-        durable: Durable { cluster: belongs, ..Durable::default() },
-    };
+    let mut body = Body::new(cluster, name, wall().0.max(newest));
+    body.durable.cluster = belongs;
     replace(dir, FILE, &SHELL.pack(&body.encode()))?;
     Ok(kept)
 }

@@ -44,8 +44,8 @@ pub(super) struct Mark {
 #[derive(Default)]
 pub(super) struct Journal {
     file: Option<Arc<dyn StorageBackend>>,
-    /// Bytes of the file, once they were asked for.
-    capacity: Option<u64>,
+    /// Bytes that the file must have.
+    capacity: u64,
     mark: Mark,
     /// Where the next frame begins, and its number.
     at: u64,
@@ -60,8 +60,8 @@ impl Journal {
     }
 
     /// New entries are written to this file, once the database says so.
-    pub(super) fn open(&mut self, file: Arc<dyn StorageBackend>) {
-        (self.file, self.capacity) = (Some(file), None);
+    pub(super) fn open(&mut self, file: Arc<dyn StorageBackend>, capacity: u64) {
+        (self.file, self.capacity) = (Some(file), capacity);
     }
 
     /// New entries are synced in the database itself.
@@ -93,8 +93,12 @@ impl Journal {
         let Some(file) = self.file.as_ref().filter(|_| self.mark.in_use) else { return Ok(false) };
         let length: usize = entries.iter().map(|(_, bytes)| 12 + bytes.len()).sum();
         let size = (HEADER + length).next_multiple_of(BLOCK as usize);
-        let capacity = self.capacity.map_or_else(|| file.len(), Ok)?;
-        self.capacity = Some(capacity);
+        let capacity = self.capacity;
+        // Another program has cut the file. The caller syncs the database instead, which saves the lost entries from memory.
+        if file.len()? < capacity {
+            self.close();
+            return Ok(false);
+        }
         // What is large is not worth to be written twice.
         if size as u64 > (capacity - self.at.min(capacity)).min(capacity / 4) {
             return Ok(false);
@@ -201,7 +205,7 @@ mod tests {
         let file = Arc::new(InMemoryBackend::new());
         make(&*file, SIZE).unwrap();
         let mut journal = Journal::after(Mark { generation, in_use: true });
-        journal.open(file.clone());
+        journal.open(file.clone(), SIZE);
         (journal, file)
     }
 

@@ -49,6 +49,7 @@ pub use self::{
     format::{FILE, JOURNAL, WATERMARK},
     open::cluster_in,
     source::Backends,
+    watermark::{Position, watermark_in},
 };
 use crate::{lock::lock, options::Options, raft::LogId};
 
@@ -191,7 +192,7 @@ impl Disk {
         let known =
             self.source.journal()?.filter(|file| !anew && file.len().is_ok_and(|size| size == self.pace.journal));
         match known.map_or_else(|| self.source.make_journal(self.pace.journal), Ok) {
-            Ok(file) => lock(&self.journal).open(file),
+            Ok(file) => lock(&self.journal).open(file, self.pace.journal),
             Err(why) => {
                 tracing::warn!(%why, "the cluster database has no journal: writes take longer");
                 return Ok(());

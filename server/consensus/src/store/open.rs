@@ -25,7 +25,7 @@ use super::{
     overlay::Overlay,
     source::{Backends, Source},
     table::{self, CLUSTER, FORMAT, JOURNAL, LOG, META, NODE, OPENED, SNAPSHOT},
-    watermark::Watermark,
+    watermark::{self, Position, Watermark},
 };
 use crate::{error::OpenError, ids::ClusterUid, lock::lock, options::Options, raft::Peer};
 
@@ -42,6 +42,8 @@ pub(super) struct Door<'a> {
     pub path: PathBuf,
     pub me: NodeId,
     pub pace: Pace,
+    /// The caller's copy of the watermark.
+    pub watermark: Position,
     /// Tries whether the state machine takes a snapshot.
     pub restore: &'a mut dyn FnMut(&[u8]) -> Result<(), String>,
 }
@@ -63,7 +65,7 @@ impl Opened {
             }
             make(&files, me, pace).map_err(|source| OpenError::Io { action: "make", path: path.clone(), source })?;
         }
-        Door { path, me, pace, restore }.open(Arc::new(files))
+        Door { path, me, pace, watermark: options.watermark, restore }.open(Arc::new(files))
     }
 
     /// Opens storage that is not a file. Blocks.
@@ -73,7 +75,7 @@ impl Opened {
         options: &Options,
         restore: &mut dyn FnMut(&[u8]) -> Result<(), String>,
     ) -> Result<Self, OpenError> {
-        let door = Door { path: FILE.into(), me, pace: options.into(), restore };
+        let door = Door { path: FILE.into(), me, pace: options.into(), watermark: options.watermark, restore };
         door.open(Arc::new(backends))
     }
 }
@@ -101,7 +103,7 @@ impl Door<'_> {
             let storage = Checked::new(source.storage()?);
             let contents = self.look(source, storage.clone())?;
             let database = self.builder().create_with_backend(storage.reopened(source.storage()?))?;
-            let mark = replay(&database, source, me)?;
+            let mark = self.replay(&database, source)?;
             Ok((contents, database, mark))
         };
         open().map_err(|fault| fault.at(&path, me))
@@ -127,36 +129,41 @@ impl Door<'_> {
                 return Ok(Contents::default());
             }
             let cluster = check::owner(&read, self.me)?;
-            replay(&database, source, self.me)?;
+            self.replay(&database, source)?;
             check::contents(&database, self.restore)?;
             Ok(Contents { cluster })
         });
         catch_unwind(look).unwrap_or_else(|_| Err(Fault::Damaged("the database cannot read it".into())))
     }
-}
 
-/// Adds what only the journal has, unsynced; what the database says about the journal.
-fn replay(database: &Database, source: &dyn Source, node: NodeId) -> Result<Mark, Fault> {
-    let read = database.begin_read()?;
-    if check::is_blank(&read)? {
-        return Ok(Mark::default());
+    /// Adds what only the journal has, unsynced; what the database says about the journal.
+    fn replay(&self, database: &Database, source: &dyn Source) -> Result<Mark, Fault> {
+        let read = database.begin_read()?;
+        if check::is_blank(&read)? {
+            return Ok(Mark::default());
+        }
+        let mark = table::get_meta::<Mark>(&read.open_table(META)?, JOURNAL)?.unwrap_or_default();
+        let watermark = source.folder().map_or(Ok(None), |files| files.open(WATERMARK))?;
+        let written = watermark.and_then(|file| Watermark { file, node: self.me }.position());
+        let mut frames = 0;
+        if mark.in_use {
+            let file = source
+                .journal()?
+                .ok_or_else(|| Fault::Damaged(format!("its journal is missing: {}", format::JOURNAL)))?;
+            if written.is_none() && source.folder().is_some() && file.len()? < self.pace.journal {
+                return Err(Fault::Damaged(format!("its journal was cut short: {}", format::JOURNAL)));
+            }
+            let mut write = database.begin_write()?;
+            write.set_durability(Durability::None)?;
+            let entries;
+            (entries, frames) = journal::read(&*file, mark.generation)?;
+            insert(&write, &entries)?;
+            write.commit()?;
+        }
+        watermark::check((mark.generation, frames), written.unwrap_or_default(), WATERMARK)?;
+        watermark::check((mark.generation, frames), self.watermark, "the identity of this node")?;
+        Ok(mark)
     }
-    let mark = table::get_meta::<Mark>(&read.open_table(META)?, JOURNAL)?.unwrap_or_default();
-    let mut frames = 0;
-    if mark.in_use {
-        let file =
-            source.journal()?.ok_or_else(|| Fault::Damaged(format!("its journal is missing: {}", format::JOURNAL)))?;
-        let mut write = database.begin_write()?;
-        write.set_durability(Durability::None)?;
-        let entries;
-        (entries, frames) = journal::read(&*file, mark.generation)?;
-        insert(&write, &entries)?;
-        write.commit()?;
-    }
-    if let Some(file) = source.folder().map_or(Ok(None), |files| files.open(WATERMARK))? {
-        Watermark { file, node }.check((mark.generation, frames))?;
-    }
-    Ok(mark)
 }
 
 /// The cluster that the file among those of a node belongs to, if that can be read. Nothing is changed.
@@ -184,7 +191,8 @@ impl Disk {
         }
         let path = self.path.clone();
         // Whoever starts from the snapshot says so when it cannot be restored.
-        let mut door = Door { path, me: self.me, pace: self.pace, restore: &mut |_| Ok(()) };
+        let mut door =
+            Door { path, me: self.me, pace: self.pace, watermark: Position::default(), restore: &mut |_| Ok(()) };
         let (_, database, mark) = door.enter(&*self.source)?;
         *self.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
         *lock(&self.journal) = Journal::after(mark);

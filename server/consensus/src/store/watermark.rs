@@ -2,10 +2,12 @@
 //!
 //! A journal that ends early looks the same after a torn write, which nobody was told of, and after the loss of an acknowledged one. The
 //! watermark is written after each sync, so it is never ahead of intact files. It needs no sync itself: an old one only proves less.
+//! The caller may keep a second copy elsewhere, which shows when all files of the database are replaced together.
 
 use std::sync::Arc;
 
 use quorate_core::types::NodeId;
+use quorate_volume::Files;
 use redb::StorageBackend;
 
 use super::{
@@ -15,7 +17,7 @@ use super::{
 };
 
 /// The generation of the journal, which rises with each sync of the database, and the number of its frames.
-pub(super) type Position = (u64, u32);
+pub type Position = (u64, u32);
 
 /// Bytes of the file: checksum, generation and frames.
 const LENGTH: usize = 16;
@@ -37,15 +39,21 @@ impl Watermark {
         let (generation, frames) = frame::unpack(WATERMARK, &self.node.0, &bytes).ok()?.split_first_chunk()?;
         Some((u64::from_le_bytes(*generation), u32::from_le_bytes(frames.try_into().ok()?)))
     }
+}
 
-    /// Fails if the database and its journal end before the watermark.
-    pub(super) fn check(&self, found: Position) -> Result<(), Fault> {
-        match self.position().filter(|written| *written > found) {
-            None => Ok(()),
-            Some((generation, frames)) if generation == found.0 => {
-                Err(Fault::Damaged(format!("{JOURNAL} has lost its last {} acknowledged writes", frames - found.1)))
-            }
-            Some(_) => Err(Fault::Damaged(format!("it is older than {WATERMARK}, and lacks acknowledged writes"))),
-        }
+/// Returns the position of the last durable write among the files of a node, if it can be read. Blocks.
+#[must_use]
+pub fn watermark_in(files: impl Into<Files>, node: NodeId) -> Option<Position> {
+    Watermark { file: files.into().open(WATERMARK).ok()??, node }.position()
+}
+
+/// Fails if the database and its journal end before a position that was `written`. `witness` names the record of that position.
+pub(super) fn check(found: Position, written: Position, witness: &str) -> Result<(), Fault> {
+    if written <= found {
+        Ok(())
+    } else if written.0 == found.0 {
+        Err(Fault::Damaged(format!("{JOURNAL} has lost its last {} acknowledged writes", written.1 - found.1)))
+    } else {
+        Err(Fault::Damaged(format!("it is older than {witness}, and lacks acknowledged writes")))
     }
 }

@@ -39,6 +39,8 @@ pub struct Gate {
     pub wanted: BTreeSet<NodeId>,
     /// The last start of each node that was in a view with this one.
     past: BTreeMap<NodeName, Past>,
+    /// The last start of each data folder, from before this node started.
+    pub stored_starts: BTreeMap<NodeId, Boot>,
     /// The newest known seat of each site, by the site's id.
     seats: BTreeMap<NodeId, Epoch>,
 }
@@ -56,7 +58,7 @@ impl Gate {
     /// The gate of a node.
     pub fn new(cluster: Arc<str>, me: Identity) -> Self {
         let (evicted, past, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (features_used, seeds, wanted) = <_>::default();
+        let (features_used, seeds, wanted, stored_starts) = <_>::default();
         Self {
             cluster,
             me,
@@ -69,6 +71,7 @@ impl Gate {
             leaving: false,
             granted: false,
             past,
+            stored_starts,
             seats,
         }
     }
@@ -91,8 +94,13 @@ impl Gate {
     /// The newest start that is known of a node that comes with an older one. None without quorum: the old one may be
     /// needed then. A seat has its start from its site, and needs no other.
     pub fn newest(&self, hello: &Hello, why: Refusal) -> Option<u64> {
-        let known = self.past.get(&hello.identity.name).filter(|_| self.granted && why == Refusal::StaleBoot);
+        let known = self.last_start(&hello.identity).filter(|_| self.granted && why == Refusal::StaleBoot);
         known.filter(|_| hello.seat.is_none()).map(|past| past.boot.count)
+    }
+
+    fn last_start(&self, &Identity { ref name, id, .. }: &Identity) -> Option<Past> {
+        let stored = || self.stored_starts.get(&id).map(|&boot| Past { id, boot, view: Incarnation::default() });
+        self.past.get(name).copied().or_else(stored)
     }
 
     /// Whether the node that answers at a dialled address is a stranger. Addresses of lost members are given to other machines,
@@ -178,7 +186,7 @@ impl Gate {
             return Err((Refusal::NameTaken, text));
         }
         let moved = self.seat(hello).is_some_and(|known| hello.seat > Some(known));
-        self.past.get(&peer.name).map_or(Ok(()), |known| check_past(hello, *known, moved))
+        self.last_start(peer).map_or(Ok(()), |known| check_past(hello, known, moved))
     }
 }
 
@@ -188,7 +196,7 @@ fn check_past(hello: &Hello, known: Past, moved: bool) -> Result<(), (Refusal, S
     let peer = &hello.identity;
     let (name, old, new) = (&peer.name, peer.boot.count, known.boot.count);
     if old < new || old == new && peer.boot.id != known.boot.id {
-        let text = format!("the data folder of {name} is an old copy: it has start {old}, and start {new} is known");
+        let text = format!("the data folder of {name} is an old copy: it was made before start {new} of that node");
         return Err((Refusal::StaleBoot, text));
     }
     // A copy that was made since its last start has its number. The same start may have promised more since it sent

@@ -19,6 +19,11 @@ impl Node {
         self.discovery.set_former_owners(owners);
     }
 
+    /// Takes the starts of members that this node saw before it started. Call it before the first event.
+    pub fn set_known_starts(&mut self, starts: impl IntoIterator<Item = crate::types::Identity>) {
+        self.channels.gate.stored_starts = starts.into_iter().map(|start| (start.id, start.boot)).collect();
+    }
+
     /// The links that integration and quorum need, and the link to the primary.
     pub(super) fn want(&mut self, now: Instant) {
         let mut wants = self.needs.clone();
