@@ -105,6 +105,15 @@ mod as_root {
     }
 
     #[tokio::test]
+    async fn d5_disk_that_fills_while_no_value_changes_is_reported() {
+        let mut plan = plan(1);
+        let disk = SmallDisk::under(&mut plan.specs()[0], "100m");
+        let cluster = start(plan).await;
+        disk.fill();
+        cluster.agent("n1").logged(&["nearly full"]).await;
+    }
+
+    #[tokio::test]
     async fn d2_start_on_a_full_disk_waits_and_sets_nothing_aside() {
         let mut plan = plan(1);
         let disk = SmallDisk::under(&mut plan.specs()[0], "100m");

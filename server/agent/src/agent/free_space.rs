@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_proto::store::v1::DiskSpace;
 use quorate_values::Store;
 use quorate_volume::Files;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::{
     driver::Handle,
@@ -15,6 +15,8 @@ use crate::{
 };
 
 const INTERVAL: Duration = Duration::from_millis(250);
+/// Time between two checks of the local disk while no value changes. Other programs may fill it.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Bytes of values whose deletion gives a disk no space to speak of.
 const FEW_BYTES: u64 = 4 * 1024 * 1024;
 const PROBLEM: &str = "nearly full";
@@ -23,7 +25,14 @@ const TEXT: &str = "the disk of the data folder is nearly full, so the cluster m
 pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
     let Some(values) = handle.own_values() else { return };
     let (mut usage, mut polls) = (values.store().watch(), false);
-    while polls || usage.changed().await.is_ok() {
+    loop {
+        while !polls {
+            polls = match timeout(IDLE_INTERVAL, usage.changed()).await {
+                Ok(Ok(())) => true,
+                Ok(Err(_)) => return,
+                Err(_) => read_blocking(values.store(), Store::spare_bytes).await == 0,
+            };
+        }
         read_blocking(values.store(), Store::keep_reserve).await;
         let is_full = read_blocking(values.store(), Store::spare_bytes).await == 0;
         if is_full {
