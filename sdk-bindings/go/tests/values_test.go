@@ -115,7 +115,11 @@ func TestABarrierStaysOpenForThoseWhoComeLate(t *testing.T) {
 }
 
 func TestAValueThatIsTooLongIsRefusedAndTheClientWorksOn(t *testing.T) {
-	ctx, client := connected(t)
+	// A busy machine needs more than the default time of an attempt to send 15 MiB.
+	client, err := quorate.Connect(quorate.Options{Endpoints: cluster(t), CallTimeout: limit, AttemptTimeout: limit})
+	must(t, err)
+	t.Cleanup(func() { client.Close() })
+	ctx := t.Context()
 	session := open(ctx, t, client, quorate.SessionOptions{})
 	for _, size := range []int{64<<10 + 1, 2 << 20, 15 << 20} {
 		_, err := session.Bind(ctx, "go/value", make([]byte, size), quorate.BindOptions{})
