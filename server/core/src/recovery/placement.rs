@@ -9,7 +9,7 @@ use alloc::{
     sync::Arc,
     vec::Vec,
 };
-use core::{fmt, hash::Hasher};
+use core::{cmp::Reverse, fmt, hash::Hasher};
 
 use siphasher::sip::SipHasher13;
 
@@ -135,8 +135,8 @@ impl fmt::Display for Obstacle {
 /// one placed. What requires a service that runs nowhere has no place, and takes none from others (U1). Of the nodes
 /// that suit, one is taken by what comes first here: where an operator wants it; where nothing runs from which it is to
 /// be apart (U1); where nothing is down that it requires there, directly or by way of others (U2); where it has not
-/// failed, or, when it has everywhere, where it was not tried again, or else where that was longest ago; where those
-/// that must be with it can run (U2); where those have not failed; where it runs, if it stays; the preferred ones in
+/// failed, or, when it has everywhere, where it was not tried again, or else where that was longest ago; where most
+/// of its group can run (U2, U6); where those have not failed; where it runs, if it stays; the preferred ones in
 /// their order; where the label to spread over has the fewest instances; where it runs, whatever else runs there (U1);
 /// where the fewest instances run; and then by a hash of service and node (rendezvous hashing, Thaler and Ravishankar
 /// 1998), so that a node that comes or goes moves little.
@@ -171,7 +171,7 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Fac
 type Suits<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
 
 /// How badly a node suits an instance.
-type Cost = (bool, bool, bool, (bool, u64), (usize, usize), bool, usize, usize, bool, usize, u64);
+type Cost = (bool, bool, bool, (bool, u64), (Reverse<usize>, usize), bool, usize, usize, bool, usize, u64);
 
 struct Places<'a> {
     catalog: &'a Catalog,
@@ -342,7 +342,7 @@ impl<'a> Places<'a> {
         if let Some(ticket) = service.ticket.as_ref().filter(|ticket| !self.has_ticket(service, ticket, site)) {
             return Some(Obstacle::Ticket(ticket.clone()));
         }
-        if placement.only_preferred && !placement.preferred.contains(&site.name) {
+        if !placement.allows(&site.name) {
             return Some(Obstacle::Unlisted);
         }
         if site.leaving {
@@ -355,10 +355,7 @@ impl<'a> Places<'a> {
         if self.catalog.drained.contains_key(&site.name) {
             return Some(Obstacle::Drained);
         }
-        if let Some((key, _)) = placement.selector.iter().find(|label| !site.labels.contains(label)) {
-            return Some(Obstacle::Label(key.clone()));
-        }
-        if let Some(obstacle) = placement.network.as_ref().and_then(|network| self.obstacle_on(network, site)) {
+        if let Some(obstacle) = self.unmet_need(service, site) {
             return Some(obstacle);
         }
         if self.runs(&service.name, site) {
@@ -371,6 +368,14 @@ impl<'a> Places<'a> {
         let apart = placement.apart.iter().chain(shunned).find(|other| self.runs(other, site));
         let apart = apart.map(|other| Obstacle::Apart(other.clone()));
         apart.or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
+    }
+
+    /// Returns a label or a network that a service needs and a node lacks.
+    fn unmet_need(&self, Service { placement, .. }: &Service, site: &Site) -> Option<Obstacle> {
+        let label = placement.selector.iter().find(|label| !site.labels.contains(label));
+        label
+            .map(|(key, _)| Obstacle::Label(key.clone()))
+            .or_else(|| self.obstacle_on(placement.network.as_ref()?, site))
     }
 
     /// Whether the cluster has the ticket of a service. While that is not known, what runs on a node stays.
@@ -416,7 +421,7 @@ impl<'a> Places<'a> {
             self.displaces(service, site),
             self.misses(service, &site.name),
             self.facts.failed.get(&(service.name.clone(), site.name.clone())).copied().unwrap_or_default(),
-            self.followers_kept_off(&service.name, site),
+            self.group_cost(&service.name, site),
             placement.keep && !runs,
             preferred.unwrap_or(placement.preferred.len()),
             placement.spread.as_ref().map_or(0, |key| self.in_domain(service, key, site)),
@@ -435,18 +440,23 @@ impl<'a> Places<'a> {
         service.placement.apart.iter().chain(shunned).any(is_there)
     }
 
-    /// How many of the services that must be with this one cannot run on a node, and how many have failed there: those
-    /// may do well again, so they do not drive this one to where they never can (U2). Where this one runs, what keeps
-    /// them off by being there does not count: it does not move whenever those come and go (U1).
-    fn followers_kept_off(&self, service: &ServiceName, site: &Site) -> (usize, usize) {
+    /// Counts the services that can follow this one to a node, directly or in a chain (U6), and those of them that have failed there.
+    /// Failures may pass, so they do not drive a group to a node where it can never run (U2). Where this service runs, `apart`
+    /// does not count, or the group would move whenever other services come and go (U1).
+    fn group_cost(&self, service: &ServiceName, site: &Site) -> (Reverse<usize>, usize) {
         let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
-        let cannot_run = |other: &&&Service| {
-            other.placement.selector.iter().any(|label| !site.labels.contains(label))
-                || !runs && self.displaces(other, site)
+        let can_run = |other: &&Service| {
+            let is_excluded = !runs && self.displaces(other, site);
+            !is_excluded && other.placement.allows(&site.name) && self.unmet_need(other, site).is_none()
         };
-        let has_failed = |other: &&&Service| self.facts.failed.contains_key(&(other.name.clone(), site.name.clone()));
-        let followers = || self.followers.get(service).into_iter().flatten();
-        (followers().filter(cannot_run).count(), followers().filter(has_failed).count())
+        let followers = |name: &ServiceName| self.followers.get(name).into_iter().flatten().copied().filter(can_run);
+        let (mut open, mut members, mut failures) = (Vec::from_iter(followers(service)), 0, 0);
+        while let Some(member) = open.pop() {
+            members += 1;
+            failures += usize::from(self.facts.failed.contains_key(&(member.name.clone(), site.name.clone())));
+            open.extend(followers(&member.name).filter(|next| next.name != *service));
+        }
+        (Reverse(members), failures)
     }
 
     /// How many instances are where a label has the value that it has on this node.

@@ -215,6 +215,14 @@ impl Service {
     }
 }
 
+impl Placement {
+    /// Returns whether `only_preferred` allows a node.
+    #[must_use]
+    pub fn allows(&self, node: &NodeName) -> bool {
+        !self.only_preferred || self.preferred.contains(node)
+    }
+}
+
 impl Restart {
     /// The pause before an attempt, counted from 0.
     #[must_use]

@@ -182,6 +182,32 @@ impl World {
         Some(name)
     }
 
+    /// Defines a chain of services that prefers host 0, where only its last member fails. Operators do nothing else.
+    /// Returns whether a leader has recorded it.
+    pub fn define_group(&mut self, length: usize) -> bool {
+        self.operators.active = true;
+        self.settle();
+        let (Some(catalog), hosts) = (self.catalog(), self.hosts.len()) else { return false };
+        let mut group: Vec<Arc<Service>> = Vec::new();
+        for number in 0.. {
+            let drawn = Service::clone(&draw(&mut self.operators.dice, number, &[], hosts));
+            let with = group.last().map(|last| last.name.clone());
+            let (requires, preferred) = (with.iter().cloned().collect(), vec![host::name(0)]);
+            let placement =
+                Placement { count: Count::Exactly(1), selector: vec![], with, preferred, ..drawn.placement.clone() };
+            let (version, without_quorum) = (catalog.revision + 1, WithoutQuorum::Stop);
+            let service = Service { version, task: false, level: 0, requires, placement, without_quorum, ..drawn };
+            let is_last = group.len() + 1 == length;
+            if (0..hosts).all(|host| self.runners.is_bad(&service, host) == (is_last && host == 0)) {
+                group.push(Arc::new(service));
+                if is_last {
+                    break;
+                }
+            }
+        }
+        self.amend(group.into_iter().map(Edit::Put).collect())
+    }
+
     /// There is no such service any more.
     pub fn forget_service(&mut self, name: &ServiceName) {
         self.amend(vec![Edit::Remove(name.clone())]);

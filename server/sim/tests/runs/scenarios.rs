@@ -21,3 +21,24 @@ fn s1_all_agents_restart_while_clients_hold_locks() {
         clean(&world);
     }
 }
+
+#[test]
+fn u6_group_leaves_a_node_where_its_last_member_fails() {
+    for seed in 0..12 {
+        let network = Network::new(1, Duration::from_micros(50), Duration::from_millis(1));
+        let (mut world, length) = (World::new(seed, 3, network, run::tune), 2 + seed as usize % 4);
+        world.enfranchise();
+        world.start_all();
+        world.run_for(S * 15);
+        assert!(world.define_group(length));
+        let is_whole = world.run_while(S * 60, |world| {
+            let ready = world.instances();
+            ready.len() == length && ready.iter().all(|(host, ..)| *host == ready[0].0 && *host != 0)
+        });
+        if !is_whole {
+            let what = format!("seed {seed}: of a group of {length}, {:?} are ready", world.instances());
+            world.check.fail(world.time, "U6", what);
+        }
+        clean(&world);
+    }
+}

@@ -314,3 +314,42 @@ fn u2_one_failure_does_not_send_a_service_to_where_it_keeps_failing() {
     assert_eq!(placed(at((true, 1), (false, 2))), ["n2"]);
     assert_eq!(placed(at((true, 1), (true, 2))), ["n1"], "the reason may be gone there");
 }
+
+/// Returns the nodes of a chain of three services whose first one runs on n1.
+fn group_hosts(change: impl FnOnce(&mut [Service; 3], &mut Facts)) -> Vec<String> {
+    let names = ["fs", "db", "vip"];
+    let mut group = names.map(|name| service(name, &[]));
+    (group[1].placement.with, group[2].placement.with) = (Some(name("fs")), Some(name("db")));
+    let mut facts = Facts { running: [(Slot { service: name("fs"), index: 0 }, node("n1"))].into(), ..facts() };
+    change(&mut group, &mut facts);
+    let goal = placed(&catalog(group.into()), &facts);
+    names.iter().flat_map(|name| hosts(&goal, name)).collect()
+}
+
+#[test]
+fn u6_group_moves_for_each_need_of_its_last_member() {
+    assert_eq!(group_hosts(|_, _| ()), ["n1"; 3]);
+    let changes: [fn(&mut [Service; 3], &mut Facts); 4] = [
+        |[.., last], facts| last.placement.selector.clone_from(&facts.sites[2].labels),
+        |[.., last], _| (last.placement.preferred, last.placement.only_preferred) = (vec![node("n3")], true),
+        |_, facts| facts.failed = ["n1", "n2"].map(|at| ((name("vip"), node(at)), (false, 1))).into(),
+        |[.., last], facts| {
+            let front = Network::new("front").unwrap();
+            facts.sites[0].networks.insert(front.clone(), Reach::Down);
+            facts.sites[2].networks.insert(front.clone(), Reach::Linked);
+            last.placement.network = Some(front);
+        },
+    ];
+    for (number, change) in changes.into_iter().enumerate() {
+        assert_eq!(group_hosts(change), ["n3"; 3], "change {number}");
+    }
+}
+
+#[test]
+fn u9_group_does_not_move_for_a_member_that_cannot_follow() {
+    let hosts = group_hosts(|[_, middle, last], facts| {
+        middle.placement.selector = vec![("rack".into(), "none".into())];
+        last.placement.selector.clone_from(&facts.sites[2].labels);
+    });
+    assert_eq!(hosts, ["n1"]);
+}
