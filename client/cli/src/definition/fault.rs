@@ -14,7 +14,28 @@ pub fn describe(source: &str, text: &str, error: &Error) -> String {
     let message = error.message().trim().replace('\n', ", ");
     match unknown_key(&message) {
         Some((key, allowed)) => format!("{at}: {}", unknown(&key, &allowed)),
-        None => format!("{at}: {message}"),
+        None => match error.span().and_then(|span| key_before(text.get(..span.start)?)) {
+            Some(key) => format!("{at}: {key}: {}", with_example(key, &message)),
+            None => format!("{at}: {message}"),
+        },
+    }
+}
+
+/// Returns the key whose value follows this text.
+fn key_before(text: &str) -> Option<&str> {
+    let key = text.trim_end().strip_suffix('=')?.trim_end();
+    key.rsplit(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-')).next().filter(|key| !key.is_empty())
+}
+
+/// Replaces serde's names of types with those of TOML.
+fn with_example(key: &str, message: &str) -> String {
+    let list = if key == "command" { r#"["program", "argument"]"# } else { r#"["a", "b"]"# };
+    if let Some(found) = message.strip_suffix("a sequence") {
+        format!("{found}a list, as in {key} = {list}")
+    } else if let Some(found) = message.strip_suffix("a map") {
+        format!("{found}a table, as in {key} = {{ name = \"value\" }}")
+    } else {
+        message.to_owned()
     }
 }
 
@@ -79,6 +100,9 @@ mod tests {
             ("[services.web]\ngrace = 5\n", 2, "a duration, as in \"500ms\""),
             ("[services.web]\nwithout_quorum = \"panic\"\n", 2, "carry-on"),
             ("[services.web]\nlog = { bytes = \"many\" }\n", 2, "bytes"),
+            ("services.a.command = 'sleep 1'", 1, "a list, as in command = [\"program\", \"argument\"]"),
+            ("[services.a]\nreadiness = { command = 'true' }", 2, "a list, as in command = ["),
+            ("[services.a]\nenvironment = 'A=1'", 2, "a table, as in environment = {"),
             ("[services.web\n", 1, ""),
             ("[services.web]\nlevel = -1\n", 2, "-1"),
             ("[services.web]\n[services.web]\n", 2, "duplicate"),
