@@ -130,6 +130,7 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     // What starts again starts with the usual one.
     let _ = setpriority_process(None, usual);
     scheduling::reset();
+    quorate_processes::file_limit::restore(std::process::id());
     match ended {
         Err(AgentError::Renewed) => Err(start_again(Path::new(OWN_PROGRAM))),
         Err(AgentError::Restart) => {

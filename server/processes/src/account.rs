@@ -17,6 +17,8 @@ pub(crate) struct Account {
     pub user: Option<u32>,
     pub group: Option<u32>,
     pub home: Option<PathBuf>,
+    /// The supplementary groups of the user.
+    pub groups: Vec<u32>,
 }
 
 impl Account {
@@ -30,6 +32,7 @@ impl Account {
         let mut account = Self::default();
         if let Some(name) = user_name {
             account = user(&read("/etc/passwd")?, name).ok_or_else(|| Refusal::UnknownUser(name.to_owned()))?;
+            account.groups = groups_of(&read("/etc/group").unwrap_or_default(), name);
         }
         if let Some(name) = group_name {
             let id = group(&read("/etc/group")?, name).ok_or_else(|| Refusal::UnknownGroup(name.to_owned()))?;
@@ -43,12 +46,22 @@ impl Account {
 fn user(passwd: &str, name: &str) -> Option<Account> {
     let fields = line(passwd, name)?;
     let (user, group) = (fields.get(2)?.parse().ok()?, fields.get(3)?.parse().ok()?);
-    Some(Account { user: Some(user), group: Some(group), home: fields.get(5).map(PathBuf::from) })
+    Some(Account { user: Some(user), group: Some(group), home: fields.get(5).map(PathBuf::from), groups: Vec::new() })
 }
 
 /// `name:password:gid:members`
 fn group(groups: &str, name: &str) -> Option<u32> {
     line(groups, name)?.get(2)?.parse().ok()
+}
+
+/// Returns the groups that list a user as a member.
+fn groups_of(groups: &str, user: &str) -> Vec<u32> {
+    let id = |line: &str| {
+        let mut fields = line.split(':').skip(2);
+        let id = fields.next()?.parse().ok()?;
+        fields.next()?.split(',').any(|member| member.trim() == user).then_some(id)
+    };
+    groups.lines().filter(|line| !line.trim_start().starts_with('#')).filter_map(id).collect()
 }
 
 fn line<'a>(file: &'a str, name: &str) -> Option<Vec<&'a str>> {
@@ -70,7 +83,7 @@ pub fn kept_out(folder: &Path, user: &str) -> Option<String> {
         about.is_some_and(|about| {
             let mine = if Some(about.uid()) == account.user {
                 0o100
-            } else if Some(about.gid()) == account.group {
+            } else if Some(about.gid()) == account.group || account.groups.contains(&about.gid()) {
                 0o010
             } else {
                 0o001
@@ -89,10 +102,11 @@ mod tests {
     #[test]
     fn names_are_found_whole() {
         let passwd = "root:x:0:0:root:/root:/bin/sh\nweb:x:33:34::/srv/web:/sbin/nologin\n";
-        let web = Account { user: Some(33), group: Some(34), home: Some("/srv/web".into()) };
+        let web = Account { user: Some(33), group: Some(34), home: Some("/srv/web".into()), groups: vec![] };
         assert_eq!(user(passwd, "web"), Some(web));
         assert_eq!(user(passwd, "we"), None);
         assert_eq!(group("a:x:1:\nweb:x:34:web,root\n", "web"), Some(34));
+        assert_eq!(groups_of("a:x:1:webs\nb:x:2:root,web\n#c:x:3:web\nweb:x:4:\n", "web"), [2]);
         assert_eq!(group("broken\n", "broken"), None);
     }
 }

@@ -26,7 +26,7 @@ pub struct Program {
     /// Its environment.
     #[serde(default)]
     pub environment: Environment,
-    /// Whom it runs as, by name, with this user's own group and no other; otherwise as the agent. Only local accounts
+    /// Whom it runs as, by name, with this user's groups; otherwise as the agent. Only local accounts
     /// are known: those of `/etc/passwd`.
     #[serde(default)]
     pub user: Option<String>,
@@ -39,6 +39,9 @@ pub struct Program {
     /// What asks it to end.
     #[serde(default = "term")]
     pub stop_signal: SignalName,
+    /// Whether the other processes get that signal only after the main process has ended.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stop_main_only: bool,
     /// How long it may take to end when it is asked to; then it is killed.
     #[serde(default = "seconds::<30>")]
     pub stop_timeout: Duration,
@@ -167,6 +170,7 @@ impl Program {
             group: None,
             folder: None,
             stop_signal: SignalName::TERM,
+            stop_main_only: false,
             stop_timeout: seconds::<30>(),
             loss_timeout: seconds::<5>(),
             lapse: Lapse::default(),

@@ -10,6 +10,7 @@ use std::{
 use crate::{
     account::Account,
     folder::Folder,
+    groups::with_groups,
     launch::{Launch, RUN_VARIABLE},
     program::{LANG, PATH, Program},
     refusal::Refusal,
@@ -43,7 +44,8 @@ impl Spawner {
         (out, err): (PipeWriter, PipeWriter),
     ) -> Result<i32, Refusal> {
         let mut command = self.command(launch, argv)?;
-        let child = command.stdout(out).stderr(err).spawn().map_err(|why| match why.kind() {
+        let child = with_groups(&self.account, || command.stdout(out).stderr(err).spawn());
+        let child = child.map_err(|why| match why.kind() {
             io::ErrorKind::NotFound => Refusal::NotFound(argv[0].clone()),
             io::ErrorKind::PermissionDenied => Refusal::NotAllowed(argv[0].clone()),
             _ => Refusal::System(format!("{}: {why}", argv[0])),

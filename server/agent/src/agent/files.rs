@@ -1,6 +1,7 @@
 //! File descriptors: every connection needs one, and what the agent itself has to open must never wait for a client to go.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use quorate_processes::file_limit;
+use rustix::process::{Resource, getrlimit};
 
 use crate::{
     config::Config,
@@ -27,8 +28,7 @@ pub(super) struct Room {
 
 /// Raises the soft limit of open files to the hard one, and makes room for what may come in.
 pub(super) fn make_room(config: &Config, problems: &Problems) -> Room {
-    let limit = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+    if let Err(error) = file_limit::raise() {
         tracing::warn!(%error, "the limit of open files cannot be raised");
     }
     let allowed = getrlimit(Resource::Nofile).current.and_then(|allowed| usize::try_from(allowed).ok());

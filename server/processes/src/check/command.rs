@@ -10,6 +10,7 @@ use super::unwell::Unwell;
 use crate::{
     account::Account,
     exit::Exit,
+    groups::with_groups,
     program::{LANG, PATH},
 };
 
@@ -34,10 +35,9 @@ pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(),
     let mut command = Command::new(program);
     command.args(arguments).process_group(0).kill_on_drop(true);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    if let Some(run_as) = run_as {
-        become_other(&mut command, run_as)?;
-    }
-    let mut child = command.spawn().map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
+    let account = run_as.map(|run_as| become_other(&mut command, run_as)).transpose()?.unwrap_or_default();
+    let mut child =
+        with_groups(&account, || command.spawn()).map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
     // Declared after the child and so dropped before it: the number is still that of the child, which was not waited for.
     let mut group = Group(child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?)));
     let status = child.wait().await.map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
@@ -51,7 +51,7 @@ pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(),
 }
 
 /// Has it run as somebody else, who can read its environment.
-fn become_other(command: &mut Command, run_as: &RunAs) -> Result<(), Unwell> {
+fn become_other(command: &mut Command, run_as: &RunAs) -> Result<Account, Unwell> {
     let account = Account::of(run_as.user.as_deref(), run_as.group.as_deref());
     let account = account.map_err(|why| Unwell::Check(why.to_string()))?;
     let path = env::var_os("PATH").unwrap_or_else(|| PATH.into());
@@ -63,7 +63,7 @@ fn become_other(command: &mut Command, run_as: &RunAs) -> Result<(), Unwell> {
     if let Some(user) = account.user {
         command.uid(user);
     }
-    Ok(())
+    Ok(account)
 }
 
 /// A process group that is killed when the probe is given up.

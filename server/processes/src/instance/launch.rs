@@ -17,6 +17,7 @@ use super::{
 use crate::{
     event::Event,
     facts::Facts,
+    file_limit,
     folder::Folder,
     launch::{Answer, Launch},
     refusal::Refusal,
@@ -75,6 +76,8 @@ impl Instance {
         }
         folder.clear().map_err(|why| Refusal::System(why.to_string()))?;
         let mut child = spawn(&folder, runner_command).map_err(LaunchError::Runner)?;
+        // The runner starts nothing before it is asked.
+        child.id().into_iter().for_each(file_limit::restore);
         let answer = timeout(ANSWER, ask(&mut child, &launch)).await;
         let answer = answer.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         if answer.is_err() {

@@ -156,14 +156,18 @@ impl Machine {
     }
 
     /// Asks everybody once: the program's group as one, so that nobody it forks meanwhile is missed, then all others. Who
-    /// must not go on is not asked.
-    fn ask(&mut self) {
+    /// must not go on is not asked. With `stop_main_only`, asks only the main process while that runs.
+    pub(super) fn ask(&mut self) {
         if self.is_doomed() {
             return self.go_on_ending(Moment::now());
         }
-        let signal = self.launch.program.stop_signal.signal();
-        let group = self.send_group(signal);
-        self.send_everybody(signal, group);
+        let signal = self.launch.program.stop_signal;
+        if self.launch.program.stop_main_only && self.job.is_some() {
+            self.send(signal);
+        } else {
+            let group = self.send_group(signal.signal());
+            self.send_everybody(signal.signal(), group);
+        }
         // Whoever is frozen, or was stopped by somebody else, could not end.
         self.send_everybody(Signal::CONT, None);
     }

@@ -79,6 +79,8 @@ impl Machine {
                 self.tell(Event::Exited(exit));
                 if !matches!(self.phase, Phase::Ending(_)) {
                     self.on_program_ended(job.role, exit, job.said, first);
+                } else if self.launch.program.stop_main_only {
+                    self.ask();
                 }
             }
             Role::Monitor => {
