@@ -6,6 +6,7 @@
 
 mod fault;
 mod form;
+mod group;
 mod message;
 mod source;
 mod value;
@@ -46,7 +47,10 @@ pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Resu
 /// Reads TOML. `source` is what it is called in errors.
 pub fn of_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>, Fault> {
     let file: Result<form::File, _> = toml::from_str(text);
-    let form::File { mut services, tickets } = file.map_err(|why| fault::describe(source, text, &why))?;
+    let form::File { mut services, tickets, groups } = file.map_err(|why| fault::describe(source, text, &why))?;
+    for (name, members) in groups {
+        group::link(&members, &mut services).map_err(|why| format!("{source}: group {name:?}: {why}"))?;
+    }
     for (name, ticket) in tickets {
         if services.insert(name.clone(), ticket.into()).is_some() {
             return Err(format!("{source}: {name:?} is both a service and a ticket"));
@@ -134,6 +138,9 @@ restart = { tries = 0, window = "2m", pause = "1s", pause_max = "30s" }
 log = { bytes = "4MiB", files = 7 }
 outlive_agent = "5s"
 ticket = "shop"
+secrets = { KEY = "/etc/key", PIN = "/etc/pin" }
+stop_main_only = true
+monitor_timeout = "9s"
 "#;
 
     fn full() -> v1::Service {
@@ -193,6 +200,9 @@ ticket = "shop"
             log: Some(v1::LogLimits { bytes: 4 << 20, files: 7 }),
             outlive_agent: span(second * 5),
             ticket: "shop".to_owned(),
+            secrets: pairs([("KEY", "/etc/key"), ("PIN", "/etc/pin")]),
+            stop_main_only: true,
+            monitor_timeout: span(second * 9),
         }
     }
 
@@ -272,6 +282,7 @@ ticket = "shop"
     #[test]
     fn short_forms_mean_the_long_ones() {
         for (short, long) in [
+            ("ocf.agent = 'a:b'\nhealth.timeout = '9s'", "ocf.agent = 'a:b'\nhealth = {}\nmonitor_timeout = '9s'"),
             ("command = [\"a\"]\nuser = \"b\"", "program = { command = [\"a\"], user = \"b\" }"),
             ("command = [\"a\"]\ntask = true", "task = { command = [\"a\"] }"),
             ("systemd = \"a.service\"", "systemd = { unit = \"a.service\" }"),

@@ -2348,6 +2348,9 @@ pub struct UnitOrder {
     /// True if the instance continues in maintenance.
     #[prost(bool, tag = "7")]
     pub keep: bool,
+    /// True if the instance has left a working node for this one. It then gets one attempt to become ready.
+    #[prost(bool, tag = "8")]
+    pub failback: bool,
 }
 impl ::prost::Name for UnitOrder {
     const NAME: &'static str = "UnitOrder";

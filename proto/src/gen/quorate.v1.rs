@@ -6827,6 +6827,22 @@ pub struct Service {
     /// only while this cluster has the ticket, and is stopped without it, also in maintenance. Empty for none.
     #[prost(string, tag = "26")]
     pub ticket: ::prost::alloc::string::String,
+    /// Files that hold secrets, by the names of environment variables or, for a resource agent, of parameters: at most 16 absolute
+    /// paths. The agent reads them on its own node at each start of an instance; a file has at most 16 KiB of UTF-8, and its last line
+    /// end is removed. Defining secrets needs the right to define services for root. Needs the feature `daemon-options`.
+    #[prost(map = "string, string", tag = "27")]
+    pub secrets: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
+    /// process has ended. Needs the feature `daemon-options`.
+    #[prost(bool, tag = "28")]
+    pub stop_main_only: bool,
+    /// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Needs the feature
+    /// `daemon-options`.
+    #[prost(message, optional, tag = "29")]
+    pub monitor_timeout: ::core::option::Option<::prost_types::Duration>,
     /// How the service is run; required.
     #[prost(oneof = "service::Kind", tags = "3, 4, 5, 6, 25")]
     pub kind: ::core::option::Option<service::Kind>,
@@ -7049,7 +7065,8 @@ pub struct HealthCheck {
     /// Time between two checks: 10 ms to 1 h; 5 s if unset.
     #[prost(message, optional, tag = "2")]
     pub interval: ::core::option::Option<::prost_types::Duration>,
-    /// Number of failed checks in a row that count as a failure of the service. 0 means 3.
+    /// Number of failed checks in a row that count as a failure of the service. 0 means 3. Without `check`, this applies to
+    /// the `monitor` action of a resource agent, and 0 means 1. A resource that `monitor` finds stopped has always failed.
     #[prost(uint32, tag = "3")]
     pub failures: u32,
 }
@@ -7132,10 +7149,13 @@ pub struct ApplyServicesResponse {
     /// Instances that will run elsewhere, if nothing else happens.
     #[prost(message, repeated, tag = "4")]
     pub shifts: ::prost::alloc::vec::Vec<Shift>,
-    /// Human-readable warnings about probable mistakes: parameters that a resource agent does not have, and missing
-    /// required ones. Only resource agents that are installed on the answering node are checked.
+    /// Human-readable warnings about probable mistakes: fields without effect, parameters that a resource agent does not
+    /// have, and missing required ones. Only resource agents that are installed on the answering node are checked.
     #[prost(string, repeated, tag = "5")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Instances that will restart on their nodes, because a service that they require restarts or moves.
+    #[prost(message, repeated, tag = "6")]
+    pub restarts: ::prost::alloc::vec::Vec<Shift>,
 }
 /// A change of a service's definition.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -7153,7 +7173,7 @@ pub struct ServiceChange {
     #[prost(bool, tag = "4")]
     pub goes_on: bool,
 }
-/// An instance that will run on another node.
+/// An instance that will move, start, stop or restart.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Shift {
     /// Name of the service.
@@ -7168,7 +7188,7 @@ pub struct Shift {
     /// Node on which the instance will run; empty for none.
     #[prost(string, tag = "4")]
     pub to_node: ::prost::alloc::string::String,
-    /// Human-readable reason why the instance can run on no node.
+    /// Human-readable reason why the instance can run on no node, restarts, or waits for an operator.
     #[prost(string, tag = "5")]
     pub reason: ::prost::alloc::string::String,
 }
@@ -7552,9 +7572,12 @@ pub struct ExplainRecoveryResponse {
     /// Cluster state that this response reflects.
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-    /// Instances that would run elsewhere, or nowhere.
+    /// Instances that would run elsewhere, or nowhere. If the failures would end quorum, these are all that need it.
     #[prost(message, repeated, tag = "2")]
     pub shifts: ::prost::alloc::vec::Vec<Shift>,
+    /// Instances that would restart on their nodes.
+    #[prost(message, repeated, tag = "3")]
+    pub restarts: ::prost::alloc::vec::Vec<Shift>,
 }
 /// Request message for ReadServiceOutput.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

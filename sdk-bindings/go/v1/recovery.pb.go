@@ -677,9 +677,19 @@ type Service struct {
 	Failover Failover `protobuf:"varint,24,opt,name=failover,proto3,enum=quorate.v1.Failover" json:"failover,omitempty"`
 	// Name of a ticket, a service with `site_group` in the cluster of clusters to which this cluster belongs. The service runs
 	// only while this cluster has the ticket, and is stopped without it, also in maintenance. Empty for none.
-	Ticket        string `protobuf:"bytes,26,opt,name=ticket,proto3" json:"ticket,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ticket string `protobuf:"bytes,26,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// Files that hold secrets, by the names of environment variables or, for a resource agent, of parameters: at most 16 absolute
+	// paths. The agent reads them on its own node at each start of an instance; a file has at most 16 KiB of UTF-8, and its last line
+	// end is removed. Defining secrets needs the right to define services for root. Needs the feature `daemon-options`.
+	Secrets map[string]string `protobuf:"bytes,27,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
+	// process has ended. Needs the feature `daemon-options`.
+	StopMainOnly bool `protobuf:"varint,28,opt,name=stop_main_only,json=stopMainOnly,proto3" json:"stop_main_only,omitempty"`
+	// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Needs the feature
+	// `daemon-options`.
+	MonitorTimeout *durationpb.Duration `protobuf:"bytes,29,opt,name=monitor_timeout,json=monitorTimeout,proto3" json:"monitor_timeout,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -909,6 +919,27 @@ func (x *Service) GetTicket() string {
 		return x.Ticket
 	}
 	return ""
+}
+
+func (x *Service) GetSecrets() map[string]string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *Service) GetStopMainOnly() bool {
+	if x != nil {
+		return x.StopMainOnly
+	}
+	return false
+}
+
+func (x *Service) GetMonitorTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.MonitorTimeout
+	}
+	return nil
 }
 
 type isService_Kind interface {
@@ -1762,7 +1793,8 @@ type HealthCheck struct {
 	Check *Check `protobuf:"bytes,1,opt,name=check,proto3" json:"check,omitempty"`
 	// Time between two checks: 10 ms to 1 h; 5 s if unset.
 	Interval *durationpb.Duration `protobuf:"bytes,2,opt,name=interval,proto3" json:"interval,omitempty"`
-	// Number of failed checks in a row that count as a failure of the service. 0 means 3.
+	// Number of failed checks in a row that count as a failure of the service. 0 means 3. Without `check`, this applies to
+	// the `monitor` action of a resource agent, and 0 means 1. A resource that `monitor` finds stopped has always failed.
 	Failures      uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2116,9 +2148,11 @@ type ApplyServicesResponse struct {
 	Changes []*ServiceChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
 	// Instances that will run elsewhere, if nothing else happens.
 	Shifts []*Shift `protobuf:"bytes,4,rep,name=shifts,proto3" json:"shifts,omitempty"`
-	// Human-readable warnings about probable mistakes: parameters that a resource agent does not have, and missing
-	// required ones. Only resource agents that are installed on the answering node are checked.
-	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Human-readable warnings about probable mistakes: fields without effect, parameters that a resource agent does not
+	// have, and missing required ones. Only resource agents that are installed on the answering node are checked.
+	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Instances that will restart on their nodes, because a service that they require restarts or moves.
+	Restarts      []*Shift `protobuf:"bytes,6,rep,name=restarts,proto3" json:"restarts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2184,6 +2218,13 @@ func (x *ApplyServicesResponse) GetShifts() []*Shift {
 func (x *ApplyServicesResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ApplyServicesResponse) GetRestarts() []*Shift {
+	if x != nil {
+		return x.Restarts
 	}
 	return nil
 }
@@ -2261,7 +2302,7 @@ func (x *ServiceChange) GetGoesOn() bool {
 	return false
 }
 
-// An instance that will run on another node.
+// An instance that will move, start, stop or restart.
 type Shift struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the service.
@@ -2272,7 +2313,7 @@ type Shift struct {
 	FromNode string `protobuf:"bytes,3,opt,name=from_node,json=fromNode,proto3" json:"from_node,omitempty"`
 	// Node on which the instance will run; empty for none.
 	ToNode string `protobuf:"bytes,4,opt,name=to_node,json=toNode,proto3" json:"to_node,omitempty"`
-	// Human-readable reason why the instance can run on no node.
+	// Human-readable reason why the instance can run on no node, restarts, or waits for an operator.
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4114,8 +4155,10 @@ type ExplainRecoveryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Cluster state that this response reflects.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Instances that would run elsewhere, or nowhere.
-	Shifts        []*Shift `protobuf:"bytes,2,rep,name=shifts,proto3" json:"shifts,omitempty"`
+	// Instances that would run elsewhere, or nowhere. If the failures would end quorum, these are all that need it.
+	Shifts []*Shift `protobuf:"bytes,2,rep,name=shifts,proto3" json:"shifts,omitempty"`
+	// Instances that would restart on their nodes.
+	Restarts      []*Shift `protobuf:"bytes,3,rep,name=restarts,proto3" json:"restarts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4160,6 +4203,13 @@ func (x *ExplainRecoveryResponse) GetHeader() *ResponseHeader {
 func (x *ExplainRecoveryResponse) GetShifts() []*Shift {
 	if x != nil {
 		return x.Shifts
+	}
+	return nil
+}
+
+func (x *ExplainRecoveryResponse) GetRestarts() []*Shift {
+	if x != nil {
+		return x.Restarts
 	}
 	return nil
 }
@@ -5195,7 +5245,7 @@ var File_quorate_v1_recovery_proto protoreflect.FileDescriptor
 const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\n" +
 	"\x19quorate/v1/recovery.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xc4\t\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xa6\v\n" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12/\n" +
@@ -5225,7 +5275,13 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x03log\x18\x16 \x01(\v2\x15.quorate.v1.LogLimitsR\x03log\x12>\n" +
 	"\routlive_agent\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\foutliveAgent\x120\n" +
 	"\bfailover\x18\x18 \x01(\x0e2\x14.quorate.v1.FailoverR\bfailover\x12\x16\n" +
-	"\x06ticket\x18\x1a \x01(\tR\x06ticketB\x06\n" +
+	"\x06ticket\x18\x1a \x01(\tR\x06ticket\x12:\n" +
+	"\asecrets\x18\x1b \x03(\v2 .quorate.v1.Service.SecretsEntryR\asecrets\x12$\n" +
+	"\x0estop_main_only\x18\x1c \x01(\bR\fstopMainOnly\x12B\n" +
+	"\x0fmonitor_timeout\x18\x1d \x01(\v2\x19.google.protobuf.DurationR\x0emonitorTimeout\x1a:\n" +
+	"\fSecretsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x06\n" +
 	"\x04kind\"\xed\x01\n" +
 	"\aProgram\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12F\n" +
@@ -5306,13 +5362,14 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2\x13.quorate.v1.ServiceR\bservices\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12+\n" +
-	"\x11expected_revision\x18\x04 \x01(\x04R\x10expectedRevision\"\xe3\x01\n" +
+	"\x11expected_revision\x18\x04 \x01(\x04R\x10expectedRevision\"\x92\x02\n" +
 	"\x15ApplyServicesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x123\n" +
 	"\achanges\x18\x03 \x03(\v2\x19.quorate.v1.ServiceChangeR\achanges\x12)\n" +
 	"\x06shifts\x18\x04 \x03(\v2\x11.quorate.v1.ShiftR\x06shifts\x12\x1a\n" +
-	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\x80\x01\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12-\n" +
+	"\brestarts\x18\x06 \x03(\v2\x11.quorate.v1.ShiftR\brestarts\"\x80\x01\n" +
 	"\rServiceChange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x16.quorate.v1.ChangeKindR\x04kind\x12\x16\n" +
@@ -5441,10 +5498,11 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"NoRecovery\"`\n" +
 	"\x16ExplainRecoveryRequest\x12!\n" +
 	"\ffailed_nodes\x18\x01 \x03(\tR\vfailedNodes\x12#\n" +
-	"\rdrained_nodes\x18\x02 \x03(\tR\fdrainedNodes\"x\n" +
+	"\rdrained_nodes\x18\x02 \x03(\tR\fdrainedNodes\"\xa7\x01\n" +
 	"\x17ExplainRecoveryResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n" +
-	"\x06shifts\x18\x02 \x03(\v2\x11.quorate.v1.ShiftR\x06shifts\"\xe9\x01\n" +
+	"\x06shifts\x18\x02 \x03(\v2\x11.quorate.v1.ShiftR\x06shifts\x12-\n" +
+	"\brestarts\x18\x03 \x03(\v2\x11.quorate.v1.ShiftR\brestarts\"\xe9\x01\n" +
 	"\x18ReadServiceOutputRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1f\n" +
 	"\binstance\x18\x02 \x01(\rH\x00R\binstance\x88\x01\x01\x12\x1b\n" +
@@ -5598,7 +5656,7 @@ func file_quorate_v1_recovery_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_quorate_v1_recovery_proto_goTypes = []any{
 	(WithoutQuorum)(0),                // 0: quorate.v1.WithoutQuorum
 	(Failover)(0),                     // 1: quorate.v1.Failover
@@ -5668,14 +5726,15 @@ var file_quorate_v1_recovery_proto_goTypes = []any{
 	(*ParticipateResponse)(nil),       // 65: quorate.v1.ParticipateResponse
 	(*PhaseOrder)(nil),                // 66: quorate.v1.PhaseOrder
 	(*Isolated)(nil),                  // 67: quorate.v1.Isolated
-	nil,                               // 68: quorate.v1.Program.EnvironmentEntry
-	nil,                               // 69: quorate.v1.OcfAgent.ParametersEntry
-	nil,                               // 70: quorate.v1.Placement.SelectorEntry
-	(*durationpb.Duration)(nil),       // 71: google.protobuf.Duration
-	(*ResponseHeader)(nil),            // 72: quorate.v1.ResponseHeader
-	(*Token)(nil),                     // 73: quorate.v1.Token
-	(*Bookmark)(nil),                  // 74: quorate.v1.Bookmark
-	(*timestamppb.Timestamp)(nil),     // 75: google.protobuf.Timestamp
+	nil,                               // 68: quorate.v1.Service.SecretsEntry
+	nil,                               // 69: quorate.v1.Program.EnvironmentEntry
+	nil,                               // 70: quorate.v1.OcfAgent.ParametersEntry
+	nil,                               // 71: quorate.v1.Placement.SelectorEntry
+	(*durationpb.Duration)(nil),       // 72: google.protobuf.Duration
+	(*ResponseHeader)(nil),            // 73: quorate.v1.ResponseHeader
+	(*Token)(nil),                     // 74: quorate.v1.Token
+	(*Bookmark)(nil),                  // 75: quorate.v1.Bookmark
+	(*timestamppb.Timestamp)(nil),     // 76: google.protobuf.Timestamp
 }
 var file_quorate_v1_recovery_proto_depIdxs = []int32{
 	11,  // 0: quorate.v1.Service.program:type_name -> quorate.v1.Program
@@ -5685,115 +5744,119 @@ var file_quorate_v1_recovery_proto_depIdxs = []int32{
 	14,  // 4: quorate.v1.Service.site_group:type_name -> quorate.v1.ServiceGroup
 	15,  // 5: quorate.v1.Service.placement:type_name -> quorate.v1.Placement
 	0,   // 6: quorate.v1.Service.without_quorum:type_name -> quorate.v1.WithoutQuorum
-	71,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
-	71,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
+	72,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
+	72,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
 	2,   // 9: quorate.v1.Service.in_transition:type_name -> quorate.v1.InTransition
 	17,  // 10: quorate.v1.Service.readiness:type_name -> quorate.v1.Readiness
 	22,  // 11: quorate.v1.Service.health:type_name -> quorate.v1.HealthCheck
-	71,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
-	71,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
+	72,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
+	72,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
 	23,  // 14: quorate.v1.Service.restart:type_name -> quorate.v1.RestartPolicy
 	24,  // 15: quorate.v1.Service.log:type_name -> quorate.v1.LogLimits
-	71,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
+	72,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
 	1,   // 17: quorate.v1.Service.failover:type_name -> quorate.v1.Failover
-	68,  // 18: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
-	69,  // 19: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
-	16,  // 20: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
-	70,  // 21: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
-	18,  // 22: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
-	19,  // 23: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
-	71,  // 24: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
-	20,  // 25: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
-	21,  // 26: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
-	71,  // 27: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
-	19,  // 28: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
-	71,  // 29: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	71,  // 30: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	71,  // 31: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
-	71,  // 32: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
-	10,  // 33: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
-	3,   // 34: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
-	10,  // 35: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
-	72,  // 36: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	28,  // 37: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
-	29,  // 38: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
-	4,   // 39: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
-	72,  // 40: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	25,  // 41: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
-	32,  // 42: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
-	34,  // 43: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
-	35,  // 44: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
-	36,  // 45: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
-	37,  // 46: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
-	34,  // 47: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
-	34,  // 48: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
-	72,  // 49: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
-	5,   // 50: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
-	71,  // 51: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
-	71,  // 52: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
-	40,  // 53: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
-	42,  // 54: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
-	43,  // 55: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
-	45,  // 56: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
-	46,  // 57: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
-	41,  // 58: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
-	8,   // 59: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
-	6,   // 60: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
-	73,  // 61: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
-	44,  // 62: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
-	72,  // 63: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	39,  // 64: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	72,  // 65: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	39,  // 66: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	51,  // 67: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
-	74,  // 68: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
-	72,  // 69: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	29,  // 70: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
-	71,  // 71: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
-	72,  // 72: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
-	56,  // 73: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
-	75,  // 74: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
-	7,   // 75: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
-	72,  // 76: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
-	59,  // 77: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
-	60,  // 78: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
-	61,  // 79: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
-	71,  // 80: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
-	71,  // 81: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
-	63,  // 82: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
-	64,  // 83: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
-	71,  // 84: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
-	9,   // 85: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
-	8,   // 86: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
-	72,  // 87: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
-	66,  // 88: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
-	67,  // 89: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
-	74,  // 90: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
-	8,   // 91: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
-	8,   // 92: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
-	26,  // 93: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
-	30,  // 94: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
-	33,  // 95: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
-	47,  // 96: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
-	49,  // 97: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
-	52,  // 98: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
-	54,  // 99: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
-	57,  // 100: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
-	62,  // 101: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
-	27,  // 102: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
-	31,  // 103: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
-	38,  // 104: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
-	48,  // 105: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
-	50,  // 106: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
-	53,  // 107: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
-	55,  // 108: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
-	58,  // 109: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
-	65,  // 110: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
-	102, // [102:111] is the sub-list for method output_type
-	93,  // [93:102] is the sub-list for method input_type
-	93,  // [93:93] is the sub-list for extension type_name
-	93,  // [93:93] is the sub-list for extension extendee
-	0,   // [0:93] is the sub-list for field type_name
+	68,  // 18: quorate.v1.Service.secrets:type_name -> quorate.v1.Service.SecretsEntry
+	72,  // 19: quorate.v1.Service.monitor_timeout:type_name -> google.protobuf.Duration
+	69,  // 20: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
+	70,  // 21: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
+	16,  // 22: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
+	71,  // 23: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
+	18,  // 24: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
+	19,  // 25: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
+	72,  // 26: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
+	20,  // 27: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
+	21,  // 28: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
+	72,  // 29: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
+	19,  // 30: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
+	72,  // 31: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	72,  // 32: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	72,  // 33: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
+	72,  // 34: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
+	10,  // 35: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
+	3,   // 36: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
+	10,  // 37: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
+	73,  // 38: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	28,  // 39: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
+	29,  // 40: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
+	29,  // 41: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
+	4,   // 42: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
+	73,  // 43: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	25,  // 44: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
+	32,  // 45: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
+	34,  // 46: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
+	35,  // 47: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
+	36,  // 48: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
+	37,  // 49: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
+	34,  // 50: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
+	34,  // 51: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
+	73,  // 52: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
+	5,   // 53: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
+	72,  // 54: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
+	72,  // 55: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
+	40,  // 56: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
+	42,  // 57: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
+	43,  // 58: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
+	45,  // 59: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
+	46,  // 60: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
+	41,  // 61: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
+	8,   // 62: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
+	6,   // 63: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
+	74,  // 64: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
+	44,  // 65: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
+	73,  // 66: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	39,  // 67: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	73,  // 68: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	39,  // 69: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	51,  // 70: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
+	75,  // 71: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
+	73,  // 72: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	29,  // 73: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
+	29,  // 74: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
+	72,  // 75: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
+	73,  // 76: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
+	56,  // 77: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
+	76,  // 78: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
+	7,   // 79: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
+	73,  // 80: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
+	59,  // 81: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
+	60,  // 82: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
+	61,  // 83: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
+	72,  // 84: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
+	72,  // 85: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
+	63,  // 86: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
+	64,  // 87: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
+	72,  // 88: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
+	9,   // 89: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
+	8,   // 90: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
+	73,  // 91: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
+	66,  // 92: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
+	67,  // 93: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
+	75,  // 94: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
+	8,   // 95: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
+	8,   // 96: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
+	26,  // 97: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
+	30,  // 98: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
+	33,  // 99: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
+	47,  // 100: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
+	49,  // 101: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
+	52,  // 102: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
+	54,  // 103: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
+	57,  // 104: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
+	62,  // 105: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
+	27,  // 106: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
+	31,  // 107: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
+	38,  // 108: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
+	48,  // 109: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
+	50,  // 110: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
+	53,  // 111: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
+	55,  // 112: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
+	58,  // 113: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
+	65,  // 114: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
+	106, // [106:115] is the sub-list for method output_type
+	97,  // [97:106] is the sub-list for method input_type
+	97,  // [97:97] is the sub-list for extension type_name
+	97,  // [97:97] is the sub-list for extension extendee
+	0,   // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_recovery_proto_init() }
@@ -5861,7 +5924,7 @@ func file_quorate_v1_recovery_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_recovery_proto_rawDesc), len(file_quorate_v1_recovery_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   61,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

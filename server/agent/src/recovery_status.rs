@@ -45,7 +45,9 @@ pub fn shifts_out(shifts: Vec<Shift>) -> v1::ExplainRecoveryResponse {
         to_node: name(shift.to),
         reason: shift.why,
     };
-    v1::ExplainRecoveryResponse { header: None, shifts: shifts.into_iter().map(shift).collect() }
+    let stays = |shift: &v1::Shift| !shift.to_node.is_empty() && shift.to_node == shift.from_node;
+    let (restarts, shifts) = shifts.into_iter().map(shift).partition(stays);
+    v1::ExplainRecoveryResponse { header: None, shifts, restarts }
 }
 
 /// The state of recovery.

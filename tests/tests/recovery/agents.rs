@@ -163,3 +163,16 @@ async fn u4_a_restarted_agent_says_why_an_earlier_run_does_not_end() {
     cluster.recovered(&["n1", "n2"], both).await;
     apply(cluster.agent("n2"), Vec::new()).await.unwrap();
 }
+
+#[tokio::test]
+async fn monitor_has_its_own_timeout_and_may_fail_as_often_as_defined() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let cluster = cluster(folder).await;
+    fs::write(folder.join("code"), "1").unwrap();
+    let health = v1::HealthCheck { check: None, interval: millis(100), failures: 3 };
+    let service = v1::Service { health: Some(health), monitor_timeout: millis(44_000), ..thing(folder, "one", 1) };
+    apply(cluster.agent("n1"), vec![service]).await.unwrap();
+    wait_until("a stop", async || calls(folder).iter().any(|call| call.starts_with("stop"))).await;
+    assert_eq!(calls(folder)[1..4], ["monitor one 44000 100"; 3]);
+}

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used)]
 
 mod agents;
+mod daemons;
+mod forecasts;
 mod maintenance;
 mod many;
 mod misbehaviour;

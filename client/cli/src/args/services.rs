@@ -31,7 +31,11 @@ are texts as in \"500ms\" or \"10s\".
   health = { http = \"http://127.0.0.1/healthz\" } # { watchdog = \"5s\" }; timeout, interval, failures
   restart = { tries = 3, window = \"1m\" }        # pause, pause_max
   log = { bytes = \"1MiB\", files = 2 }           # start_timeout, stop_timeout, stop_signal,
-                                                # outlive_agent, description
+                                                # stop_main_only, outlive_agent, description
+  secrets = { PASSWORD = \"/etc/web/password\" }  # read on the node at each start
+
+  [groups]
+  shop = [\"disk\", \"db\", \"web\"]                  # on one node, and started in this order
 
 Shows what would change and what would run where, asks for confirmation, and then applies exactly
 that plan. If the services were changed in the meantime, nothing is done. Services that the files

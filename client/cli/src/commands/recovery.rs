@@ -41,7 +41,8 @@ pub async fn run(mut app: App, args: RecoveryArgs) -> Result<(), Failure> {
 async fn what_if(mut app: App, args: WhatIfArgs) -> Result<(), Failure> {
     let request = v1::ExplainRecoveryRequest { failed_nodes: args.fail, drained_nodes: args.drain };
     let answer = app.client.explain_recovery(request).await?;
-    Ok(app.out.show(&json::Shifts::from(&answer), |paint| text::shifts(&answer.shifts, paint))?)
+    let all = [answer.shifts.as_slice(), &answer.restarts].concat();
+    Ok(app.out.show(&json::Shifts::from(&answer), |paint| text::shifts(&all, paint))?)
 }
 
 /// Shows it whenever it changes: in place for a person, else what has changed, or all of it as JSON.

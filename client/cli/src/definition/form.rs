@@ -15,6 +15,9 @@ pub struct File {
     /// Short for services with `site_group`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tickets: BTreeMap<String, Ticket>,
+    /// Short for `requires` and `placement.with`: each service of a list follows the one before it.
+    #[serde(default, skip_serializing)]
+    pub groups: BTreeMap<String, Vec<String>>,
 }
 
 /// The right to run a group of services in one site at a time.
@@ -122,6 +125,10 @@ pub struct Definition {
     #[serde(skip_serializing_if = "is_default")]
     pub stop_signal: String,
     #[serde(skip_serializing_if = "is_default")]
+    pub stop_main_only: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub monitor_timeout: Option<Span>,
+    #[serde(skip_serializing_if = "is_default")]
     pub outlive_agent: Option<Span>,
     #[serde(skip_serializing_if = "is_default")]
     pub ticket: String,
@@ -131,6 +138,8 @@ pub struct Definition {
     pub readiness: Option<TextOr<Readiness>>,
     #[serde(skip_serializing_if = "is_default")]
     pub environment: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub secrets: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "is_default")]
     pub program: Option<Program>,
     #[serde(skip_serializing_if = "is_default")]

@@ -15,7 +15,13 @@ type Misfit = String;
 
 pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, Misfit> {
     let kind = kind(&mut from)?;
-    let looks_itself = matches!(kind, Kind::Ocf(_) | Kind::Systemd(_));
+    // Without another check, `health.timeout` of a resource agent is short for `monitor_timeout`.
+    if let (Kind::Ocf(_), Some(Health { tcp: None, http: None, grpc: None, command: None, timeout, .. })) =
+        (&kind, &mut from.health)
+    {
+        from.monitor_timeout = from.monitor_timeout.or_else(|| timeout.take());
+    }
+    let health = from.health.map(|from| health(from, &kind)).transpose()?;
     Ok(v1::Service {
         name: name.to_owned(),
         description: from.description,
@@ -31,7 +37,7 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, M
         in_transition: from.in_transition.map_or(v1::InTransition::Unspecified, Into::into).into(),
         transition_signal: from.transition_signal,
         readiness: from.readiness.map(|TextOr(from)| readiness(from)).transpose()?,
-        health: from.health.map(|from| health(from, looks_itself)).transpose()?,
+        health,
         start_timeout: from.start_timeout.map(span).transpose()?,
         stop_timeout: from.stop_timeout.map(span).transpose()?,
         stop_signal: from.stop_signal,
@@ -39,6 +45,9 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, M
         log: from.log.map(|from| v1::LogLimits { bytes: from.bytes.map_or(0, |bytes| bytes.0), files: from.files }),
         outlive_agent: from.outlive_agent.map(span).transpose()?,
         ticket: from.ticket,
+        monitor_timeout: from.monitor_timeout.map(span).transpose()?,
+        secrets: from.secrets.into_iter().collect(),
+        stop_main_only: from.stop_main_only,
     })
 }
 
@@ -126,12 +135,12 @@ fn readiness(from: Readiness) -> Result<v1::Readiness, Misfit> {
     Ok(v1::Readiness { kind: Some(kind), interval: interval.map(span).transpose()? })
 }
 
-/// How it is looked whether a service is well. `looks_itself` says that it has a check of its own, which needs only an interval.
-fn health(from: Health, looks_itself: bool) -> Result<v1::HealthCheck, Misfit> {
+/// Converts `health`. Resource agents and systemd units have a check of their own.
+fn health(from: Health, kind: &Kind) -> Result<v1::HealthCheck, Misfit> {
     let Health { watchdog, tcp, http, command, timeout, interval, failures, grpc } = from;
     let check = check("health", tcp, http, grpc, command, timeout)?;
     let interval = match (watchdog, interval, &check) {
-        (None, Some(interval), None) if looks_itself => Some(interval),
+        (None, interval, None) if matches!(kind, Kind::Ocf(_) | Kind::Systemd(_)) => interval,
         (Some(FlagOrSpan::Flag(false)) | None, _, None) => {
             return Err("health: give watchdog, or one of tcp, http, grpc and command".to_owned());
         }
@@ -237,6 +246,9 @@ pub(super) fn definition(from: &v1::Service) -> Result<Definition, Misfit> {
         log: from.log.map(|from| Log { bytes: (from.bytes != 0).then_some(Bytes(from.bytes)), files: from.files }),
         outlive_agent: spans(from.outlive_agent.as_ref())?,
         ticket: from.ticket.clone(),
+        monitor_timeout: spans(from.monitor_timeout.as_ref())?,
+        secrets: from.secrets.clone().into_iter().collect(),
+        stop_main_only: from.stop_main_only,
         ..Definition::default()
     };
     match from.kind.clone().ok_or_else(|| newer("kind"))? {

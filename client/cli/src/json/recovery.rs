@@ -262,11 +262,16 @@ impl From<&v1::Shift> for Shift {
 pub struct Shifts {
     header: Option<Header>,
     shifts: Vec<Shift>,
+    restarts: Vec<Shift>,
 }
 
 impl From<&v1::ExplainRecoveryResponse> for Shifts {
     fn from(from: &v1::ExplainRecoveryResponse) -> Self {
-        Self { header: from.header.as_ref().map(Header::from), shifts: list(&from.shifts) }
+        Self {
+            header: from.header.as_ref().map(Header::from),
+            shifts: list(&from.shifts),
+            restarts: list(&from.restarts),
+        }
     }
 }
 
@@ -294,6 +299,7 @@ pub struct Plan {
     revision: u64,
     changes: Vec<Change>,
     shifts: Vec<Shift>,
+    restarts: Vec<Shift>,
     warnings: Vec<String>,
     recovery: Option<Recovery>,
 }
@@ -306,6 +312,7 @@ impl Plan {
             revision: answer.revision,
             changes: list(&answer.changes),
             shifts: list(&answer.shifts),
+            restarts: list(&answer.restarts),
             warnings: answer.warnings.clone(),
             recovery: recovery.map(Recovery::from),
         }

@@ -180,6 +180,9 @@ pub fn plan(
     for shift in &answer.shifts {
         text += &format!("  {}\n", shift_line(shift));
     }
+    for v1::Shift { service, instance, to_node, reason, .. } in &answer.restarts {
+        text += &format!("  {}\n", clean(&format!("{service}/{instance} on {to_node}: {reason}")));
+    }
     for warning in &answer.warnings {
         text += &(paint.text(format!("! {}", clean(warning)), Tone::Middling) + "\n");
     }

@@ -328,5 +328,5 @@ pub fn applied(
     changes.sort_by(|a, b| a.name.cmp(&b.name));
     let shifts = if changes.is_empty() { Vec::new() } else { shifts() };
     let revision = known.revision + u64::from(!request.dry_run && !changes.is_empty());
-    v1::ApplyServicesResponse { header, revision, changes, shifts, warnings: Vec::new() }
+    v1::ApplyServicesResponse { header, revision, changes, shifts, ..<_>::default() }
 }

@@ -319,7 +319,8 @@ impl RecoveryService for Mock {
         let header = self.header();
         let request = request.into_inner();
         let call = format!("Explain {} {}", request.failed_nodes.join(","), request.drained_nodes.join(","));
-        self.unary(call, |_| Ok(v1::ExplainRecoveryResponse { header, shifts: data::shifts() })).await
+        self.unary(call, |_| Ok(v1::ExplainRecoveryResponse { header, shifts: data::shifts(), restarts: Vec::new() }))
+            .await
     }
 
     async fn read_service_output(

@@ -4,19 +4,24 @@ pub(crate) mod circumstances;
 mod fault;
 pub(crate) mod ocf;
 pub(crate) mod program;
+pub(crate) mod secrets;
+mod warnings;
 
 use std::{sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_core::types::{
-    Network, NodeName, ServiceName,
+    Features, Network, NodeName, ServiceName,
     service::{Count, Failover, InTransition, Placement, Restart, Service, WithoutQuorum},
 };
 use quorate_processes::check::url_fault;
 use quorate_proto::v1::{self, check, placement, readiness, service::Kind};
 
 use self::fault::{Fault, span};
-pub use self::program::{BUS, UNIT};
+pub use self::{
+    program::{BUS, UNIT},
+    warnings::warnings,
+};
 
 /// A service that is defined so cannot be.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -55,8 +60,22 @@ pub fn stored(version: u64, definition: &[u8]) -> Result<Service, DefinitionErro
 /// Whether instances of a service can go on when it is defined otherwise: they are run in the same way.
 #[must_use]
 pub fn goes_on(known: &Service, new: &Service) -> bool {
-    let run = |service: &Service| program::as_run(&message(service)).ok();
+    let run = |service: &Service| {
+        let message = message(service);
+        (program::as_run(&message).ok(), message.secrets)
+    };
     known.may_become(new) && run(known) == run(new)
+}
+
+/// Returns the features that a definition needs.
+#[must_use]
+pub fn features(from: &v1::Service) -> Features {
+    let when = |is_used: bool, feature| if is_used { feature } else { Features::default() };
+    when(!from.ticket.is_empty(), Features::TICKETS)
+        | when(
+            from.monitor_timeout.is_some() || from.stop_main_only || !from.secrets.is_empty(),
+            Features::DAEMON_OPTIONS,
+        )
 }
 
 /// The checks of a service that can never succeed. Only what is defined now is refused for them: what is stored must be read.
@@ -87,6 +106,7 @@ fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
         return Err(("description", "at most 256 bytes are allowed".to_owned()));
     }
     program::check(from)?;
+    secrets::check(from)?;
     Ok(Service {
         name: name("name", &from.name)?,
         version,
@@ -227,6 +247,7 @@ mod tests {
         with_check.health = Some(v1::HealthCheck { check: Some(check), ..<_>::default() });
         assert!(goes_on(&service(7, &web()).unwrap(), &service(8, &with_check).unwrap()));
         assert!(!changed(|new| new.set_failover(v1::Failover::Manual)));
+        assert!(!changed(|new| new.secrets = [("KEY".into(), "/key".into())].into()));
         assert!(!changed(|new| new.stop_signal = "SIGINT".to_owned()));
         assert!(!changed(|new| new.grace = Some(prost_types::Duration { seconds: 1, nanos: 0 })));
         assert!(!changed(|new| {

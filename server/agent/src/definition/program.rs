@@ -37,6 +37,8 @@ pub struct Looks {
     pub readiness: Ready,
     /// Whether it is well: a check, how often, and how many failures in a row count.
     pub health: Option<(Check, Duration, Duration, u32)>,
+    /// The number of failed `monitor` actions in a row that count as a failure.
+    pub monitor_failures: u32,
 }
 
 /// When a service is ready.
@@ -111,6 +113,7 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
     let every = span("health.interval", health.and_then(|health| health.interval.as_ref()), MONITOR_EVERY)?;
     let start_timeout = span("start_timeout", from.start_timeout.as_ref(), start_timeout_of(from))?;
     let stop_timeout = span("stop_timeout", from.stop_timeout.as_ref(), stop_timeout_of(from))?;
+    let monitor = monitor_timeout(from)?;
     let mut variables = environment(about);
     let (kind, run_as) = match from.kind.as_ref().ok_or(("kind", "is missing".to_owned()))? {
         Kind::Program(program) => (RunKind::Daemon { argv: argv("program.command", &program.command)? }, Some(program)),
@@ -122,7 +125,7 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
             let own = ocf::Times {
                 start: given(from.start_timeout.as_ref(), start_timeout),
                 stop: given(from.stop_timeout.as_ref(), stop_timeout),
-                monitor: None,
+                monitor,
                 interval: given(health.and_then(|health| health.interval.as_ref()), every),
             };
             (ocf::commands(agent, own.or(advice))?, None)
@@ -145,6 +148,7 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
     }
     program.environment = Environment { base: true, variables };
     program.stop_signal = signal("stop_signal", &from.stop_signal, "SIGTERM")?;
+    program.stop_main_only = from.stop_main_only && run_as.is_some();
     program.stop_timeout = stop_timeout;
     program.loss_timeout = span("loss_timeout", from.loss_timeout.as_ref(), Duration::from_millis(500))?;
     let without_quorum = v1::WithoutQuorum::try_from(from.without_quorum).unwrap_or_default();
@@ -198,7 +202,20 @@ pub(crate) fn looks(from: &v1::Service) -> Result<Looks, Fault> {
         let (check, limit) = look("health.check", check, looks_as(from))?;
         Ok::<_, Fault>((check, limit, every, if health.failures == 0 { 3 } else { health.failures }))
     });
-    Ok(Looks { readiness, health: health.transpose()? })
+    let monitor_failures = monitor_settings(from).map_or(1, |health| health.failures.max(1));
+    Ok(Looks { readiness, health: health.transpose()?, monitor_failures })
+}
+
+/// Returns `health`, if it is about the `monitor` action of a resource agent.
+fn monitor_settings(from: &v1::Service) -> Option<&v1::HealthCheck> {
+    from.health.as_ref().filter(|health| health.check.is_none() && matches!(from.kind, Some(Kind::Ocf(_))))
+}
+
+fn monitor_timeout(from: &v1::Service) -> Result<Option<Duration>, Fault> {
+    let field = "monitor_timeout";
+    let Some(given) = from.monitor_timeout else { return Ok(None) };
+    let timeout = span(field, Some(&given), Duration::ZERO)?;
+    within(field, timeout, Duration::from_secs(3600)).map(|()| Some(timeout))
 }
 
 /// The signal that tells a service of a transition.
@@ -215,7 +232,7 @@ fn within(field: &'static str, time: Duration, most: Duration) -> Result<(), Fau
 }
 
 /// Checks that this node allows the user of a service. A service that runs as the agent, or with a group of its
-/// choice, counts as root.
+/// choice or secrets, counts as root.
 ///
 /// # Errors
 /// Why it may not run here.
@@ -230,10 +247,10 @@ pub(crate) fn check_user(from: &v1::Service, allowed: Option<&[String]>) -> Resu
 }
 
 /// The user of a service that has only the powers of this user. A group can give as much power as a user, and resource
-/// agents and systemd units run as the agent.
+/// agents and systemd units run as the agent. Secrets give access to any file that the agent can read.
 pub(crate) fn plain_user(from: &v1::Service) -> Option<&str> {
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
-    (!program.user.is_empty() && program.group.is_empty()).then_some(&program.user)
+    (!program.user.is_empty() && program.group.is_empty() && from.secrets.is_empty()).then_some(&program.user)
 }
 
 /// As whom the commands that look at a service run: as the service itself.

@@ -221,7 +221,7 @@ impl<T: Connections> Driver<T> {
 
     /// Answers what would run elsewhere, if the question makes sense.
     fn tell_shifts(&mut self, asker: Asker, question: Option<Question>) {
-        let shifts = question.and_then(|question| self.node.recovers().what_if(&question));
+        let shifts = question.and_then(|question| self.node.forecast(self.clock.now(), &question));
         self.tell(asker, shifts.map(|shifts| Kind::Shifts(recovery_status::shifts_out(shifts).encode_to_vec())));
     }
 

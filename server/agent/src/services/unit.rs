@@ -13,6 +13,7 @@ use quorate_processes::{
 use quorate_proto::v1::service::Kind;
 use tokio::{
     sync::{Semaphore, mpsc, watch},
+    task::spawn_blocking,
     time::sleep,
 };
 
@@ -24,6 +25,7 @@ use crate::{
         circumstances::Circumstances,
         ocf,
         program::{self, Looks, Ready},
+        secrets,
     },
 };
 
@@ -100,6 +102,8 @@ struct Watch {
     /// The next look, when it is due.
     look: Option<Look>,
     failures: u32,
+    /// Failed `monitor` actions in a row.
+    monitor_failures: u32,
     /// Why it is not ready, as the core was told last.
     unready: String,
 }
@@ -131,6 +135,11 @@ impl Unit {
         };
         let program = program::program(&message, &about, advice);
         let mut program = program.map_err(|(field, why)| failed(format!("{field}: {why}")))?;
+        if !message.secrets.is_empty() {
+            let read = told.unless_stopped(spawn_blocking(move || secrets::read(&message))).await?;
+            let secrets = read.map_err(|why| failed(why.to_string()))?.map_err(ProcessFactKind::Unfit)?;
+            program.environment.variables.extend(secrets);
+        }
         if let Err(why) = key_file::write(&self.folder, &key, &mut program) {
             tracing::warn!(service = %self.slot.service, "the service starts without an access key: {why}");
         }
@@ -175,7 +184,8 @@ impl Unit {
         };
         let mut told_kept = instance.kept();
         let kept = *told_kept.borrow_and_update();
-        let mut watch = Watch { looks, signal, ready, kept, look: None, failures: 0, unready: String::new() };
+        let mut watch =
+            Watch { looks, signal, ready, kept, look: None, failures: 0, monitor_failures: 0, unready: String::new() };
         watch.plan();
         if let (false, Ready::Told, Some(Kind::Program(program))) = (ready, &watch.looks.readiness, &message.kind)
             && let Some(why) = kept_out(&self.folder, &program.user).filter(|_| !program.user.is_empty())
@@ -268,7 +278,15 @@ impl Unit {
             Event::Started { .. } if watch.looks.readiness == Ready::Started => self.ready(watch).await,
             Event::Ready if watch.looks.readiness == Ready::Told => self.ready(watch).await,
             Event::Monitor(Health::NotRunning) => self.unwell("the program does not run".to_owned()).await,
-            Event::Monitor(Health::Failed(why)) => self.unwell(why).await,
+            Event::Monitor(Health::Good) => watch.monitor_failures = 0,
+            Event::Monitor(Health::Failed(why)) => {
+                watch.monitor_failures = watch.monitor_failures.saturating_add(1);
+                if watch.monitor_failures < watch.looks.monitor_failures {
+                    tracing::warn!(instance = %self.slot, failures = watch.monitor_failures, why, "`monitor` has failed");
+                } else {
+                    self.unwell(why).await;
+                }
+            }
             Event::Unhealthy { silent } => {
                 self.unwell(format!("its watchdog was silent for {}", humantime::format_duration(silent))).await;
             }

@@ -275,6 +275,7 @@ fn order_out(order: &UnitOrder) -> pb::UnitOrder {
         start: order.start,
         revision: order.revision,
         keep: order.keep,
+        failback: order.failback,
     }
 }
 
@@ -287,6 +288,7 @@ fn order(from: pb::UnitOrder) -> Result<UnitOrder, WireError> {
         generation: from.generation,
         start: from.start,
         keep: from.keep,
+        failback: from.failback,
     })
 }
 
@@ -355,7 +357,8 @@ mod tests {
         let service = v1::Service { name: "web".into(), kind: Some(Kind::Program(program)), ..<_>::default() };
         let services = vec![Arc::new(definition::service(7, &service).unwrap())];
         let (start, keep) = (true, true);
-        let order = UnitOrder { slot: slot(1), level: 3, version: 7, revision: 8, generation: 1, start, keep };
+        let order =
+            UnitOrder { slot: slot(1), level: 3, version: 7, revision: 8, generation: 1, start, keep, failback: true };
         let orders = |stage| {
             RecoveryTalk::Orders(Orders {
                 epoch,

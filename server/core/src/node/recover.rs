@@ -5,7 +5,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::{Effect, Node, Publication};
 use crate::{
     coordination::Patience,
-    recovery::{self, About, Call, Directive, ENDING_TICKETS, Recovery, Site, TICKETS, Tickets},
+    recovery::{self, About, Call, Directive, ENDING_TICKETS, Question, Recovery, Shift, Site, TICKETS, Tickets},
     types::{Candidacy, Epoch, Instant, Member, Networks, Now, Path, ServiceName},
     wire::{Payload, Phase},
 };
@@ -134,6 +134,19 @@ impl Node {
         let mut outcome = Ok(());
         self.recovery(now, out, |recovery, out| outcome = recovery.direct(now.at, directive, out));
         out.push(Effect::Directed { ticket, outcome });
+    }
+
+    /// Returns the instances that would move, restart or stop, also for lack of quorum (U9); none unless this node leads.
+    #[must_use]
+    pub fn forecast(&self, now: Now, question: &Question) -> Option<Vec<Shift>> {
+        let (voters, view) = (self.quorum_status(now).voters, self.channels.gate.view.as_ref()?);
+        let present =
+            voters.iter().filter(|voter| view.member(&voter.name).is_some_and(|one| one.identity.id == voter.id));
+        let left = present.filter(|voter| !question.gone.contains(&voter.name)).count();
+        if question.gone.is_empty() || 2 * left > voters.len() {
+            return self.recovery.what_if(question);
+        }
+        self.recovery.without_quorum(question, &alloc::format!("no quorum with {left} of {} voters", voters.len()))
     }
 
     /// Services and programs as they are here, and, where this node leads, everywhere.

@@ -17,6 +17,8 @@
 //! The primary keeps no plan: after each change it evaluates everything that it knows, and orders what must run *now*.
 //! So failures, moves, new definitions and new members are one case, and a new primary needs only the members' reports.
 
+mod failback;
+mod forecast;
 mod orders;
 
 use alloc::{
@@ -57,6 +59,8 @@ pub struct Lead {
     /// The tickets that this cluster has, if that is known.
     tickets: Option<Tickets>,
     pub(super) goal: Goal,
+    /// The instances that return to a preferred node, and are not ready there yet.
+    failbacks: Units,
     /// The facts from which the goal was computed, with the present catalog.
     found_by: Option<Facts>,
     /// Where services have failed too often: after how many tries, and which failure of all that was.
@@ -130,6 +134,7 @@ impl Lead {
             moves: BTreeMap::new(),
             tickets: None,
             goal: Goal::default(),
+            failbacks: Units::new(),
             found_by: None,
             failures: BTreeMap::new(),
             prepared: false,
@@ -159,11 +164,15 @@ impl Lead {
 
     /// The catalog is another one.
     pub fn on_catalog(&mut self, now: Instant, catalog: Arc<Catalog>) -> Say {
+        self.set_catalog(catalog);
+        self.review(now)
+    }
+
+    fn set_catalog(&mut self, catalog: Arc<Catalog>) {
         self.levels = catalog.levels();
         self.order = in_order(&catalog, &self.levels);
         self.catalog = catalog;
         self.found_by = None;
-        self.review(now)
     }
 
     /// A member reports its status.
@@ -300,6 +309,7 @@ impl Lead {
             return Say::new();
         }
         self.decide();
+        self.failbacks = self.find_failbacks();
         self.admit();
         if self.stage == Stage::Recovered {
             self.recovered.get_or_insert(now);

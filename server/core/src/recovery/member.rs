@@ -314,7 +314,7 @@ impl Member {
     }
 
     fn on_order(&mut self, order: UnitOrder, out: Out<'_>) {
-        let UnitOrder { slot, level, version, revision, generation, start, keep } = order;
+        let UnitOrder { slot, level, version, revision, generation, start, keep, failback } = order;
         let defined = self.definitions.get(&slot.service).filter(|service| service.version == version).cloned();
         let known = self.units.get(&slot).map(|unit| (unit.service.version, unit.generation));
         match (known, defined) {
@@ -344,7 +344,7 @@ impl Member {
                     self.claims.release(&slot, out);
                 }
                 let mut unit = Unit::new(service, generation, level);
-                (unit.want, unit.may_start) = (Want::Run, start);
+                (unit.want, unit.may_start, unit.failback) = (Want::Run, start, failback);
                 self.units.insert(slot.clone(), unit);
                 self.dirty.insert(slot);
             }

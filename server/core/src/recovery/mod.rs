@@ -361,4 +361,10 @@ impl Recovery {
     pub fn what_if(&self, question: &Question) -> Option<Vec<Shift>> {
         self.lead.as_ref().map(|lead| lead.what_if(question))
     }
+
+    /// Returns the instances that would stop if the loss of the nodes in a question ended quorum; none unless this node leads.
+    #[must_use]
+    pub fn without_quorum(&self, question: &Question, why: &str) -> Option<Vec<Shift>> {
+        self.lead.as_ref().map(|lead| lead.without_quorum(&question.gone, why))
+    }
 }

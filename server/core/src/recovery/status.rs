@@ -1,5 +1,4 @@
-//! Status of recovery for the API: where instances run, what waits for what, why something cannot run. Also answers
-//! what would happen after a change.
+//! Status of recovery for the API: where instances run, what waits for what, why something cannot run.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -8,22 +7,15 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{
-    Obstacle,
-    directive::NotDirected,
-    lead::Lead,
-    placement::{Goal, place},
-};
+use super::{Obstacle, directive::NotDirected, lead::Lead, placement::place};
 use crate::{
-    database::catalog::{Catalog, Intent},
+    database::catalog::Catalog,
     types::{Duration, Epoch, Instant, NodeName, ServiceName, Slot},
     wire::{ParticipantReport, Phase, Stage, UnitReport, UnitState},
 };
 
 /// Most reported reasons why instances can run nowhere (L1).
 const MAX_OBSTACLES: usize = 10_000;
-/// Nodes of which a sentence says why something does not run there.
-const NAMED: usize = 16;
 
 /// The status of recovery.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -102,7 +94,7 @@ pub struct Question {
     pub catalog: Option<Catalog>,
 }
 
-/// An instance that would run elsewhere.
+/// An instance that would run elsewhere, or restart on its node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Shift {
     /// The instance.
@@ -111,7 +103,7 @@ pub struct Shift {
     pub from: Option<NodeName>,
     /// Where it would run; none when nowhere.
     pub to: Option<NodeName>,
-    /// Why no node can run it, as text.
+    /// The reason why it restarts, waits, or can run nowhere.
     pub why: String,
 }
 
@@ -261,20 +253,6 @@ impl Lead {
         Some(Wait { level, node: node.clone(), what: program.name.to_string(), why: String::from(why) })
     }
 
-    /// Instances that would move.
-    pub(super) fn what_if(&self, question: &Question) -> Vec<Shift> {
-        let mut catalog = question.catalog.clone().unwrap_or_else(|| Catalog::clone(&self.catalog));
-        for node in &question.drained {
-            catalog.drained.insert(node.clone(), String::new());
-        }
-        let mut facts = self.facts();
-        facts.sites.retain(|site| !question.gone.contains(&site.name));
-        facts.running.retain(|(_, node)| !question.gone.contains(node));
-        let then = place(&catalog, &catalog.levels(), &facts);
-        let now = place(&self.catalog, &self.levels, &self.facts());
-        shifts(&now, &then, &catalog)
-    }
-
     /// Whether an instance can be moved to a node, and would stay there.
     pub(super) fn check_move(&self, slot: &Slot, node: &NodeName) -> Result<(), NotDirected> {
         let service = self.catalog.services.get(&slot.service).ok_or(NotDirected::Unknown)?;
@@ -303,53 +281,6 @@ impl Lead {
         let after = place(&self.catalog, &self.levels, &facts);
         if after.units.contains(&at) && service.is_exclusive() { Ok(()) } else { Err(would_return) }
     }
-}
-
-/// The differences between two goals.
-fn shifts(now: &Goal, then: &Goal, catalog: &Catalog) -> Vec<Shift> {
-    let mut shifts = Vec::new();
-    let mut came: BTreeSet<&(Slot, NodeName)> = then.units.difference(&now.units).collect();
-    for (slot, from) in now.units.difference(&then.units) {
-        let to = came.iter().find(|(other, _)| other == slot).copied();
-        if let Some(to) = to {
-            came.remove(to);
-        }
-        let why = match (to, then.unplaced.get(slot)) {
-            (Some(_), _) => String::new(),
-            (None, Some(obstacles)) => obstacles_text(obstacles),
-            (None, None) => String::from(match catalog.intents.get(&slot.service) {
-                _ if !catalog.services.contains_key(&slot.service) => "the service was removed",
-                Some(Intent::Stopped) => "the service is stopped",
-                Some(Intent::Disabled(_)) => "the service is disabled",
-                None => "fewer instances are needed",
-            }),
-        };
-        shifts.push(Shift { slot: slot.clone(), from: Some(from.clone()), to: to.map(|(_, node)| node.clone()), why });
-    }
-    for (slot, to) in came {
-        shifts.push(Shift { slot: slot.clone(), from: None, to: Some(to.clone()), why: String::new() });
-    }
-    for (slot, obstacles) in then.unplaced.iter().filter(|(slot, _)| !now.unplaced.contains_key(*slot)) {
-        if !shifts.iter().any(|shift| shift.slot == *slot) {
-            let why = obstacles_text(obstacles);
-            shifts.push(Shift { slot: slot.clone(), from: None, to: None, why });
-        }
-    }
-    shifts.sort_by(|a, b| a.slot.cmp(&b.slot));
-    shifts
-}
-
-fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
-    // A ticket is the same everywhere.
-    if let [(_, ticket @ Obstacle::Ticket(_)), others @ ..] = obstacles
-        && others.iter().all(|(_, other)| other == ticket)
-    {
-        return ticket.to_string();
-    }
-    let named = obstacles.iter().take(NAMED).map(|(node, obstacle)| alloc::format!("{node}: {obstacle}"));
-    let more = obstacles.len().checked_sub(NAMED).filter(|more| *more > 0);
-    let texts: Vec<String> = named.chain(more.map(|more| alloc::format!("and {more} more"))).collect();
-    if texts.is_empty() { String::from("there is no node") } else { texts.join("; ") }
 }
 
 /// The current action of an instance, as text.

@@ -30,6 +30,7 @@ use crate::{
 };
 
 mod failures;
+mod forecasts;
 mod seats;
 mod services;
 mod tickets;

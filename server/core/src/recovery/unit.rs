@@ -40,6 +40,8 @@ pub struct Unit {
     pub run: u64,
     /// Whether orders allow it to start.
     pub may_start: bool,
+    /// Whether it has left a working node for this one, and was never ready here. It gets one attempt, and the node remembers its failure.
+    pub failback: bool,
     /// How often it has failed since it last stayed ready for as long as its definition's window.
     pub tries: u32,
     /// When it was ready first since it failed last: it may have been ended and started again since.
@@ -107,6 +109,7 @@ impl Unit {
             state: State::Waiting,
             run: 0,
             may_start: false,
+            failback: false,
             tries: 0,
             ready_since: None,
             late: false,
@@ -133,7 +136,7 @@ impl Unit {
     pub fn become_ready(&mut self, now: Instant) {
         self.state = State::Ready;
         self.ready_since.get_or_insert(now);
-        self.late = false;
+        (self.late, self.failback) = (false, false);
         self.unready.clear();
         self.say("");
     }
@@ -150,7 +153,7 @@ impl Unit {
     /// The instance failed. Determines when it starts again. Failures count until it has been ready for a while,
     /// however long each attempt takes, since an instance that keeps failing here may work elsewhere.
     pub fn fail(&mut self, now: Instant, why: &str) {
-        self.fail_after(self.service.restart.tries, now, why);
+        self.fail_after(if self.failback { 0 } else { self.service.restart.tries }, now, why);
     }
 
     /// The same, for an instance that moves to another node after this many attempts.

@@ -8,10 +8,11 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never used again.
-const NAMED: [(Features, &str); 3] = [
+const NAMED: [(Features, &str); 4] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
+    (Features::DAEMON_OPTIONS, "daemon-options"),
 ];
 
 impl Features {
@@ -21,6 +22,8 @@ impl Features {
     pub const TICKETS: Self = Self(1 << 1);
     /// History, leases, ranges and stored failures of durable values. An agent without it would apply changes differently.
     pub const VALUE_HISTORY: Self = Self(1 << 2);
+    /// Secrets, `stop_main_only` and the timeout of `monitor`. An agent without it would drop them from definitions.
+    pub const DAEMON_OPTIONS: Self = Self(1 << 3);
 
     /// All features of this release.
     #[must_use]

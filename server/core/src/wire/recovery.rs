@@ -189,6 +189,8 @@ pub struct UnitOrder {
     pub start: bool,
     /// Whether it runs in maintenance: it is not checked, and needs neither the right to run nor its agent.
     pub keep: bool,
+    /// Whether the instance has left a working node for this one. It then gets one attempt to become ready (U9).
+    pub failback: bool,
 }
 
 /// The stage of recovery. Failed instances count as finished (R1).

@@ -344,6 +344,26 @@ class Service(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    @_typing.final
+    class SecretsEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.str
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
     NAME_FIELD_NUMBER: _builtins.int
     DESCRIPTION_FIELD_NUMBER: _builtins.int
     PROGRAM_FIELD_NUMBER: _builtins.int
@@ -370,6 +390,9 @@ class Service(_message.Message):
     OUTLIVE_AGENT_FIELD_NUMBER: _builtins.int
     FAILOVER_FIELD_NUMBER: _builtins.int
     TICKET_FIELD_NUMBER: _builtins.int
+    SECRETS_FIELD_NUMBER: _builtins.int
+    STOP_MAIN_ONLY_FIELD_NUMBER: _builtins.int
+    MONITOR_TIMEOUT_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """Name of the service: 1 to 63 characters of a-z, 0-9, '-' and '.', beginning and ending with a letter or digit."""
     description: _builtins.str
@@ -392,6 +415,10 @@ class Service(_message.Message):
     ticket: _builtins.str
     """Name of a ticket, a service with `site_group` in the cluster of clusters to which this cluster belongs. The service runs
     only while this cluster has the ticket, and is stopped without it, also in maintenance. Empty for none.
+    """
+    stop_main_only: _builtins.bool
+    """True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
+    process has ended. Needs the feature `daemon-options`.
     """
     @_builtins.property
     def program(self) -> Global___Program:
@@ -471,6 +498,19 @@ class Service(_message.Message):
         over; 0 if unset. Only allowed with WITHOUT_QUORUM_CARRY_ON.
         """
 
+    @_builtins.property
+    def secrets(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
+        """Files that hold secrets, by the names of environment variables or, for a resource agent, of parameters: at most 16 absolute
+        paths. The agent reads them on its own node at each start of an instance; a file has at most 16 KiB of UTF-8, and its last line
+        end is removed. Defining secrets needs the right to define services for root. Needs the feature `daemon-options`.
+        """
+
+    @_builtins.property
+    def monitor_timeout(self) -> _duration_pb2.Duration:
+        """Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Needs the feature
+        `daemon-options`.
+        """
+
     def __init__(
         self,
         *,
@@ -500,10 +540,13 @@ class Service(_message.Message):
         outlive_agent: _duration_pb2.Duration | None = ...,
         failover: Global___Failover.ValueType = ...,
         ticket: _builtins.str = ...,
+        secrets: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        stop_main_only: _builtins.bool = ...,
+        monitor_timeout: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["grace", b"grace", "health", b"health", "kind", b"kind", "log", b"log", "loss_timeout", b"loss_timeout", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "program", b"program", "readiness", b"readiness", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["grace", b"grace", "health", b"health", "kind", b"kind", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "program", b"program", "readiness", b"readiness", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["after", b"after", "description", b"description", "failover", b"failover", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "program", b"program", "readiness", b"readiness", "requires", b"requires", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["after", b"after", "description", b"description", "failover", b"failover", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "program", b"program", "readiness", b"readiness", "requires", b"requires", "restart", b"restart", "secrets", b"secrets", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_main_only", b"stop_main_only", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["program", "task", "systemd", "ocf", "site_group"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
@@ -953,7 +996,9 @@ class HealthCheck(_message.Message):
     INTERVAL_FIELD_NUMBER: _builtins.int
     FAILURES_FIELD_NUMBER: _builtins.int
     failures: _builtins.int
-    """Number of failed checks in a row that count as a failure of the service. 0 means 3."""
+    """Number of failed checks in a row that count as a failure of the service. 0 means 3. Without `check`, this applies to
+    the `monitor` action of a resource agent, and 0 means 1. A resource that `monitor` finds stopped has always failed.
+    """
     @_builtins.property
     def check(self) -> Global___Check:
         """The check. If unset, the service itself must send WATCHDOG=1 to NOTIFY_SOCKET at least once per interval."""
@@ -1137,6 +1182,7 @@ class ApplyServicesResponse(_message.Message):
     CHANGES_FIELD_NUMBER: _builtins.int
     SHIFTS_FIELD_NUMBER: _builtins.int
     WARNINGS_FIELD_NUMBER: _builtins.int
+    RESTARTS_FIELD_NUMBER: _builtins.int
     revision: _builtins.int
     """Revision of the definitions: after the change, or with `dry_run` the current one."""
     @_builtins.property
@@ -1153,9 +1199,13 @@ class ApplyServicesResponse(_message.Message):
 
     @_builtins.property
     def warnings(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """Human-readable warnings about probable mistakes: parameters that a resource agent does not have, and missing
-        required ones. Only resource agents that are installed on the answering node are checked.
+        """Human-readable warnings about probable mistakes: fields without effect, parameters that a resource agent does not
+        have, and missing required ones. Only resource agents that are installed on the answering node are checked.
         """
+
+    @_builtins.property
+    def restarts(self) -> _containers.RepeatedCompositeFieldContainer[Global___Shift]:
+        """Instances that will restart on their nodes, because a service that they require restarts or moves."""
 
     def __init__(
         self,
@@ -1165,10 +1215,11 @@ class ApplyServicesResponse(_message.Message):
         changes: _abc.Iterable[Global___ServiceChange] | None = ...,
         shifts: _abc.Iterable[Global___Shift] | None = ...,
         warnings: _abc.Iterable[_builtins.str] | None = ...,
+        restarts: _abc.Iterable[Global___Shift] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["changes", b"changes", "header", b"header", "revision", b"revision", "shifts", b"shifts", "warnings", b"warnings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["changes", b"changes", "header", b"header", "restarts", b"restarts", "revision", b"revision", "shifts", b"shifts", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1212,7 +1263,7 @@ Global___ServiceChange: _TypeAlias = ServiceChange  # noqa: Y015
 
 @_typing.final
 class Shift(_message.Message):
-    """An instance that will run on another node."""
+    """An instance that will move, start, stop or restart."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -1230,7 +1281,7 @@ class Shift(_message.Message):
     to_node: _builtins.str
     """Node on which the instance will run; empty for none."""
     reason: _builtins.str
-    """Human-readable reason why the instance can run on no node."""
+    """Human-readable reason why the instance can run on no node, restarts, or waits for an operator."""
     def __init__(
         self,
         *,
@@ -2082,23 +2133,29 @@ class ExplainRecoveryResponse(_message.Message):
 
     HEADER_FIELD_NUMBER: _builtins.int
     SHIFTS_FIELD_NUMBER: _builtins.int
+    RESTARTS_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
 
     @_builtins.property
     def shifts(self) -> _containers.RepeatedCompositeFieldContainer[Global___Shift]:
-        """Instances that would run elsewhere, or nowhere."""
+        """Instances that would run elsewhere, or nowhere. If the failures would end quorum, these are all that need it."""
+
+    @_builtins.property
+    def restarts(self) -> _containers.RepeatedCompositeFieldContainer[Global___Shift]:
+        """Instances that would restart on their nodes."""
 
     def __init__(
         self,
         *,
         header: _common_pb2.ResponseHeader | None = ...,
         shifts: _abc.Iterable[Global___Shift] | None = ...,
+        restarts: _abc.Iterable[Global___Shift] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "shifts", b"shifts"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "restarts", b"restarts", "shifts", b"shifts"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -26,8 +26,8 @@ impl Recoveries {
         let services = read(&request.services)?;
         suit_level(services.values(), self.0.about.level)?;
         let most = self.0.handle.look(|access| access.loss_times().most).await?;
-        let has_tickets = services.values().any(|service| service.ticket.is_some());
-        let features = if has_tickets { Features::TICKETS } else { Features::default() };
+        let features =
+            request.services.iter().fold(Features::default(), |all, service| all | definition::features(service));
         self.0.check_features(features).await?;
         let mut described = BTreeMap::new();
         for _ in 0..TRIES {
@@ -45,8 +45,7 @@ impl Recoveries {
                 header: self.0.header_of(&database),
                 revision: catalog.revision,
                 changes,
-                shifts: Vec::new(),
-                warnings: Vec::new(),
+                ..ApplyServicesResponse::default()
             };
             if edits.is_empty() {
                 return Ok(response);
@@ -56,10 +55,11 @@ impl Recoveries {
                 edits: edits.iter().map(consensus::edit_out).collect(),
             };
             // The shifts are optional: without a primary, the plan does not say which instances would move.
-            response.shifts = match self.shifts(Asked::Plan(change)).await {
-                Err(ApiError::QuorumLost | ApiError::Internal(_)) => Vec::new(),
-                shifts => shifts?,
+            let forecast = match self.forecast(Asked::Plan(change)).await {
+                Err(ApiError::QuorumLost | ApiError::Internal(_)) => v1::ExplainRecoveryResponse::default(),
+                forecast => forecast?,
             };
+            (response.shifts, response.restarts) = (forecast.shifts, forecast.restarts);
             response.warnings = doubts(&edits, &mut described).await;
             if request.dry_run {
                 return Ok(response);
@@ -160,13 +160,16 @@ fn check(catalog: &Catalog, edits: &[Edit], most: Duration) -> Result<(), ApiErr
     if faults.is_empty() { Ok(()) } else { Err(ApiError::ServiceInvalid(faults.join("; "))) }
 }
 
-/// What resource agents of this node say of the parameters that they are given. One that is not installed here, or does not describe
-/// itself, says nothing. What they say of themselves is kept in `described`, by their names.
+/// Returns warnings about keys without effect, and about parameters of the resource agents that this node has.
+/// `described` caches their metadata.
 async fn doubts(edits: &[Edit], described: &mut BTreeMap<String, Option<v1::ServiceAgent>>) -> Vec<String> {
     let mut doubts = Vec::new();
     for edit in edits {
         let (Edit::Put(service) | Edit::Refine(service)) = edit else { continue };
-        let Some(Kind::Ocf(agent)) = definition::message(service).kind else { continue };
+        let message = definition::message(service);
+        doubts.extend(definition::warnings(&message));
+        let Some(Kind::Ocf(mut agent)) = message.kind else { continue };
+        agent.parameters.extend(message.secrets);
         if !described.contains_key(&agent.agent) {
             let says = metadata::describe(&agent.agent).await.ok().flatten();
             described.insert(agent.agent.clone(), says);
@@ -227,6 +230,9 @@ fn fields(a: &Service, b: &Service) -> Vec<String> {
         ("log", a.log != b.log),
         ("outlive_agent", a.outlive_agent != b.outlive_agent),
         ("ticket", a.ticket != b.ticket),
+        ("monitor_timeout", a.monitor_timeout != b.monitor_timeout),
+        ("secrets", a.secrets != b.secrets),
+        ("stop_main_only", a.stop_main_only != b.stop_main_only),
     ];
     let all: BTreeSet<&str> =
         differ.into_iter().chain(placement).filter(|(_, differs)| *differs).map(|(field, _)| field).collect();

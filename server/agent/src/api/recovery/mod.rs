@@ -129,8 +129,8 @@ impl Recoveries {
         for (field, names) in [("failed_nodes", &request.failed_nodes), ("drained_nodes", &request.drained_nodes)] {
             self.check_members(field, names)?;
         }
-        let shifts = self.shifts(Asked::Explain(request.encode_to_vec())).await?;
-        Ok(ExplainRecoveryResponse { header: self.0.header(), shifts })
+        let forecast = self.forecast(Asked::Explain(request.encode_to_vec())).await?;
+        Ok(ExplainRecoveryResponse { header: self.0.header(), ..forecast })
     }
 
     fn check_members(&self, field: &'static str, names: &[String]) -> Result<(), ApiError> {
@@ -159,11 +159,11 @@ impl Recoveries {
         Ok(ListServiceAgentsResponse { header: self.0.header(), agents })
     }
 
-    async fn shifts(&self, asked: Asked) -> Result<Vec<v1::Shift>, ApiError> {
+    async fn forecast(&self, asked: Asked) -> Result<ExplainRecoveryResponse, ApiError> {
         match self.0.ask_leader(asked).await? {
             Answered::Shifts(bytes) => {
                 let read = ExplainRecoveryResponse::decode(bytes.as_slice());
-                Ok(read.map_err(|_| ApiError::Internal("unreadable recovery plan from the leader"))?.shifts)
+                read.map_err(|_| ApiError::Internal("unreadable recovery plan from the leader"))
             }
             _ => Err(ApiError::Internal("unexpected response from the recovery leader")),
         }

@@ -9,7 +9,7 @@ use alloc::{
 use super::{Lead, Say};
 use crate::{
     types::{
-        NodeName, ServiceName,
+        NodeName, ServiceName, Slot,
         service::{Service, Units},
     },
     wire::{Orders, ParticipantReport, Phase, RecoveryTalk, Stage, UnitOrder, UnitReport, UnitState},
@@ -20,7 +20,7 @@ const BATCH: usize = 128 * 1024;
 
 /// The instances that must stop now, and the levels that decide their order.
 pub(super) struct Ending<'a> {
-    units: Units,
+    pub(super) units: Units,
     /// For each service that any of them depends on, directly or indirectly: the highest level of its dependents among
     /// them.
     above: BTreeMap<&'a ServiceName, u32>,
@@ -101,6 +101,7 @@ impl Lead {
     pub(super) fn orders_for(&self, node: &NodeName, ending: &Ending<'_>) -> Orders {
         let post = &self.posts[node];
         let mut units = Vec::new();
+        let is_failback = |slot: &Slot| self.failbacks.contains(&(slot.clone(), node.clone()));
         for unit in post.units.values().filter(|unit| unit.state.is_live()) {
             let keeps = !ending.units.contains(&(unit.slot.clone(), node.clone())) || self.is_held(unit, ending);
             if keeps && unit.state != UnitState::Stopping {
@@ -111,6 +112,7 @@ impl Lead {
                 let is_maintained = self.catalog.is_maintained(&slot.service, node);
                 let keep = is_maintained && self.catalog.kept.contains(&(slot.clone(), node.clone()));
                 units.push(UnitOrder {
+                    failback: is_failback(&slot),
                     slot,
                     level,
                     version,
@@ -137,7 +139,16 @@ impl Lead {
             if start || known {
                 let (level, (_, (version, generation))) = (self.level_of(&slot.service), self.present(service));
                 let revision = service.revision;
-                units.push(UnitOrder { slot: slot.clone(), level, version, revision, generation, start, keep: false });
+                units.push(UnitOrder {
+                    slot: slot.clone(),
+                    level,
+                    version,
+                    revision,
+                    generation,
+                    start,
+                    keep: false,
+                    failback: is_failback(slot),
+                });
             }
         }
         units.sort_by(|a, b| a.slot.cmp(&b.slot));

@@ -239,7 +239,7 @@ impl Member {
                 self.dirty.insert(slot.clone());
             }
             (Want::Run, State::Failed(due)) if due <= now => self.become_(slot, State::Waiting),
-            (Want::Stop, State::Failed(due)) if now.since(due) >= FORGET => {
+            (Want::Stop, State::Failed(due)) if now.since(due) >= FORGET && !unit.failback => {
                 self.units.remove(slot);
                 self.dirty.insert(slot.clone());
             }

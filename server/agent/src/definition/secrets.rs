@@ -1,0 +1,95 @@
+//! Secrets: environment variables whose values come from files on the node, so that the cluster database never has them.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io::{self, Read},
+};
+
+use quorate_proto::v1::{self, service::Kind};
+
+use super::fault::Fault;
+
+const MAX_SECRETS: usize = 16;
+const MAX_BYTES: u64 = 16 * 1024;
+
+/// Checks the names and the paths.
+pub(super) fn check(from: &v1::Service) -> Result<(), Fault> {
+    let fail = |why: String| Err(("secrets", why));
+    let plain = match &from.kind {
+        _ if from.secrets.is_empty() => return Ok(()),
+        _ if from.secrets.len() > MAX_SECRETS => return fail(format!("at most {MAX_SECRETS} are allowed")),
+        Some(Kind::Program(program) | Kind::Task(program)) => &program.environment,
+        Some(Kind::Ocf(agent)) => &agent.parameters,
+        _ => return fail("only commands, tasks and resource agents take them".to_owned()),
+    };
+    for (name, path) in &from.secrets {
+        if name.is_empty() || !name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-')) {
+            return fail(format!("{name:?} is not a valid name"));
+        } else if plain.contains_key(name) {
+            return fail(format!("{name} also has a plain value"));
+        } else if !path.starts_with('/') {
+            // The text is not shown, since it may be the secret itself.
+            return fail(format!("{name} needs the absolute path of a file"));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the secrets of a service as environment variables. Blocks.
+pub(crate) fn read(from: &v1::Service) -> Result<BTreeMap<String, String>, String> {
+    let prefix = if matches!(from.kind, Some(Kind::Ocf(_))) { "OCF_RESKEY_" } else { "" };
+    let variable = |(name, path): (&String, &String)| {
+        let value = read_file(path).map_err(|why| format!("cannot read the secret {name} from {path}: {why}"))?;
+        Ok((format!("{prefix}{name}"), value))
+    };
+    from.secrets.iter().map(variable).collect()
+}
+
+fn read_file(path: &str) -> io::Result<String> {
+    // Opening a pipe or a device could block, or have an effect.
+    if !fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    let mut bytes = Vec::new();
+    File::open(path)?.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    decode(&bytes).map(str::to_owned).map_err(io::Error::other)
+}
+
+/// Removes what editors add: a byte order mark, and the last line end.
+fn decode(bytes: &[u8]) -> Result<&str, &'static str> {
+    if bytes.len() as u64 > MAX_BYTES {
+        return Err("it has more than 16 KiB");
+    }
+    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("it is not UTF-8 text")?;
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = ["\r\n", "\n", "\r"].into_iter().find_map(|end| text.strip_suffix(end)).unwrap_or(text);
+    if text.is_empty() { Err("it is empty") } else { Ok(text) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::definition::program::plain_user;
+
+    #[test]
+    fn saved_file_gives_the_same_secret_or_an_error() {
+        for saved in [" pä\nss ", " pä\nss \n", " pä\nss \r", "\u{feff} pä\nss \r\n"] {
+            assert_eq!(decode(saved.as_bytes()), Ok(" pä\nss "));
+        }
+        for saved in [&b"\n"[..], b"p\0a\0", b"p\xe4", &vec![b'x'; 16 * 1024 + 1]] {
+            assert!(decode(saved).is_err());
+        }
+    }
+
+    #[test]
+    fn service_with_a_secret_counts_as_root() {
+        let program = v1::Program { user: "nobody".into(), ..<_>::default() };
+        let mut service = v1::Service { kind: Some(Kind::Program(program)), ..<_>::default() };
+        assert_eq!(plain_user(&service), Some("nobody"));
+        service.secrets.insert("KEY".into(), "/etc/key".into());
+        assert_eq!((plain_user(&service), check(&service)), (None, Ok(())));
+        service.secrets.insert("KEY".into(), "hunter".into());
+        assert!(check(&service).is_err_and(|(_, why)| !why.contains("hunter")));
+    }
+}

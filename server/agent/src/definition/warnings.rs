@@ -1,0 +1,40 @@
+//! Warnings about keys that are valid, but have no effect in their definition.
+
+use quorate_proto::v1::{self, placement::Count, readiness, service::Kind};
+
+/// Returns a warning for each key without effect.
+#[must_use]
+pub fn warnings(from: &v1::Service) -> Vec<String> {
+    let place = from.placement.clone().unwrap_or_default();
+    let is_everywhere = matches!(place.count, Some(Count::EveryMember(_)));
+    let has_several = matches!(place.count, Some(Count::Instances(2..)));
+    let (is_task, is_ocf) = (matches!(from.kind, Some(Kind::Task(_))), matches!(from.kind, Some(Kind::Ocf(_))));
+    let is_command = is_task || matches!(from.kind, Some(Kind::Program(_)));
+    let unchecked = from.health.as_ref().filter(|health| health.check.is_none());
+    let notify = from.readiness.as_ref().filter(|one| matches!(one.kind, Some(readiness::Kind::Notify(_))));
+    let has_preference = !is_everywhere && (!place.preferred.is_empty() || !place.spread.is_empty());
+    let is_signalled = from.in_transition() == v1::InTransition::Signal;
+    let keys = [
+        (from.readiness.is_some() && (is_task || is_ocf), "readiness", "on a task or a resource agent"),
+        (notify.is_some_and(|one| one.interval.is_some()), "readiness.interval", "with notify"),
+        (unchecked.is_some() && is_task, "health", "on a task without a check"),
+        (unchecked.is_some_and(|one| one.failures > 0) && !is_ocf, "health.failures", "without a check"),
+        (
+            !from.transition_signal.is_empty() && !is_signalled,
+            "transition_signal",
+            "without in_transition = \"signal\"",
+        ),
+        (from.grace.is_some() && from.without_quorum() == v1::WithoutQuorum::CarryOn, "grace", "with carry-on"),
+        (from.monitor_timeout.is_some() && !is_ocf, "monitor_timeout", "without a resource agent"),
+        (from.stop_main_only && !is_command, "stop_main_only", "without a command"),
+        (place.failback && !has_preference, "placement.failback", "without a choice by preferred or spread"),
+        (!place.spread.is_empty() && !has_several, "placement.spread", "unless instances is 2 or more"),
+        (
+            !place.preferred.is_empty() && is_everywhere && !place.only_preferred,
+            "placement.preferred",
+            "with every_member",
+        ),
+    ];
+    let unused = keys.into_iter().filter(|(is_unused, ..)| *is_unused);
+    unused.map(|(_, key, when)| format!("service {}: {key} has no effect {when}", from.name)).collect()
+}

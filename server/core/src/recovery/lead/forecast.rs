@@ -1,0 +1,133 @@
+//! Forecasts of a failure, a drain or a change of definitions. They use the same decisions as recovery itself (U9).
+
+use alloc::{
+    collections::BTreeSet,
+    string::{String, ToString},
+    sync::Arc,
+    vec::Vec,
+};
+
+use super::Lead;
+use crate::{
+    database::catalog::{Catalog, Intent},
+    recovery::{
+        placement::{Goal, Obstacle, place},
+        status::{Question, Shift},
+    },
+    types::{
+        NodeName, Slot,
+        service::{Failover, InTransition, WithoutQuorum},
+    },
+};
+
+/// Nodes of which a sentence says why something does not run there.
+const NAMED: usize = 16;
+
+impl Lead {
+    /// Returns the instances that would move or restart, if the cluster keeps quorum.
+    pub(in crate::recovery) fn what_if(&self, question: &Question) -> Vec<Shift> {
+        let mut catalog = question.catalog.clone().unwrap_or_else(|| Catalog::clone(&self.catalog));
+        catalog.drained.extend(question.drained.iter().map(|node| (node.clone(), String::new())));
+        let mut then = self.clone();
+        then.set_catalog(Arc::new(catalog));
+        then.posts.retain(|node, _| !question.gone.contains(node));
+        then.goal.units.retain(|(_, node)| !question.gone.contains(node));
+        then.decide();
+        let goal = |lead: &Self| place(&lead.catalog, &lead.levels, &lead.facts());
+        let mut shifts = shifts(&goal(self), &goal(&then), &then.catalog);
+        for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
+            let is_manual =
+                self.catalog.services.get(&shift.slot.service).is_some_and(|one| one.failover == Failover::Manual);
+            if is_manual && shift.from.as_ref().is_some_and(|node| question.gone.contains(node)) {
+                shift.why = String::from("only after an operator has confirmed that it has ended");
+            }
+        }
+        shifts.extend(then.restarts(!question.gone.is_empty()));
+        shifts
+    }
+
+    /// Returns the instances that restart on their nodes although their definitions stay.
+    fn restarts(mut self, has_transition: bool) -> Vec<Shift> {
+        let services =
+            self.catalog.services.values().filter(|one| has_transition && one.in_transition == InTransition::Restart);
+        let by_transition: BTreeSet<_> = services.map(|service| service.name.clone()).collect();
+        for name in &by_transition {
+            *self.generations.entry(name.clone()).or_default() += 1;
+        }
+        let ending = self.ending().units;
+        let restart = |(slot, node): &(Slot, NodeName)| {
+            let why = if by_transition.contains(&slot.service) {
+                String::from("it restarts at each change of members")
+            } else {
+                self.unit(slot, node).filter(|unit| self.is_current(unit))?;
+                let mut required = self.catalog.services.get(&slot.service)?.requires.iter();
+                alloc::format!(
+                    "it restarts, since it requires {}",
+                    required.find(|on| !self.serves(on, node, &ending))?
+                )
+            };
+            Some(Shift { slot: slot.clone(), from: Some(node.clone()), to: Some(node.clone()), why })
+        };
+        let units = ending.intersection(&self.goal.units);
+        units.filter(|(slot, node)| !self.catalog.is_finished(slot, node)).filter_map(restart).collect()
+    }
+
+    /// Returns the instances that would stop if the loss of these nodes ended quorum.
+    pub(in crate::recovery) fn without_quorum(&self, gone: &BTreeSet<NodeName>, why: &str) -> Vec<Shift> {
+        let stops = |unit @ (slot, node): &&(Slot, NodeName)| {
+            let service = self.catalog.services.get(&slot.service);
+            let carries_on = service.is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
+            let survives = !gone.contains(node) && (carries_on || self.catalog.kept.contains(*unit));
+            !survives && !self.catalog.is_finished(slot, node)
+        };
+        let units = self.goal.units.iter().filter(stops).cloned();
+        units.map(|(slot, node)| Shift { slot, from: Some(node), to: None, why: why.into() }).collect()
+    }
+}
+
+/// The differences between two goals.
+fn shifts(now: &Goal, then: &Goal, catalog: &Catalog) -> Vec<Shift> {
+    let mut shifts = Vec::new();
+    let mut came: BTreeSet<&(Slot, NodeName)> = then.units.difference(&now.units).collect();
+    for (slot, from) in now.units.difference(&then.units) {
+        let to = came.iter().find(|(other, _)| other == slot).copied();
+        if let Some(to) = to {
+            came.remove(to);
+        }
+        let why = match (to, then.unplaced.get(slot)) {
+            (Some(_), _) => String::new(),
+            (None, Some(obstacles)) => obstacles_text(obstacles),
+            (None, None) => String::from(match catalog.intents.get(&slot.service) {
+                _ if !catalog.services.contains_key(&slot.service) => "the service was removed",
+                Some(Intent::Stopped) => "the service is stopped",
+                Some(Intent::Disabled(_)) => "the service is disabled",
+                None => "fewer instances are needed",
+            }),
+        };
+        shifts.push(Shift { slot: slot.clone(), from: Some(from.clone()), to: to.map(|(_, node)| node.clone()), why });
+    }
+    for (slot, to) in came {
+        shifts.push(Shift { slot: slot.clone(), from: None, to: Some(to.clone()), why: String::new() });
+    }
+    for (slot, obstacles) in then.unplaced.iter().filter(|(slot, _)| !now.unplaced.contains_key(*slot)) {
+        if !shifts.iter().any(|shift| shift.slot == *slot) {
+            let why = obstacles_text(obstacles);
+            shifts.push(Shift { slot: slot.clone(), from: None, to: None, why });
+        }
+    }
+    shifts.sort_by(|a, b| a.slot.cmp(&b.slot));
+    shifts
+}
+
+fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
+    // A ticket is the same everywhere.
+    if let [(_, ticket @ Obstacle::Ticket(_)), others @ ..] = obstacles
+        && others.iter().all(|(_, other)| other == ticket)
+    {
+        return ticket.to_string();
+    }
+    let named = obstacles.iter().take(NAMED).map(|(node, obstacle)| alloc::format!("{node}: {obstacle}"));
+    let more = obstacles.len().checked_sub(NAMED).filter(|more| *more > 0);
+    let texts: Vec<String> = named.chain(more.map(|more| alloc::format!("and {more} more"))).collect();
+    if texts.is_empty() { String::from("there is no node") } else { texts.join("; ") }
+}
