@@ -26,7 +26,7 @@ pub struct Program {
     /// Its environment.
     #[serde(default)]
     pub environment: Environment,
-    /// Whom it runs as, by name, with this user's groups; otherwise as the agent. Only local accounts
+    /// The name of its user, whose groups it also gets; otherwise the agent's. Only local accounts
     /// are known: those of `/etc/passwd`.
     #[serde(default)]
     pub user: Option<String>,
