@@ -9,6 +9,7 @@ use quorate_proto::v1::admission_service_client::AdmissionServiceClient;
 use quorate_proto::v1::barrier_service_client::BarrierServiceClient;
 use quorate_proto::v1::election_service_client::ElectionServiceClient;
 use quorate_proto::v1::event_service_client::EventServiceClient;
+use quorate_proto::v1::fencing_service_client::FencingServiceClient;
 use quorate_proto::v1::hierarchy_service_client::HierarchyServiceClient;
 use quorate_proto::v1::lock_service_client::LockServiceClient;
 use quorate_proto::v1::membership_service_client::MembershipServiceClient;
@@ -123,6 +124,12 @@ impl Attempt {
     /// The stub of the service about sites.
     pub fn hierarchy(&self) -> HierarchyServiceClient<Channel> {
         HierarchyServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
+    }
+
+    /// Returns the stub of `FencingService`.
+    #[must_use]
+    pub fn fencing(&self) -> FencingServiceClient<Channel> {
+        FencingServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }
 
     /// The stub of the barrier service.

@@ -37,6 +37,7 @@ mod client;
 mod clock;
 mod election;
 mod error;
+mod fencing;
 mod held;
 mod key;
 mod limit;

@@ -57,13 +57,50 @@ impl Client {
         self.decide(Action::Stop(name.to_owned())).await
     }
 
-    /// Restarts all instances of a service, and resets its count of failures.
+    /// Restarts the instances of a service one after the other, and resets its count of failures.
     ///
     /// Blocks until that is decided, not until it is done. Not repeated once it was sent, since that could restart them twice:
     /// after [`Error::Lost`] or [`Error::Deadline`] the restart may have happened. Reasons: `BAD_REQUEST`, `SERVICE_NOT_FOUND`,
     /// `QUORUM_LOST`.
     pub async fn restart_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
-        let message = v1::ControlServiceRequest { action: Some(Action::Restart(name.to_owned())) };
+        self.decide_once(Action::Restart(name.to_owned())).await
+    }
+
+    /// Restarts one instance (counted from 0) at once. A service on every member needs `node_name`; otherwise it may be empty.
+    ///
+    /// Blocks, repeats and fails as [`restart_service`](Self::restart_service) does.
+    pub async fn restart_instance(
+        &self,
+        name: &str,
+        instance: u32,
+        node_name: &str,
+    ) -> Result<v1::ControlServiceResponse, Error> {
+        let (service, node_name) = (name.to_owned(), node_name.to_owned());
+        self.decide_once(Action::RestartInstance(v1::RestartInstance { service, instance, node_name })).await
+    }
+
+    /// Returns a service to its previous definition. `expected_revision` comes from [`services`](Self::services).
+    ///
+    /// Blocks until that is durable. Not repeated once it was sent. Reasons: `SERVICE_NOT_FOUND`, `CLUSTER_STATE` without a previous
+    /// definition, and those of [`apply_services`](Self::apply_services).
+    pub async fn roll_back_service(
+        &self,
+        name: &str,
+        expected_revision: u64,
+    ) -> Result<v1::ControlServiceResponse, Error> {
+        self.decide_once(Action::RollBack(v1::RollBackService { service: name.to_owned(), expected_revision })).await
+    }
+
+    /// Stops all services in order, and then all agents.
+    ///
+    /// Blocks until that is decided, not until it is done. Repeated when needed. Reasons: `CLUSTER_STATE` during maintenance,
+    /// `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    pub async fn shut_down_cluster(&self) -> Result<v1::ControlServiceResponse, Error> {
+        self.decide(Action::ShutDown(v1::ShutDownCluster {})).await
+    }
+
+    async fn decide_once(&self, action: Action) -> Result<v1::ControlServiceResponse, Error> {
+        let message = v1::ControlServiceRequest { action: Some(action) };
         self.call(Safety::AtMostOnce, |a| {
             let request = a.request(message.clone());
             async move { a.recovery().control_service(request).await }

@@ -35,6 +35,7 @@ type Stubs struct {
 	Barriers   v1.BarrierServiceClient
 	Elections  v1.ElectionServiceClient
 	Events     v1.EventServiceClient
+	Fencing    v1.FencingServiceClient
 	Hierarchy  v1.HierarchyServiceClient
 	Locks      v1.LockServiceClient
 	Membership v1.MembershipServiceClient
@@ -94,6 +95,7 @@ func newPool(options Options) (*pool, error) {
 			Barriers:   v1.NewBarrierServiceClient(conn),
 			Elections:  v1.NewElectionServiceClient(conn),
 			Events:     v1.NewEventServiceClient(conn),
+			Fencing:    v1.NewFencingServiceClient(conn),
 			Hierarchy:  v1.NewHierarchyServiceClient(conn),
 			Locks:      v1.NewLockServiceClient(conn),
 			Membership: v1.NewMembershipServiceClient(conn),

@@ -4,6 +4,7 @@ mod access;
 mod admission;
 mod coordination;
 mod examples;
+mod fencing;
 mod services;
 #[cfg(test)]
 mod tests;
@@ -37,12 +38,14 @@ use self::examples::{
     BACKUP_EXAMPLES, EVENTS_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, HISTORY_EXAMPLES, LEAVE_EXAMPLES, QUORUM_EXAMPLES,
     RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
 };
+use self::fencing::FENCE_EXAMPLES;
+pub use self::fencing::{FenceAction, FenceArgs};
 pub use self::services::{
     ApplyArgs, DisableArgs, DrainArgs, FollowArgs, InstanceName, LogsArgs, MaintenanceAction, MaintenanceArgs,
     MoveArgs, NamedArgs, RecoveryArgs, RecoveryQuestion, RemoveArgs, ScopeArgs, ServiceAction, ServiceArgs, ShowArgs,
     UndrainArgs, WhatIfArgs,
 };
-use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SERVICE_EXAMPLES};
+use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SERVICE_EXAMPLES, SHUTDOWN_EXAMPLES};
 use self::upgrade::UPGRADE_EXAMPLES;
 pub use self::upgrade::UpgradeArgs;
 use self::values::{ONCE_EXAMPLES, OnceArgs, VALUE_EXAMPLES, ValueArgs};
@@ -262,6 +265,16 @@ pub enum Command {
     /// Start or end maintenance: services keep running, and none is started, stopped or checked
     #[command(after_help = MAINTENANCE_EXAMPLES)]
     Maintenance(MaintenanceArgs),
+    /// Define, list and test fence devices, or confirm that a lost node is off
+    #[command(after_help = FENCE_EXAMPLES)]
+    Fence(FenceArgs),
+    /// Stop all services in order, and then all agents
+    #[command(after_help = SHUTDOWN_EXAMPLES)]
+    Shutdown {
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
     /// Show the answering agent: version, identity, addresses, configuration
     #[command(after_help = "Examples:\n  quorate agent --endpoint 10.0.0.2:7401")]
     Agent(AgentArgs),

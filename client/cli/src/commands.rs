@@ -10,6 +10,7 @@ mod completions;
 mod elect;
 mod events;
 mod explain;
+mod fence;
 mod follow;
 mod force;
 mod free;
@@ -32,6 +33,7 @@ mod selection;
 mod services;
 mod sessions;
 mod settings;
+mod shutdown;
 mod sites;
 mod status;
 mod top;
@@ -97,6 +99,8 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Drain(args) => recovery::drain(app, args).await,
         Command::Undrain(args) => recovery::undrain(app, args).await,
         Command::Maintenance(args) => maintenance::run(app, args.action).await,
+        Command::Fence(args) => fence::run(app, args.action).await,
+        Command::Shutdown { yes } => shutdown::run(app, yes).await,
         Command::Agent(args) => agent::run(app, args).await,
         Command::Leave(args) => change::leave(app, args).await,
         Command::Evict(args) => change::evict(app, args).await,

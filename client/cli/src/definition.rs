@@ -4,6 +4,7 @@
 //! single value can be, [`fault`] says what is wrong with a text, and [`source`] reads files. What the agents check - ranges,
 //! what services name - is not checked here.
 
+pub mod devices;
 mod fault;
 mod form;
 mod group;
@@ -17,7 +18,7 @@ use quorate::v1;
 
 pub use self::fault::{line, nearest};
 pub use self::form::Definition;
-pub use self::source::{read, text};
+pub use self::source::{Definitions, read, text};
 
 /// What cannot be a definition, or cannot be written as one.
 pub type Fault = String;
@@ -47,7 +48,7 @@ pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Resu
 /// Reads TOML. `source` is what it is called in errors.
 pub fn of_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>, Fault> {
     let file: Result<form::File, _> = toml::from_str(text);
-    let form::File { mut services, tickets, groups } = file.map_err(|why| fault::describe(source, text, &why))?;
+    let form::File { mut services, tickets, groups, .. } = file.map_err(|why| fault::describe(source, text, &why))?;
     for (name, members) in groups {
         group::link(&members, &mut services).map_err(|why| format!("{source}: group {name:?}: {why}"))?;
     }
@@ -140,6 +141,9 @@ outlive_agent = "5s"
 ticket = "shop"
 secrets = { KEY = "/etc/key", PIN = "/etc/pin" }
 stop_main_only = true
+fencing = "required"
+fence_on_stop_failure = true
+probe = false
 monitor_timeout = "9s"
 "#;
 
@@ -202,6 +206,9 @@ monitor_timeout = "9s"
             ticket: "shop".to_owned(),
             secrets: pairs([("KEY", "/etc/key"), ("PIN", "/etc/pin")]),
             stop_main_only: true,
+            fencing: v1::Fencing::Required.into(),
+            fence_on_stop_failure: true,
+            probe: Some(false),
             monitor_timeout: span(second * 9),
         }
     }

@@ -44,6 +44,7 @@ impl Health {
     /// Adds the services, and the problems of those that should run and do not.
     pub fn look_at_services(&mut self, all: Services) {
         self.problems.extend(services::down(&self.best.0, &all.defined.services, &all.recovery));
+        self.problems.extend(services::fencing(&self.best.0, &all.recovery));
         self.services = Some(all);
     }
 

@@ -9,6 +9,7 @@ mod common;
 mod coordination;
 mod database;
 mod event;
+mod fencing;
 mod membership;
 mod quorum;
 mod recovery;
@@ -21,6 +22,7 @@ pub use common::Header;
 pub use coordination::{Barriers, Binding, Closed, Freed, Held, Leader, Lock, NameChange, Names, Sessions};
 pub use database::{BackupFile, Forced, HistoryRecord, Restored, Settings, VerifiedBackup};
 pub use event::Event;
+pub use fencing::{Fencing, NodeFencing};
 pub use membership::{Agent, Change, Links, Members, Nodes};
 pub use quorum::{Explanation, QuorumAnswer, Voters};
 pub use recovery::{

@@ -31,6 +31,12 @@ pub struct Standing<'a> {
     pub unplaced: Vec<&'a v1::UnplacedInstance>,
     /// What it requires, and what runs nowhere.
     pub blocked_by: Vec<&'a str>,
+    /// The lost nodes on which it may still run.
+    pub unfenced: Vec<&'a v1::NodeFencing>,
+    /// Its instances that fail to stop.
+    pub failed_stops: Vec<&'a v1::ServiceInstance>,
+    /// Its rolling change.
+    pub rollout: Option<&'a v1::Rollout>,
     /// Whether it does not run here because another site has its ticket, or none.
     pub is_standby: bool,
     /// How many are to run.
@@ -48,7 +54,13 @@ impl<'a> Standing<'a> {
         let blocked = recovery.blocked.iter().filter(|one| one.service == name);
         let is_standby = recovery.standby.iter().any(|standby| standby == name);
         let is_wanted = defined.intent() == ServiceIntent::Run && !is_standby;
+        let lost = recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member);
         let mut standing = Self {
+            unfenced: lost
+                .filter(|node| node.instances.iter().any(|one| one.split('/').next() == Some(name)))
+                .collect(),
+            failed_stops: recovery.failed_stops.iter().filter(|one| one.service == name).collect(),
+            rollout: recovery.rollouts.iter().find(|one| one.service == name),
             defined,
             is_standby,
             wanted: if is_wanted { wanted(defined, placed) } else { 0 },
@@ -81,7 +93,8 @@ impl<'a> Standing<'a> {
         let any = |states: &[InstanceState]| self.instances.iter().any(|one| states.contains(&one.state()));
         let fails = self.instances.iter().any(|one| one.wanted && is_failing(one));
         // That one has failed there is remembered for a while.
-        let runs_still = self.instances.iter().any(|one| one.state() != InstanceState::Failed);
+        let runs_still =
+            !self.unfenced.is_empty() || self.instances.iter().any(|one| one.state() != InstanceState::Failed);
         match self.defined.intent() {
             ServiceIntent::Stopped | ServiceIntent::Disabled if runs_still => "stopping",
             ServiceIntent::Stopped => "stopped",
@@ -94,6 +107,7 @@ impl<'a> Standing<'a> {
                 }
             }
             _ if !self.blocked_by.is_empty() => "blocked",
+            _ if self.rollout.is_some_and(|one| one.halted) => "degraded",
             _ if self.runs() => "ready",
             _ if any(&[InstanceState::Frozen]) => "frozen",
             _ if self.ready > 0 && (!self.unplaced.is_empty() || fails) => "degraded",
@@ -222,7 +236,16 @@ fn explain<'a>(
     let is_manual = standing.defined.service.as_ref().is_some_and(|one| one.failover() == v1::Failover::Manual);
     let claiming = standing.instances.iter().filter(|one| is_manual && one.state() == InstanceState::Claiming);
     why.advice.extend(claiming.map(|one| format!("quorate free _quorate/services/{name}/{}", one.instance)));
-    if standing.instances.iter().any(|one| one.state() == InstanceState::Failed) {
+    for node in standing.unfenced.iter().filter(|_| !is_manual) {
+        why.causes.push(cause("unfenced", format!("{} is not fenced yet: {}", node.node_name, node.reason)));
+        why.advice.push("quorate fence list".to_owned());
+    }
+    why.causes.extend(standing.rollout.map(|one| cause("rollout", rollout(one))));
+    if standing.rollout.is_some_and(|one| one.halted)
+        && standing.instances.iter().any(|one| one.version != 0 && one.version != standing.defined.version)
+    {
+        why.advice.push(format!("quorate service rollback {name}"));
+    } else if standing.instances.iter().any(|one| one.state() == InstanceState::Failed) {
         why.advice.push(format!("quorate service restart {name}"));
     }
     if standing.unplaced.is_empty() && standing.instances.is_empty() {
@@ -236,6 +259,18 @@ fn explain<'a>(
     if waits && recovery.stage() != RecoveryStage::Recovered {
         why.causes.extend(recovery.waits.iter().map(|wait| waiting(name, wait)));
     }
+}
+
+/// Describes a rolling change.
+pub fn rollout(one: &v1::Rollout) -> String {
+    let state = if one.halted { "has halted" } else { "is under way" };
+    format!("the rolling change of {} {state}; it runs unchanged on {}", one.service, one.queued_nodes.join(", "))
+}
+
+/// Describes an instance that fails to stop.
+pub fn failed_stop(one: &v1::ServiceInstance) -> String {
+    let why = if one.reason.is_empty() { "its stop_timeout is over" } else { &one.reason };
+    format!("{}/{} fails to stop on {}: {why}", one.service, one.instance, one.node_name)
 }
 
 fn unplaced(one: &v1::UnplacedInstance) -> Cause {

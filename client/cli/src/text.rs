@@ -6,6 +6,7 @@ pub mod agent;
 pub mod backup;
 pub mod coordination;
 pub mod event;
+pub mod fencing;
 pub mod history;
 pub mod links;
 pub mod members;

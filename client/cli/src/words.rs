@@ -46,6 +46,9 @@ named! {
     AccessMode "ACCESS_MODE_"
     SpaceAccess "SPACE_ACCESS_"
     Phase "PHASE_"
+    FenceStage "FENCE_STAGE_"
+    FenceCheckResult "FENCE_CHECK_RESULT_"
+    FenceProofKind "FENCE_PROOF_KIND_"
     OutputStream "OUTPUT_STREAM_"
 }
 

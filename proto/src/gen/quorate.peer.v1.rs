@@ -2116,6 +2116,9 @@ pub struct Standing {
     /// State of the node's networks.
     #[prost(message, repeated, tag = "4")]
     pub networks: ::prost::alloc::vec::Vec<NetworkReach>,
+    /// Further details; unset from an agent without the feature `fencing`.
+    #[prost(message, optional, tag = "5")]
+    pub safety: ::core::option::Option<NodeSafety>,
 }
 impl ::prost::Name for Standing {
     const NAME: &'static str = "Standing";
@@ -2206,6 +2209,9 @@ pub struct UnitReport {
     /// True if the runner of the instance has confirmed that, so the agent can be stopped.
     #[prost(bool, tag = "12")]
     pub unattended: bool,
+    /// Further details.
+    #[prost(message, optional, tag = "13")]
+    pub safety: ::core::option::Option<UnitSafety>,
 }
 impl ::prost::Name for UnitReport {
     const NAME: &'static str = "UnitReport";
@@ -2313,6 +2319,9 @@ pub struct Orders {
     /// Tickets that the cluster has lost without a time to stop. Instances that need them end within their `loss_timeout`.
     #[prost(string, repeated, tag = "6")]
     pub lost_tickets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Orders for the node as a whole.
+    #[prost(message, optional, tag = "7")]
+    pub node: ::core::option::Option<NodeOrders>,
 }
 impl ::prost::Name for Orders {
     const NAME: &'static str = "Orders";
@@ -2351,6 +2360,9 @@ pub struct UnitOrder {
     /// True if the instance has left a working node for this one. It then gets one attempt to become ready.
     #[prost(bool, tag = "8")]
     pub failback: bool,
+    /// Conditions under which the instance runs.
+    #[prost(message, optional, tag = "9")]
+    pub guard: ::core::option::Option<Guard>,
 }
 impl ::prost::Name for UnitOrder {
     const NAME: &'static str = "UnitOrder";
@@ -2380,6 +2392,243 @@ impl ::prost::Name for ParticipantOrder {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.ParticipantOrder".into()
+    }
+}
+/// Details of an instance.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnitSafety {
+    /// Number under which the instance may run; 0 if it has ended.
+    #[prost(uint64, tag = "1")]
+    pub serial: u64,
+    /// Its `grace` and `loss_timeout` together, in nanoseconds.
+    #[prost(uint64, tag = "2")]
+    pub loss_nanos: u64,
+    /// True if it has failed to stop.
+    #[prost(bool, tag = "3")]
+    pub is_stuck: bool,
+    /// True if the agent has found it running, and has not adopted it.
+    #[prost(bool, tag = "4")]
+    pub is_stray: bool,
+    /// True if it became ready too recently for a rolling change to go on.
+    #[prost(bool, tag = "5")]
+    pub is_recent: bool,
+    /// Watchdog that guards it.
+    #[prost(message, optional, tag = "6")]
+    pub watchdog: ::core::option::Option<WatchdogTerm>,
+}
+impl ::prost::Name for UnitSafety {
+    const NAME: &'static str = "UnitSafety";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.UnitSafety".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.UnitSafety".into()
+    }
+}
+/// The promise of a watchdog.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchdogTerm {
+    /// Revision of the device.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// Timeout of the hardware, in nanoseconds.
+    #[prost(uint64, tag = "2")]
+    pub timeout_nanos: u64,
+}
+impl ::prost::Name for WatchdogTerm {
+    const NAME: &'static str = "WatchdogTerm";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.WatchdogTerm".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.WatchdogTerm".into()
+    }
+}
+/// Conditions under which an instance runs.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Guard {
+    /// True if it may start only with a duty.
+    #[prost(bool, tag = "1")]
+    pub needs_duty: bool,
+    /// Serial number in its duty; 0 for none.
+    #[prost(uint64, tag = "2")]
+    pub duty: u64,
+    /// Nanoseconds after its `grace` for which it may wait for its dependents.
+    #[prost(uint64, tag = "3")]
+    pub stop_delay_nanos: u64,
+    /// True if the watchdog is to guard it.
+    #[prost(bool, tag = "4")]
+    pub watchdog: bool,
+}
+impl ::prost::Name for Guard {
+    const NAME: &'static str = "Guard";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.Guard".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.Guard".into()
+    }
+}
+/// Details of a member.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeSafety {
+    /// Start of its agent.
+    #[prost(message, optional, tag = "1")]
+    pub identity: ::core::option::Option<Identity>,
+    /// Number that agents share which see the same resources; 0 if unknown.
+    #[prost(fixed64, tag = "2")]
+    pub machine: u64,
+    /// Services that it has probed.
+    #[prost(message, repeated, tag = "3")]
+    pub probes: ::prost::alloc::vec::Vec<ProbeResult>,
+    /// Results of its jobs.
+    #[prost(message, repeated, tag = "4")]
+    pub results: ::prost::alloc::vec::Vec<FenceResult>,
+    /// Its watchdog, if that is armed.
+    #[prost(message, optional, tag = "5")]
+    pub watchdog: ::core::option::Option<WatchdogTerm>,
+    /// True if the watchdog can hang with its machine.
+    #[prost(bool, tag = "6")]
+    pub watchdog_is_weak: bool,
+    /// Reason why the watchdog is not armed.
+    #[prost(string, optional, tag = "7")]
+    pub watchdog_failure: ::core::option::Option<::prost::alloc::string::String>,
+    /// True if it takes part in a shutdown of the cluster.
+    #[prost(bool, tag = "8")]
+    pub shuts_down: bool,
+}
+impl ::prost::Name for NodeSafety {
+    const NAME: &'static str = "NodeSafety";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.NodeSafety".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.NodeSafety".into()
+    }
+}
+/// A finished probe.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProbeResult {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Version of the service.
+    #[prost(uint64, tag = "2")]
+    pub version: u64,
+}
+impl ::prost::Name for ProbeResult {
+    const NAME: &'static str = "ProbeResult";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.ProbeResult".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.ProbeResult".into()
+    }
+}
+/// The result of a job.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FenceResult {
+    /// Id of the job.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// True if the device says that the node is off.
+    #[prost(bool, tag = "2")]
+    pub is_off: bool,
+    /// Reason why the action failed.
+    #[prost(string, optional, tag = "3")]
+    pub failure: ::core::option::Option<::prost::alloc::string::String>,
+}
+impl ::prost::Name for FenceResult {
+    const NAME: &'static str = "FenceResult";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.FenceResult".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.FenceResult".into()
+    }
+}
+/// Orders for a member as a whole.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeOrders {
+    /// Services to probe.
+    #[prost(string, repeated, tag = "1")]
+    pub probes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Stray instances that the primary knows.
+    #[prost(message, repeated, tag = "2")]
+    pub strays: ::prost::alloc::vec::Vec<Slot>,
+    /// Actions to run on fence devices.
+    #[prost(message, repeated, tag = "3")]
+    pub jobs: ::prost::alloc::vec::Vec<FenceJob>,
+    /// Watchdog to arm.
+    #[prost(message, optional, tag = "4")]
+    pub watchdog: ::core::option::Option<VersionedDevice>,
+    /// Longest time for which the member delays its departure, in nanoseconds.
+    #[prost(uint64, tag = "5")]
+    pub stop_nanos: u64,
+    /// True if the whole cluster shuts down.
+    #[prost(bool, tag = "6")]
+    pub shuts_down: bool,
+}
+impl ::prost::Name for NodeOrders {
+    const NAME: &'static str = "NodeOrders";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.NodeOrders".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.NodeOrders".into()
+    }
+}
+/// A fence device with its revision.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct VersionedDevice {
+    /// Revision of its last change.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// Definition of the device: a quorate.v1.FenceDevice.
+    #[prost(bytes = "vec", tag = "2")]
+    pub definition: ::prost::alloc::vec::Vec<u8>,
+}
+impl ::prost::Name for VersionedDevice {
+    const NAME: &'static str = "VersionedDevice";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.VersionedDevice".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.VersionedDevice".into()
+    }
+}
+/// One call of a fence agent.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FenceJob {
+    /// Id, unique within a grant.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// The device.
+    #[prost(message, optional, tag = "2")]
+    pub device: ::core::option::Option<VersionedDevice>,
+    /// Name of the node that it acts on.
+    #[prost(string, tag = "3")]
+    pub target: ::prost::alloc::string::String,
+    /// The action.
+    #[prost(enumeration = "FenceAction", tag = "4")]
+    pub action: i32,
+}
+impl ::prost::Name for FenceJob {
+    const NAME: &'static str = "FenceJob";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.FenceJob".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.FenceJob".into()
     }
 }
 /// State of a network.
@@ -2550,6 +2799,43 @@ impl Stage {
             "STAGE_LEVEL" => Some(Self::Level),
             "STAGE_RESUME" => Some(Self::Resume),
             "STAGE_RECOVERED" => Some(Self::Recovered),
+            _ => None,
+        }
+    }
+}
+/// An action of a fence agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FenceAction {
+    /// Never sent.
+    Unspecified = 0,
+    /// Switches the node off.
+    Off = 1,
+    /// Asks whether it is on.
+    Status = 2,
+    /// Switches it on.
+    On = 3,
+}
+impl FenceAction {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FENCE_ACTION_UNSPECIFIED",
+            Self::Off => "FENCE_ACTION_OFF",
+            Self::Status => "FENCE_ACTION_STATUS",
+            Self::On => "FENCE_ACTION_ON",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FENCE_ACTION_UNSPECIFIED" => Some(Self::Unspecified),
+            "FENCE_ACTION_OFF" => Some(Self::Off),
+            "FENCE_ACTION_STATUS" => Some(Self::Status),
+            "FENCE_ACTION_ON" => Some(Self::On),
             _ => None,
         }
     }

@@ -254,6 +254,375 @@ impl ::prost::Name for Credentials {
         "/quorate.store.v1.Credentials".into()
     }
 }
+/// Devices, duties and proofs.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FenceState {
+    /// The devices.
+    #[prost(message, optional, tag = "1")]
+    pub config: ::core::option::Option<FenceConfig>,
+    /// The duties.
+    #[prost(message, repeated, tag = "2")]
+    pub duties: ::prost::alloc::vec::Vec<Duty>,
+    /// The last proof for each node.
+    #[prost(message, repeated, tag = "3")]
+    pub proofs: ::prost::alloc::vec::Vec<ProofRecord>,
+    /// Devices that have called a running node off.
+    #[prost(message, repeated, tag = "4")]
+    pub distrusted: ::prost::alloc::vec::Vec<DeviceNode>,
+    /// Agents whose nodes are to be switched off as a test.
+    #[prost(message, repeated, tag = "5")]
+    pub tests: ::prost::alloc::vec::Vec<super::super::peer::v1::Identity>,
+}
+impl ::prost::Name for FenceState {
+    const NAME: &'static str = "FenceState";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.FenceState".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.FenceState".into()
+    }
+}
+/// The fence devices of a cluster.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FenceConfig {
+    /// The devices.
+    #[prost(message, repeated, tag = "1")]
+    pub devices: ::prost::alloc::vec::Vec<super::super::peer::v1::VersionedDevice>,
+    /// The levels, those of each node in order.
+    #[prost(message, repeated, tag = "2")]
+    pub levels: ::prost::alloc::vec::Vec<FenceLevel>,
+    /// Least time that a lost node has to return, in nanoseconds.
+    #[prost(uint64, tag = "3")]
+    pub delay_nanos: u64,
+}
+impl ::prost::Name for FenceConfig {
+    const NAME: &'static str = "FenceConfig";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.FenceConfig".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.FenceConfig".into()
+    }
+}
+/// Devices that must all be off for a node to be off.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FenceLevel {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    /// Names of the devices.
+    #[prost(string, repeated, tag = "2")]
+    pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+impl ::prost::Name for FenceLevel {
+    const NAME: &'static str = "FenceLevel";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.FenceLevel".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.FenceLevel".into()
+    }
+}
+/// A device and one of its nodes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeviceNode {
+    /// Name of the device.
+    #[prost(string, tag = "1")]
+    pub device: ::prost::alloc::string::String,
+    /// Name of the node.
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+}
+impl ::prost::Name for DeviceNode {
+    const NAME: &'static str = "DeviceNode";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.DeviceNode".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.DeviceNode".into()
+    }
+}
+/// The record that an instance may run on a node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Duty {
+    /// The instance.
+    #[prost(message, optional, tag = "1")]
+    pub id: ::core::option::Option<DutyId>,
+    /// Start of the agent that runs it.
+    #[prost(message, optional, tag = "2")]
+    pub holder: ::core::option::Option<super::super::peer::v1::Identity>,
+    /// Its token.
+    #[prost(message, optional, tag = "3")]
+    pub token: ::core::option::Option<super::super::peer::v1::Token>,
+    /// Reason for the duty.
+    #[prost(enumeration = "DutyKind", tag = "4")]
+    pub kind: i32,
+    /// Time within which it should end after its right to act, in nanoseconds.
+    #[prost(uint64, tag = "5")]
+    pub loss_nanos: u64,
+    /// Watchdog that guards it.
+    #[prost(message, optional, tag = "6")]
+    pub watchdog: ::core::option::Option<super::super::peer::v1::WatchdogTerm>,
+    /// Catalog revision at which the service was removed.
+    #[prost(uint64, optional, tag = "7")]
+    pub removal: ::core::option::Option<u64>,
+}
+impl ::prost::Name for Duty {
+    const NAME: &'static str = "Duty";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.Duty".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.Duty".into()
+    }
+}
+/// An instance, and the number under which its agent asked for the duty.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DutyId {
+    /// The instance.
+    #[prost(message, optional, tag = "1")]
+    pub slot: ::core::option::Option<super::super::peer::v1::Slot>,
+    /// The number.
+    #[prost(uint64, tag = "2")]
+    pub serial: u64,
+}
+impl ::prost::Name for DutyId {
+    const NAME: &'static str = "DutyId";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.DutyId".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.DutyId".into()
+    }
+}
+/// Evidence that instances have ended.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Proof {
+    /// Source of the evidence.
+    #[prost(enumeration = "ProofKind", tag = "1")]
+    pub kind: i32,
+    /// Names of the devices.
+    #[prost(string, repeated, tag = "2")]
+    pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+impl ::prost::Name for Proof {
+    const NAME: &'static str = "Proof";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.Proof".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.Proof".into()
+    }
+}
+/// The last proof for a node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProofRecord {
+    /// Start of the agent that it is about.
+    #[prost(message, optional, tag = "1")]
+    pub holder: ::core::option::Option<super::super::peer::v1::Identity>,
+    /// The evidence.
+    #[prost(message, optional, tag = "2")]
+    pub proof: ::core::option::Option<Proof>,
+    /// Time of the proof.
+    #[prost(uint64, tag = "3")]
+    pub unix_millis: u64,
+    /// Time at which a device last fenced the node, apart from tests.
+    #[prost(uint64, optional, tag = "4")]
+    pub last_off_unix_millis: ::core::option::Option<u64>,
+    /// True if the node is still to be switched on.
+    #[prost(bool, tag = "5")]
+    pub power_on: bool,
+}
+impl ::prost::Name for ProofRecord {
+    const NAME: &'static str = "ProofRecord";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.ProofRecord".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.ProofRecord".into()
+    }
+}
+/// Changes of duties and proofs.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FenceChanges {
+    /// Grant under which they were decided. They have no effect under another one.
+    #[prost(uint64, tag = "1")]
+    pub epoch: u64,
+    /// The changes.
+    #[prost(message, repeated, tag = "2")]
+    pub changes: ::prost::alloc::vec::Vec<FenceChange>,
+}
+impl ::prost::Name for FenceChanges {
+    const NAME: &'static str = "FenceChanges";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.FenceChanges".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.FenceChanges".into()
+    }
+}
+/// One change.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FenceChange {
+    /// The kind.
+    #[prost(oneof = "fence_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    pub kind: ::core::option::Option<fence_change::Kind>,
+}
+/// Nested message and enum types in `FenceChange`.
+pub mod fence_change {
+    /// The kind.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        /// Records or updates a duty.
+        #[prost(message, tag = "1")]
+        Begin(super::Duty),
+        /// Ends duties.
+        #[prost(message, tag = "2")]
+        Release(super::DutyRelease),
+        /// Trusts a device again.
+        #[prost(message, tag = "3")]
+        Trust(super::DeviceNode),
+        /// Stops trusting a device.
+        #[prost(message, tag = "4")]
+        Distrust(super::DeviceNode),
+        /// Begins a test.
+        #[prost(message, tag = "5")]
+        BeginTest(super::super::super::peer::v1::Identity),
+        /// Abandons a test.
+        #[prost(message, tag = "6")]
+        AbandonTest(super::super::super::peer::v1::Identity),
+        /// Ends the attempts to switch this node on.
+        #[prost(string, tag = "7")]
+        EndPowerOn(::prost::alloc::string::String),
+        /// Adds a line to the history.
+        #[prost(string, tag = "8")]
+        Note(::prost::alloc::string::String),
+    }
+}
+impl ::prost::Name for FenceChange {
+    const NAME: &'static str = "FenceChange";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.FenceChange".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.FenceChange".into()
+    }
+}
+/// The end of duties.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DutyRelease {
+    /// Their holder.
+    #[prost(message, optional, tag = "1")]
+    pub holder: ::core::option::Option<super::super::peer::v1::Identity>,
+    /// The duties.
+    #[prost(message, repeated, tag = "2")]
+    pub duties: ::prost::alloc::vec::Vec<DutyId>,
+    /// The evidence; unset for an ordinary stop or the end of a time.
+    #[prost(message, optional, tag = "3")]
+    pub proof: ::core::option::Option<Proof>,
+}
+impl ::prost::Name for DutyRelease {
+    const NAME: &'static str = "DutyRelease";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.DutyRelease".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.DutyRelease".into()
+    }
+}
+/// Reason for a duty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum DutyKind {
+    /// Never stored.
+    Unspecified = 0,
+    /// The instance may run for longer than its name is reserved.
+    Timed = 1,
+    /// The service has manual failover.
+    Manual = 2,
+    /// The instance has failed to stop.
+    FailedStop = 3,
+    /// The service requires fencing.
+    Fencing = 4,
+}
+impl DutyKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "DUTY_KIND_UNSPECIFIED",
+            Self::Timed => "DUTY_KIND_TIMED",
+            Self::Manual => "DUTY_KIND_MANUAL",
+            Self::FailedStop => "DUTY_KIND_FAILED_STOP",
+            Self::Fencing => "DUTY_KIND_FENCING",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "DUTY_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "DUTY_KIND_TIMED" => Some(Self::Timed),
+            "DUTY_KIND_MANUAL" => Some(Self::Manual),
+            "DUTY_KIND_FAILED_STOP" => Some(Self::FailedStop),
+            "DUTY_KIND_FENCING" => Some(Self::Fencing),
+            _ => None,
+        }
+    }
+}
+/// Source of a proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ProofKind {
+    /// Never stored.
+    Unspecified = 0,
+    /// Fence agents.
+    Devices = 1,
+    /// The watchdog.
+    Watchdog = 2,
+    /// The node itself.
+    Node = 3,
+    /// An operator.
+    Operator = 4,
+}
+impl ProofKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PROOF_KIND_UNSPECIFIED",
+            Self::Devices => "PROOF_KIND_DEVICES",
+            Self::Watchdog => "PROOF_KIND_WATCHDOG",
+            Self::Node => "PROOF_KIND_NODE",
+            Self::Operator => "PROOF_KIND_OPERATOR",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PROOF_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "PROOF_KIND_DEVICES" => Some(Self::Devices),
+            "PROOF_KIND_WATCHDOG" => Some(Self::Watchdog),
+            "PROOF_KIND_NODE" => Some(Self::Node),
+            "PROOF_KIND_OPERATOR" => Some(Self::Operator),
+            _ => None,
+        }
+    }
+}
 /// The keys of the nodes, and the cluster's own certificate authority (CA). Contains no secret.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Registry {
@@ -705,7 +1074,7 @@ pub struct Change {
     /// The change.
     #[prost(
         oneof = "change::Kind",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21, 22"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21, 22, 23"
     )]
     pub kind: ::core::option::Option<change::Kind>,
 }
@@ -762,6 +1131,9 @@ pub mod change {
         /// Compacts the history of values, forgets requests, and expires leases. Needs the feature `value-history`.
         #[prost(message, tag = "22")]
         ValuesCleanup(super::ValuesCleanup),
+        /// Changes duties and proofs.
+        #[prost(message, tag = "23")]
+        Fencing(super::FenceChanges),
     }
 }
 impl ::prost::Name for Change {
@@ -986,7 +1358,7 @@ impl ::prost::Name for ProgramRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RecoveryRequest {
     /// The request.
-    #[prost(oneof = "recovery_request::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "recovery_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<recovery_request::Kind>,
 }
 /// Nested message and enum types in `RecoveryRequest`.
@@ -1014,6 +1386,15 @@ pub mod recovery_request {
         /// quorate.v1.ReadServiceOutputRequest.
         #[prost(bytes, tag = "6")]
         Output(::prost::alloc::vec::Vec<u8>),
+        /// Restarts one instance. The node may be empty.
+        #[prost(message, tag = "7")]
+        RestartInstance(super::MoveUnit),
+        /// Checks all fence devices now.
+        #[prost(bool, tag = "8")]
+        CheckDevices(bool),
+        /// Shuts the cluster down.
+        #[prost(bool, tag = "9")]
+        ShutDown(bool),
     }
 }
 impl ::prost::Name for RecoveryRequest {
@@ -1346,16 +1727,16 @@ impl ::prost::Name for CatalogChange {
     }
 }
 /// One edit of the catalog.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CatalogEdit {
     /// The edit.
-    #[prost(oneof = "catalog_edit::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "catalog_edit::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: ::core::option::Option<catalog_edit::Kind>,
 }
 /// Nested message and enum types in `CatalogEdit`.
 pub mod catalog_edit {
     /// The edit.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Kind {
         /// Creates or replaces a service: a quorate.v1.Service.
         #[prost(bytes, tag = "1")]
@@ -1384,6 +1765,12 @@ pub mod catalog_edit {
         /// Confirms that no instance that was in maintenance still runs on the node with this name.
         #[prost(string, tag = "9")]
         Confirm(::prost::alloc::string::String),
+        /// Returns a service to an earlier definition and its version.
+        #[prost(message, tag = "10")]
+        Revert(super::super::super::peer::v1::VersionedService),
+        /// Replaces the fence devices.
+        #[prost(message, tag = "11")]
+        Fencing(super::FenceConfig),
     }
 }
 impl ::prost::Name for CatalogEdit {
@@ -1466,6 +1853,12 @@ pub struct Catalog {
     /// Instances that continue to run in maintenance.
     #[prost(message, repeated, tag = "7")]
     pub kept: ::prost::alloc::vec::Vec<KeptInstance>,
+    /// The definition of each service before its last change.
+    #[prost(message, repeated, tag = "8")]
+    pub previous: ::prost::alloc::vec::Vec<super::super::peer::v1::VersionedService>,
+    /// Fence devices, duties and proofs.
+    #[prost(message, optional, tag = "9")]
+    pub fencing: ::core::option::Option<FenceState>,
 }
 impl ::prost::Name for Catalog {
     const NAME: &'static str = "Catalog";

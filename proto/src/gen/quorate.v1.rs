@@ -4530,6 +4530,928 @@ pub mod barrier_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// The fence devices of a cluster.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FencingConfig {
+    /// Devices: at most 1,000, with at most 2,000 entries in `nodes` together.
+    #[prost(message, repeated, tag = "1")]
+    pub devices: ::prost::alloc::vec::Vec<FenceDevice>,
+    /// Levels. A node with several fence agents needs them.
+    #[prost(message, repeated, tag = "2")]
+    pub levels: ::prost::alloc::vec::Vec<NodeFenceLevels>,
+    /// Least time that a lost node has to return before a device fences it: 0 to 1 h; 3 s if unset.
+    #[prost(message, optional, tag = "3")]
+    pub delay: ::core::option::Option<::prost_types::Duration>,
+}
+/// A fence agent with its parameters, or a watchdog. It has at most 32 KiB.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FenceDevice {
+    /// Name of the device, of the same form as that of a service.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Names of the nodes that it fences: at least one.
+    #[prost(string, repeated, tag = "2")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Fence agent: the name of a program in /usr/sbin, such as "fence_ipmilan", or an absolute path.
+    #[prost(string, tag = "3")]
+    pub agent: ::prost::alloc::string::String,
+    /// Parameters of the fence agent. A value has one line.
+    #[prost(map = "string, string", tag = "4")]
+    pub parameters: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Parameters from files, by absolute path. The member that calls the agent reads them for each call.
+    #[prost(map = "string, string", tag = "5")]
+    pub secrets: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// The parameter `plug` for each node. A fence agent with several nodes needs it.
+    #[prost(map = "string, string", tag = "6")]
+    pub plugs: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Maximum duration of one action: 1 s to 10 min; 60 s if unset.
+    #[prost(message, optional, tag = "7")]
+    pub timeout: ::core::option::Option<::prost_types::Duration>,
+    /// False to leave a fenced node off. An agent that cuts access instead of power never switches a node on.
+    #[prost(bool, optional, tag = "8")]
+    pub power_on: ::core::option::Option<bool>,
+    /// Instead of `agent`: absolute path of a watchdog in each of the nodes, such as "/dev/watchdog".
+    #[prost(string, tag = "9")]
+    pub watchdog: ::prost::alloc::string::String,
+}
+/// The levels of a node.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeFenceLevels {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// 1 to 8 levels, in the order in which they are tried.
+    #[prost(message, repeated, tag = "2")]
+    pub levels: ::prost::alloc::vec::Vec<FenceLevel>,
+}
+/// Devices that must all be off for a node to be off.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FenceLevel {
+    /// Names of 1 to 8 devices.
+    #[prost(string, repeated, tag = "1")]
+    pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Request message for ConfigureFencing.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ConfigureFencingRequest {
+    /// The new configuration; required. An empty one removes all devices.
+    #[prost(message, optional, tag = "1")]
+    pub config: ::core::option::Option<FencingConfig>,
+    /// True to change nothing, and only return what would change.
+    #[prost(bool, tag = "2")]
+    pub dry_run: bool,
+    /// Makes the change only if the definitions are at this revision.
+    #[prost(uint64, optional, tag = "3")]
+    pub expected_revision: ::core::option::Option<u64>,
+}
+/// Response message for ConfigureFencing.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfigureFencingResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Revision of the definitions: after the change, or with `dry_run` the current one.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// Human-readable changes; empty if there are none.
+    #[prost(string, repeated, tag = "3")]
+    pub changes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Human-readable warnings about probable mistakes.
+    #[prost(string, repeated, tag = "4")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Request message for GetFencingConfig.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetFencingConfigRequest {}
+/// Response message for GetFencingConfig.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetFencingConfigResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The configuration.
+    #[prost(message, optional, tag = "2")]
+    pub config: ::core::option::Option<FencingConfig>,
+}
+/// Request message for TestFencing.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TestFencingRequest {
+    /// Name of a member to switch off and on, after its services have moved. Needs the right `root`.
+    #[prost(string, tag = "1")]
+    pub power_off_node: ::prost::alloc::string::String,
+}
+/// Response message for TestFencing.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TestFencingResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+}
+/// Request message for ConfirmFenced.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfirmFencedRequest {
+    /// Name of the lost node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// `Recovery.epoch` at which the operator saw the node lost. 0 means the current epoch.
+    #[prost(uint64, tag = "2")]
+    pub epoch: u64,
+}
+/// Response message for ConfirmFenced.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfirmFencedResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Instances that may start now, such as "db/0"; empty if none was waiting.
+    #[prost(string, repeated, tag = "2")]
+    pub instances: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The fencing of one node.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeFencing {
+    /// Name of the node.
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// Progress towards a proof.
+    #[prost(enumeration = "FenceStage", tag = "2")]
+    pub stage: i32,
+    /// Human-readable explanation of the stage, or the last failure.
+    #[prost(string, tag = "3")]
+    pub reason: ::prost::alloc::string::String,
+    /// Instances that wait for a proof, or would if the node were lost, such as "db/0".
+    #[prost(string, repeated, tag = "4")]
+    pub instances: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Levels of the node.
+    #[prost(message, repeated, tag = "5")]
+    pub levels: ::prost::alloc::vec::Vec<FenceLevel>,
+    /// Name of the member that calls the devices first; empty for none.
+    #[prost(string, tag = "6")]
+    pub executor: ::prost::alloc::string::String,
+    /// Time between the loss of the node and that call.
+    #[prost(message, optional, tag = "7")]
+    pub delay: ::core::option::Option<::prost_types::Duration>,
+    /// Last checks of its devices.
+    #[prost(message, repeated, tag = "8")]
+    pub checks: ::prost::alloc::vec::Vec<FenceCheck>,
+    /// Its watchdog; unset if it has none.
+    #[prost(message, optional, tag = "9")]
+    pub watchdog: ::core::option::Option<WatchdogStatus>,
+    /// Human-readable reasons why its fencing may not work.
+    #[prost(string, repeated, tag = "10")]
+    pub problems: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Its last proof; unset if there was none.
+    #[prost(message, optional, tag = "11")]
+    pub last_proof: ::core::option::Option<FenceProof>,
+}
+/// The last answer of a device to `status`. Two members ask every minute.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FenceCheck {
+    /// Name of the device.
+    #[prost(string, tag = "1")]
+    pub device: ::prost::alloc::string::String,
+    /// Name of the member that asked.
+    #[prost(string, tag = "2")]
+    pub executor: ::prost::alloc::string::String,
+    /// The answer.
+    #[prost(enumeration = "FenceCheckResult", tag = "3")]
+    pub result: i32,
+    /// With FENCE_CHECK_RESULT_FAILED: the human-readable reason.
+    #[prost(string, tag = "4")]
+    pub reason: ::prost::alloc::string::String,
+}
+/// The watchdog of a node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchdogStatus {
+    /// Name of the device.
+    #[prost(string, tag = "1")]
+    pub device: ::prost::alloc::string::String,
+    /// Timeout of the hardware; unset unless the node reports the watchdog as armed.
+    #[prost(message, optional, tag = "2")]
+    pub timeout: ::core::option::Option<::prost_types::Duration>,
+    /// True if it can hang with its machine: it is software, or part of a virtual machine.
+    #[prost(bool, tag = "3")]
+    pub weak: bool,
+}
+/// Evidence that instances have ended on a node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FenceProof {
+    /// Source of the evidence.
+    #[prost(enumeration = "FenceProofKind", tag = "1")]
+    pub kind: i32,
+    /// Human-readable description.
+    #[prost(string, tag = "2")]
+    pub text: ::prost::alloc::string::String,
+    /// Time of the proof.
+    #[prost(message, optional, tag = "3")]
+    pub time: ::core::option::Option<::prost_types::Timestamp>,
+    /// True while the devices are still to switch the node on.
+    #[prost(bool, tag = "4")]
+    pub powering_on: bool,
+}
+/// Progress towards a proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FenceStage {
+    /// Unspecified, or a value that is newer than this schema.
+    Unspecified = 0,
+    /// The node is a member, and needs no proof.
+    Member = 1,
+    /// The node is away, and nothing waits for it.
+    Absent = 2,
+    /// A proof is expected without an operator.
+    Pending = 3,
+    /// Only the node, a repaired device or an operator can give the proof.
+    Blocked = 4,
+}
+impl FenceStage {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FENCE_STAGE_UNSPECIFIED",
+            Self::Member => "FENCE_STAGE_MEMBER",
+            Self::Absent => "FENCE_STAGE_ABSENT",
+            Self::Pending => "FENCE_STAGE_PENDING",
+            Self::Blocked => "FENCE_STAGE_BLOCKED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FENCE_STAGE_UNSPECIFIED" => Some(Self::Unspecified),
+            "FENCE_STAGE_MEMBER" => Some(Self::Member),
+            "FENCE_STAGE_ABSENT" => Some(Self::Absent),
+            "FENCE_STAGE_PENDING" => Some(Self::Pending),
+            "FENCE_STAGE_BLOCKED" => Some(Self::Blocked),
+            _ => None,
+        }
+    }
+}
+/// The answer of a device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FenceCheckResult {
+    /// Unspecified, or a value that is newer than this schema.
+    Unspecified = 0,
+    /// There is no answer yet.
+    Pending = 1,
+    /// The node is on.
+    On = 2,
+    /// The node is off.
+    Off = 3,
+    /// The call has failed.
+    Failed = 4,
+}
+impl FenceCheckResult {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FENCE_CHECK_RESULT_UNSPECIFIED",
+            Self::Pending => "FENCE_CHECK_RESULT_PENDING",
+            Self::On => "FENCE_CHECK_RESULT_ON",
+            Self::Off => "FENCE_CHECK_RESULT_OFF",
+            Self::Failed => "FENCE_CHECK_RESULT_FAILED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FENCE_CHECK_RESULT_UNSPECIFIED" => Some(Self::Unspecified),
+            "FENCE_CHECK_RESULT_PENDING" => Some(Self::Pending),
+            "FENCE_CHECK_RESULT_ON" => Some(Self::On),
+            "FENCE_CHECK_RESULT_OFF" => Some(Self::Off),
+            "FENCE_CHECK_RESULT_FAILED" => Some(Self::Failed),
+            _ => None,
+        }
+    }
+}
+/// Source of a proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FenceProofKind {
+    /// Unspecified, or a value that is newer than this schema.
+    Unspecified = 0,
+    /// Devices have switched the node off, and say that it is off.
+    Device = 1,
+    /// The time of the watchdog is over.
+    Watchdog = 2,
+    /// The node reports that nothing is left.
+    Node = 3,
+    /// An operator has confirmed it.
+    Operator = 4,
+}
+impl FenceProofKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FENCE_PROOF_KIND_UNSPECIFIED",
+            Self::Device => "FENCE_PROOF_KIND_DEVICE",
+            Self::Watchdog => "FENCE_PROOF_KIND_WATCHDOG",
+            Self::Node => "FENCE_PROOF_KIND_NODE",
+            Self::Operator => "FENCE_PROOF_KIND_OPERATOR",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FENCE_PROOF_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "FENCE_PROOF_KIND_DEVICE" => Some(Self::Device),
+            "FENCE_PROOF_KIND_WATCHDOG" => Some(Self::Watchdog),
+            "FENCE_PROOF_KIND_NODE" => Some(Self::Node),
+            "FENCE_PROOF_KIND_OPERATOR" => Some(Self::Operator),
+            _ => None,
+        }
+    }
+}
+/// Generated client implementations.
+pub mod fencing_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
+    /// the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    #[derive(Debug, Clone)]
+    pub struct FencingServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl FencingServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> FencingServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> FencingServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            FencingServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Replaces all fence devices and levels. Blocks until a majority of the voters has stored the change on disk. Safe to
+        /// retry.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        pub async fn configure_fencing(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ConfigureFencingRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfigureFencingResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.FencingService/ConfigureFencing",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("quorate.v1.FencingService", "ConfigureFencing"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns all fence devices and levels. Safe to retry.
+        ///
+        /// Errors: CLUSTER_STATE, QUORUM_LOST.
+        pub async fn get_fencing_config(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetFencingConfigRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFencingConfigResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.FencingService/GetFencingConfig",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("quorate.v1.FencingService", "GetFencingConfig"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
+        /// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
+        ///
+        /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
+        /// end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        pub async fn test_fencing(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TestFencingRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TestFencingResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.FencingService/TestFencing",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.FencingService", "TestFencing"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
+        /// run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
+        ///
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
+        /// OUTCOME_UNKNOWN, STOPPING.
+        pub async fn confirm_fenced(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ConfirmFencedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfirmFencedResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.FencingService/ConfirmFenced",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.FencingService", "ConfirmFenced"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod fencing_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with FencingServiceServer.
+    #[async_trait]
+    pub trait FencingService: std::marker::Send + std::marker::Sync + 'static {
+        /// Replaces all fence devices and levels. Blocks until a majority of the voters has stored the change on disk. Safe to
+        /// retry.
+        ///
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        async fn configure_fencing(
+            &self,
+            request: tonic::Request<super::ConfigureFencingRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfigureFencingResponse>,
+            tonic::Status,
+        >;
+        /// Returns all fence devices and levels. Safe to retry.
+        ///
+        /// Errors: CLUSTER_STATE, QUORUM_LOST.
+        async fn get_fencing_config(
+            &self,
+            request: tonic::Request<super::GetFencingConfigRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFencingConfigResponse>,
+            tonic::Status,
+        >;
+        /// Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
+        /// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
+        ///
+        /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
+        /// end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        async fn test_fencing(
+            &self,
+            request: tonic::Request<super::TestFencingRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TestFencingResponse>,
+            tonic::Status,
+        >;
+        /// Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
+        /// run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
+        ///
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
+        /// OUTCOME_UNKNOWN, STOPPING.
+        async fn confirm_fenced(
+            &self,
+            request: tonic::Request<super::ConfirmFencedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfirmFencedResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
+    /// the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    #[derive(Debug)]
+    pub struct FencingServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> FencingServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for FencingServiceServer<T>
+    where
+        T: FencingService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/quorate.v1.FencingService/ConfigureFencing" => {
+                    #[allow(non_camel_case_types)]
+                    struct ConfigureFencingSvc<T: FencingService>(pub Arc<T>);
+                    impl<
+                        T: FencingService,
+                    > tonic::server::UnaryService<super::ConfigureFencingRequest>
+                    for ConfigureFencingSvc<T> {
+                        type Response = super::ConfigureFencingResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConfigureFencingRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FencingService>::configure_fencing(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ConfigureFencingSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.FencingService/GetFencingConfig" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetFencingConfigSvc<T: FencingService>(pub Arc<T>);
+                    impl<
+                        T: FencingService,
+                    > tonic::server::UnaryService<super::GetFencingConfigRequest>
+                    for GetFencingConfigSvc<T> {
+                        type Response = super::GetFencingConfigResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetFencingConfigRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FencingService>::get_fencing_config(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetFencingConfigSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.FencingService/TestFencing" => {
+                    #[allow(non_camel_case_types)]
+                    struct TestFencingSvc<T: FencingService>(pub Arc<T>);
+                    impl<
+                        T: FencingService,
+                    > tonic::server::UnaryService<super::TestFencingRequest>
+                    for TestFencingSvc<T> {
+                        type Response = super::TestFencingResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TestFencingRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FencingService>::test_fencing(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TestFencingSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.FencingService/ConfirmFenced" => {
+                    #[allow(non_camel_case_types)]
+                    struct ConfirmFencedSvc<T: FencingService>(pub Arc<T>);
+                    impl<
+                        T: FencingService,
+                    > tonic::server::UnaryService<super::ConfirmFencedRequest>
+                    for ConfirmFencedSvc<T> {
+                        type Response = super::ConfirmFencedResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConfirmFencedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FencingService>::confirm_fenced(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ConfirmFencedSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for FencingServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "quorate.v1.FencingService";
+    impl<T> tonic::server::NamedService for FencingServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// A fencing token. The tokens of one name always rise: a later token has a higher epoch, or the same epoch and a higher
 /// counter. Send the token with each access to the protected resource, and have the resource refuse tokens lower than
 /// the highest one it has seen.
@@ -6782,7 +7704,8 @@ pub struct Service {
     #[prost(enumeration = "WithoutQuorum", tag = "11")]
     pub without_quorum: i32,
     /// Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
-    /// `loss_timeout` together may be at most 4 s, because another node waits that long before it starts the instance.
+    /// `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
+    /// instance. More than 4 s needs the feature `fencing`.
     #[prost(message, optional, tag = "12")]
     pub grace: ::core::option::Option<::prost_types::Duration>,
     /// Time that an instance has to end after it lost the right to run, before it is killed; 500 ms if unset.
@@ -6843,6 +7766,17 @@ pub struct Service {
     /// `daemon-options`.
     #[prost(message, optional, tag = "29")]
     pub monitor_timeout: ::core::option::Option<::prost_types::Duration>,
+    /// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
+    #[prost(enumeration = "Fencing", tag = "30")]
+    pub fencing: i32,
+    /// True to have a device fence a member on which the instance fails to stop, after all other instances have moved.
+    /// Needs FENCING_REQUIRED.
+    #[prost(bool, tag = "31")]
+    pub fence_on_stop_failure: bool,
+    /// False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
+    /// `fencing`.
+    #[prost(bool, optional, tag = "32")]
+    pub probe: ::core::option::Option<bool>,
     /// How the service is run; required.
     #[prost(oneof = "service::Kind", tags = "3, 4, 5, 6, 25")]
     pub kind: ::core::option::Option<service::Kind>,
@@ -7156,6 +8090,19 @@ pub struct ApplyServicesResponse {
     /// Instances that will restart on their nodes, because a service that they require restarts or moves.
     #[prost(message, repeated, tag = "6")]
     pub restarts: ::prost::alloc::vec::Vec<Shift>,
+    /// Failover times that are new or change. Services that wait for a proof or an operator have none.
+    #[prost(message, repeated, tag = "7")]
+    pub failover_times: ::prost::alloc::vec::Vec<FailoverTime>,
+}
+/// The time for which a service waits after the loss of its node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FailoverTime {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Longest time from the new view to its start, without the start times of its dependencies.
+    #[prost(message, optional, tag = "2")]
+    pub time: ::core::option::Option<::prost_types::Duration>,
 }
 /// A change of a service's definition.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -7241,7 +8188,7 @@ pub struct ControlServiceRequest {
     /// Action to perform; required.
     #[prost(
         oneof = "control_service_request::Action",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14"
     )]
     pub action: ::core::option::Option<control_service_request::Action>,
 }
@@ -7256,7 +8203,7 @@ pub mod control_service_request {
         /// Name of a service to stop. It stays stopped until an operator starts it.
         #[prost(string, tag = "2")]
         Stop(::prost::alloc::string::String),
-        /// Name of a service to restart. All its instances restart, and its failures are forgotten.
+        /// Name of a service to restart. Its instances restart one after the other, and its failures are forgotten.
         #[prost(string, tag = "3")]
         Restart(::prost::alloc::string::String),
         /// Moves an instance to another node. It does not return by itself.
@@ -7286,6 +8233,15 @@ pub mod control_service_request {
         /// that they can start elsewhere. If this is wrong, they run twice.
         #[prost(string, tag = "11")]
         ConfirmStopped(::prost::alloc::string::String),
+        /// Restarts one instance at once, also during a rolling change.
+        #[prost(message, tag = "12")]
+        RestartInstance(super::RestartInstance),
+        /// Returns a service to its previous definition. Also needs the right to define the service.
+        #[prost(message, tag = "13")]
+        RollBack(super::RollBackService),
+        /// Stops all services in order, and then all agents. The services run again when the agents do.
+        #[prost(message, tag = "14")]
+        ShutDown(super::ShutDownCluster),
     }
 }
 /// Scope of maintenance: one node or one service, not both. If neither is set, the whole cluster.
@@ -7314,6 +8270,32 @@ pub struct MoveService {
     #[prost(string, tag = "3")]
     pub node_name: ::prost::alloc::string::String,
 }
+/// Restarts one instance.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestartInstance {
+    /// Name of the service, which must not be a task.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Number of the instance, from 0.
+    #[prost(uint32, tag = "2")]
+    pub instance: u32,
+    /// Name of its node; required for a service with `every_member`.
+    #[prost(string, tag = "3")]
+    pub node_name: ::prost::alloc::string::String,
+}
+/// Returns a service to its previous definition. A second rollback undoes the first.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RollBackService {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Revision of the definitions, from ListServices; required. With another one, the call fails with CONFLICT.
+    #[prost(uint64, tag = "2")]
+    pub expected_revision: u64,
+}
+/// Shuts the whole cluster down. Fails with CLUSTER_STATE during maintenance.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShutDownCluster {}
 /// Disables a service.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DisableService {
@@ -7386,6 +8368,34 @@ pub struct Recovery {
     /// Names of the services that do not run here because another site has their ticket, or none.
     #[prost(string, repeated, tag = "13")]
     pub standby: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Nodes that have a fence device, a proof, or instances that need one; sorted by name.
+    #[prost(message, repeated, tag = "14")]
+    pub fencing: ::prost::alloc::vec::Vec<NodeFencing>,
+    /// Human-readable warnings about storage without fencing.
+    #[prost(string, repeated, tag = "15")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Rolling changes in which instances wait for their turn.
+    #[prost(message, repeated, tag = "16")]
+    pub rollouts: ::prost::alloc::vec::Vec<Rollout>,
+    /// True while the whole cluster shuts down.
+    #[prost(bool, tag = "17")]
+    pub shutting_down: bool,
+    /// Instances that have failed to stop. They start nowhere else.
+    #[prost(message, repeated, tag = "18")]
+    pub failed_stops: ::prost::alloc::vec::Vec<ServiceInstance>,
+}
+/// A rolling change.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Rollout {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Names of the nodes whose instances run on until it is their turn.
+    #[prost(string, repeated, tag = "2")]
+    pub queued_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True if the change does not go on, because an instance has not become ready.
+    #[prost(bool, tag = "3")]
+    pub halted: bool,
 }
 /// A member, as recovery sees it.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -7875,6 +8885,39 @@ impl Failover {
         }
     }
 }
+/// The need of a service for proof that the instance on a lost node has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Fencing {
+    /// FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE.
+    Unspecified = 0,
+    /// Another node starts the instance after `grace` and `loss_timeout`.
+    None = 1,
+    /// Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL.
+    Required = 2,
+}
+impl Fencing {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FENCING_UNSPECIFIED",
+            Self::None => "FENCING_NONE",
+            Self::Required => "FENCING_REQUIRED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FENCING_UNSPECIFIED" => Some(Self::Unspecified),
+            "FENCING_NONE" => Some(Self::None),
+            "FENCING_REQUIRED" => Some(Self::Required),
+            _ => None,
+        }
+    }
+}
 /// What a service does while the members agree on a new view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -8357,7 +9400,8 @@ pub mod recovery_service_client {
         /// Starts, stops, restarts, moves, disables or enables services, drains nodes, and begins or ends maintenance.
         ///
         /// Blocks until a majority of the voters has stored the decision on disk, and not until it is carried out: use
-        /// WatchRecovery to follow that. Safe to retry, except for `restart`: a second call is another restart.
+        /// WatchRecovery to follow that. Safe to retry, except for `restart` and `restart_instance`: a second call is another
+        /// restart.
         ///
         /// Errors: BAD_REQUEST, SERVICE_NOT_FOUND, NODE_NOT_FOUND, CANNOT_MOVE, CLUSTER_STATE, CONFLICT, QUORUM_LOST,
         /// OUTCOME_UNKNOWN, STOPPING.
@@ -8622,7 +9666,8 @@ pub mod recovery_service_server {
         /// Starts, stops, restarts, moves, disables or enables services, drains nodes, and begins or ends maintenance.
         ///
         /// Blocks until a majority of the voters has stored the decision on disk, and not until it is carried out: use
-        /// WatchRecovery to follow that. Safe to retry, except for `restart`: a second call is another restart.
+        /// WatchRecovery to follow that. Safe to retry, except for `restart` and `restart_instance`: a second call is another
+        /// restart.
         ///
         /// Errors: BAD_REQUEST, SERVICE_NOT_FOUND, NODE_NOT_FOUND, CANNOT_MOVE, CLUSTER_STATE, CONFLICT, QUORUM_LOST,
         /// OUTCOME_UNKNOWN, STOPPING.
@@ -10338,7 +11383,7 @@ pub struct RecoveryChange {
     #[prost(uint64, tag = "1")]
     pub epoch: u64,
     /// The change.
-    #[prost(oneof = "recovery_change::Change", tags = "2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "recovery_change::Change", tags = "2, 3, 4, 5, 6, 7, 8")]
     pub change: ::core::option::Option<recovery_change::Change>,
 }
 /// Nested message and enum types in `RecoveryChange`.
@@ -10365,6 +11410,9 @@ pub mod recovery_change {
         /// there is one again.
         #[prost(message, tag = "7")]
         NoRecovery(super::NoRecovery),
+        /// The stage, the problems or the last proof of a node changed.
+        #[prost(message, tag = "8")]
+        Fencing(super::NodeFencing),
     }
 }
 /// The recovery entered another stage.

@@ -843,6 +843,7 @@ type RecoveryChange struct {
 	//	*RecoveryChange_Unplaced
 	//	*RecoveryChange_Blocked
 	//	*RecoveryChange_NoRecovery
+	//	*RecoveryChange_Fencing
 	Change        isRecoveryChange_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -946,6 +947,15 @@ func (x *RecoveryChange) GetNoRecovery() *NoRecovery {
 	return nil
 }
 
+func (x *RecoveryChange) GetFencing() *NodeFencing {
+	if x != nil {
+		if x, ok := x.Change.(*RecoveryChange_Fencing); ok {
+			return x.Fencing
+		}
+	}
+	return nil
+}
+
 type isRecoveryChange_Change interface {
 	isRecoveryChange_Change()
 }
@@ -981,6 +991,11 @@ type RecoveryChange_NoRecovery struct {
 	NoRecovery *NoRecovery `protobuf:"bytes,7,opt,name=no_recovery,json=noRecovery,proto3,oneof"`
 }
 
+type RecoveryChange_Fencing struct {
+	// The stage, the problems or the last proof of a node changed.
+	Fencing *NodeFencing `protobuf:"bytes,8,opt,name=fencing,proto3,oneof"`
+}
+
 func (*RecoveryChange_Step) isRecoveryChange_Change() {}
 
 func (*RecoveryChange_Instance) isRecoveryChange_Change() {}
@@ -992,6 +1007,8 @@ func (*RecoveryChange_Unplaced) isRecoveryChange_Change() {}
 func (*RecoveryChange_Blocked) isRecoveryChange_Change() {}
 
 func (*RecoveryChange_NoRecovery) isRecoveryChange_Change() {}
+
+func (*RecoveryChange_Fencing) isRecoveryChange_Change() {}
 
 // The recovery entered another stage.
 type RecoveryStep struct {
@@ -2515,7 +2532,7 @@ var File_quorate_v1_event_proto protoreflect.FileDescriptor
 const file_quorate_v1_event_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/event.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18quorate/v1/barrier.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/quorum.proto\x1a\x19quorate/v1/recovery.proto\x1a\x17quorate/v1/rights.proto\x1a\x18quorate/v1/session.proto\"\xce\x04\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18quorate/v1/barrier.proto\x1a\x17quorate/v1/common.proto\x1a\x18quorate/v1/fencing.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/quorum.proto\x1a\x19quorate/v1/recovery.proto\x1a\x17quorate/v1/rights.proto\x1a\x18quorate/v1/session.proto\"\xce\x04\n" +
 	"\x05Event\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12?\n" +
 	"\robserved_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\fobservedTime\x12&\n" +
@@ -2556,7 +2573,7 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x1b.quorate.v1.BarrierStepKindR\x04kind\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x05 \x01(\tR\tsessionId\x12\x16\n" +
-	"\x06broken\x18\x06 \x01(\tR\x06broken\"\xfd\x02\n" +
+	"\x06broken\x18\x06 \x01(\tR\x06broken\"\xb2\x03\n" +
 	"\x0eRecoveryChange\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\x04step\x18\x02 \x01(\v2\x18.quorate.v1.RecoveryStepH\x00R\x04step\x129\n" +
@@ -2565,7 +2582,8 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\bunplaced\x18\x05 \x01(\v2\x1c.quorate.v1.UnplacedInstanceH\x00R\bunplaced\x126\n" +
 	"\ablocked\x18\x06 \x01(\v2\x1a.quorate.v1.BlockedServiceH\x00R\ablocked\x129\n" +
 	"\vno_recovery\x18\a \x01(\v2\x16.quorate.v1.NoRecoveryH\x00R\n" +
-	"noRecoveryB\b\n" +
+	"noRecovery\x123\n" +
+	"\afencing\x18\b \x01(\v2\x17.quorate.v1.NodeFencingH\x00R\afencingB\b\n" +
 	"\x06change\"\x9e\x01\n" +
 	"\fRecoveryStep\x12/\n" +
 	"\x05stage\x18\x01 \x01(\x0e2\x19.quorate.v1.RecoveryStageR\x05stage\x12\x14\n" +
@@ -2765,16 +2783,17 @@ var file_quorate_v1_event_proto_goTypes = []any{
 	(*UnplacedInstance)(nil),      // 38: quorate.v1.UnplacedInstance
 	(*BlockedService)(nil),        // 39: quorate.v1.BlockedService
 	(*NoRecovery)(nil),            // 40: quorate.v1.NoRecovery
-	(RecoveryStage)(0),            // 41: quorate.v1.RecoveryStage
-	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
-	(*ResponseHeader)(nil),        // 43: quorate.v1.ResponseHeader
-	(*Bookmark)(nil),              // 44: quorate.v1.Bookmark
-	(*Recovery)(nil),              // 45: quorate.v1.Recovery
-	(SnapshotReason)(0),           // 46: quorate.v1.SnapshotReason
-	(*Barrier)(nil),               // 47: quorate.v1.Barrier
-	(ViewState)(0),                // 48: quorate.v1.ViewState
-	(*Caller)(nil),                // 49: quorate.v1.Caller
-	(*ViewId)(nil),                // 50: quorate.v1.ViewId
+	(*NodeFencing)(nil),           // 41: quorate.v1.NodeFencing
+	(RecoveryStage)(0),            // 42: quorate.v1.RecoveryStage
+	(*durationpb.Duration)(nil),   // 43: google.protobuf.Duration
+	(*ResponseHeader)(nil),        // 44: quorate.v1.ResponseHeader
+	(*Bookmark)(nil),              // 45: quorate.v1.Bookmark
+	(*Recovery)(nil),              // 46: quorate.v1.Recovery
+	(SnapshotReason)(0),           // 47: quorate.v1.SnapshotReason
+	(*Barrier)(nil),               // 48: quorate.v1.Barrier
+	(ViewState)(0),                // 49: quorate.v1.ViewState
+	(*Caller)(nil),                // 50: quorate.v1.Caller
+	(*ViewId)(nil),                // 51: quorate.v1.ViewId
 }
 var file_quorate_v1_event_proto_depIdxs = []int32{
 	28, // 0: quorate.v1.Event.observed_time:type_name -> google.protobuf.Timestamp
@@ -2799,57 +2818,58 @@ var file_quorate_v1_event_proto_depIdxs = []int32{
 	38, // 19: quorate.v1.RecoveryChange.unplaced:type_name -> quorate.v1.UnplacedInstance
 	39, // 20: quorate.v1.RecoveryChange.blocked:type_name -> quorate.v1.BlockedService
 	40, // 21: quorate.v1.RecoveryChange.no_recovery:type_name -> quorate.v1.NoRecovery
-	41, // 22: quorate.v1.RecoveryStep.stage:type_name -> quorate.v1.RecoveryStage
-	42, // 23: quorate.v1.RecoveryStep.since:type_name -> google.protobuf.Duration
-	0,  // 24: quorate.v1.WatchEventsRequest.kinds:type_name -> quorate.v1.EventKind
-	43, // 25: quorate.v1.WatchEventsResponse.header:type_name -> quorate.v1.ResponseHeader
-	14, // 26: quorate.v1.WatchEventsResponse.snapshot:type_name -> quorate.v1.EventSnapshot
-	3,  // 27: quorate.v1.WatchEventsResponse.event:type_name -> quorate.v1.Event
-	44, // 28: quorate.v1.WatchEventsResponse.bookmark:type_name -> quorate.v1.Bookmark
-	13, // 29: quorate.v1.WatchEventsResponse.coordination:type_name -> quorate.v1.CoordinationSnapshot
-	12, // 30: quorate.v1.WatchEventsResponse.recovery:type_name -> quorate.v1.RecoverySnapshot
-	45, // 31: quorate.v1.RecoverySnapshot.recovery:type_name -> quorate.v1.Recovery
-	46, // 32: quorate.v1.CoordinationSnapshot.reason:type_name -> quorate.v1.SnapshotReason
-	33, // 33: quorate.v1.CoordinationSnapshot.sessions:type_name -> quorate.v1.Session
-	35, // 34: quorate.v1.CoordinationSnapshot.bindings:type_name -> quorate.v1.Binding
-	47, // 35: quorate.v1.CoordinationSnapshot.barriers:type_name -> quorate.v1.Barrier
-	46, // 36: quorate.v1.EventSnapshot.reason:type_name -> quorate.v1.SnapshotReason
-	29, // 37: quorate.v1.EventSnapshot.view:type_name -> quorate.v1.View
-	48, // 38: quorate.v1.EventSnapshot.state:type_name -> quorate.v1.ViewState
-	32, // 39: quorate.v1.EventSnapshot.quorum:type_name -> quorate.v1.Quorum
-	28, // 40: quorate.v1.ListEventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	43, // 41: quorate.v1.ListEventsResponse.header:type_name -> quorate.v1.ResponseHeader
-	3,  // 42: quorate.v1.ListEventsResponse.events:type_name -> quorate.v1.Event
-	28, // 43: quorate.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
-	18, // 44: quorate.v1.HistoryRecord.view:type_name -> quorate.v1.HistoryView
-	19, // 45: quorate.v1.HistoryRecord.grant:type_name -> quorate.v1.HistoryGrant
-	20, // 46: quorate.v1.HistoryRecord.setting:type_name -> quorate.v1.HistorySetting
-	21, // 47: quorate.v1.HistoryRecord.eviction:type_name -> quorate.v1.HistoryEviction
-	22, // 48: quorate.v1.HistoryRecord.restore:type_name -> quorate.v1.HistoryRestore
-	23, // 49: quorate.v1.HistoryRecord.forced:type_name -> quorate.v1.HistoryForced
-	26, // 50: quorate.v1.HistoryRecord.action:type_name -> quorate.v1.HistoryAction
-	27, // 51: quorate.v1.HistoryRecord.refusal:type_name -> quorate.v1.Refusal
-	49, // 52: quorate.v1.HistoryRecord.caller:type_name -> quorate.v1.Caller
-	50, // 53: quorate.v1.HistoryView.view_id:type_name -> quorate.v1.ViewId
-	50, // 54: quorate.v1.HistoryGrant.view_id:type_name -> quorate.v1.ViewId
-	28, // 55: quorate.v1.HistoryRestore.made_time:type_name -> google.protobuf.Timestamp
-	28, // 56: quorate.v1.ListHistoryRequest.since_time:type_name -> google.protobuf.Timestamp
-	28, // 57: quorate.v1.ListHistoryRequest.until_time:type_name -> google.protobuf.Timestamp
-	2,  // 58: quorate.v1.ListHistoryRequest.kinds:type_name -> quorate.v1.HistoryKind
-	43, // 59: quorate.v1.ListHistoryResponse.header:type_name -> quorate.v1.ResponseHeader
-	17, // 60: quorate.v1.ListHistoryResponse.records:type_name -> quorate.v1.HistoryRecord
-	49, // 61: quorate.v1.Refusal.caller:type_name -> quorate.v1.Caller
-	10, // 62: quorate.v1.EventService.WatchEvents:input_type -> quorate.v1.WatchEventsRequest
-	15, // 63: quorate.v1.EventService.ListEvents:input_type -> quorate.v1.ListEventsRequest
-	24, // 64: quorate.v1.EventService.ListHistory:input_type -> quorate.v1.ListHistoryRequest
-	11, // 65: quorate.v1.EventService.WatchEvents:output_type -> quorate.v1.WatchEventsResponse
-	16, // 66: quorate.v1.EventService.ListEvents:output_type -> quorate.v1.ListEventsResponse
-	25, // 67: quorate.v1.EventService.ListHistory:output_type -> quorate.v1.ListHistoryResponse
-	65, // [65:68] is the sub-list for method output_type
-	62, // [62:65] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	41, // 22: quorate.v1.RecoveryChange.fencing:type_name -> quorate.v1.NodeFencing
+	42, // 23: quorate.v1.RecoveryStep.stage:type_name -> quorate.v1.RecoveryStage
+	43, // 24: quorate.v1.RecoveryStep.since:type_name -> google.protobuf.Duration
+	0,  // 25: quorate.v1.WatchEventsRequest.kinds:type_name -> quorate.v1.EventKind
+	44, // 26: quorate.v1.WatchEventsResponse.header:type_name -> quorate.v1.ResponseHeader
+	14, // 27: quorate.v1.WatchEventsResponse.snapshot:type_name -> quorate.v1.EventSnapshot
+	3,  // 28: quorate.v1.WatchEventsResponse.event:type_name -> quorate.v1.Event
+	45, // 29: quorate.v1.WatchEventsResponse.bookmark:type_name -> quorate.v1.Bookmark
+	13, // 30: quorate.v1.WatchEventsResponse.coordination:type_name -> quorate.v1.CoordinationSnapshot
+	12, // 31: quorate.v1.WatchEventsResponse.recovery:type_name -> quorate.v1.RecoverySnapshot
+	46, // 32: quorate.v1.RecoverySnapshot.recovery:type_name -> quorate.v1.Recovery
+	47, // 33: quorate.v1.CoordinationSnapshot.reason:type_name -> quorate.v1.SnapshotReason
+	33, // 34: quorate.v1.CoordinationSnapshot.sessions:type_name -> quorate.v1.Session
+	35, // 35: quorate.v1.CoordinationSnapshot.bindings:type_name -> quorate.v1.Binding
+	48, // 36: quorate.v1.CoordinationSnapshot.barriers:type_name -> quorate.v1.Barrier
+	47, // 37: quorate.v1.EventSnapshot.reason:type_name -> quorate.v1.SnapshotReason
+	29, // 38: quorate.v1.EventSnapshot.view:type_name -> quorate.v1.View
+	49, // 39: quorate.v1.EventSnapshot.state:type_name -> quorate.v1.ViewState
+	32, // 40: quorate.v1.EventSnapshot.quorum:type_name -> quorate.v1.Quorum
+	28, // 41: quorate.v1.ListEventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	44, // 42: quorate.v1.ListEventsResponse.header:type_name -> quorate.v1.ResponseHeader
+	3,  // 43: quorate.v1.ListEventsResponse.events:type_name -> quorate.v1.Event
+	28, // 44: quorate.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	18, // 45: quorate.v1.HistoryRecord.view:type_name -> quorate.v1.HistoryView
+	19, // 46: quorate.v1.HistoryRecord.grant:type_name -> quorate.v1.HistoryGrant
+	20, // 47: quorate.v1.HistoryRecord.setting:type_name -> quorate.v1.HistorySetting
+	21, // 48: quorate.v1.HistoryRecord.eviction:type_name -> quorate.v1.HistoryEviction
+	22, // 49: quorate.v1.HistoryRecord.restore:type_name -> quorate.v1.HistoryRestore
+	23, // 50: quorate.v1.HistoryRecord.forced:type_name -> quorate.v1.HistoryForced
+	26, // 51: quorate.v1.HistoryRecord.action:type_name -> quorate.v1.HistoryAction
+	27, // 52: quorate.v1.HistoryRecord.refusal:type_name -> quorate.v1.Refusal
+	50, // 53: quorate.v1.HistoryRecord.caller:type_name -> quorate.v1.Caller
+	51, // 54: quorate.v1.HistoryView.view_id:type_name -> quorate.v1.ViewId
+	51, // 55: quorate.v1.HistoryGrant.view_id:type_name -> quorate.v1.ViewId
+	28, // 56: quorate.v1.HistoryRestore.made_time:type_name -> google.protobuf.Timestamp
+	28, // 57: quorate.v1.ListHistoryRequest.since_time:type_name -> google.protobuf.Timestamp
+	28, // 58: quorate.v1.ListHistoryRequest.until_time:type_name -> google.protobuf.Timestamp
+	2,  // 59: quorate.v1.ListHistoryRequest.kinds:type_name -> quorate.v1.HistoryKind
+	44, // 60: quorate.v1.ListHistoryResponse.header:type_name -> quorate.v1.ResponseHeader
+	17, // 61: quorate.v1.ListHistoryResponse.records:type_name -> quorate.v1.HistoryRecord
+	50, // 62: quorate.v1.Refusal.caller:type_name -> quorate.v1.Caller
+	10, // 63: quorate.v1.EventService.WatchEvents:input_type -> quorate.v1.WatchEventsRequest
+	15, // 64: quorate.v1.EventService.ListEvents:input_type -> quorate.v1.ListEventsRequest
+	24, // 65: quorate.v1.EventService.ListHistory:input_type -> quorate.v1.ListHistoryRequest
+	11, // 66: quorate.v1.EventService.WatchEvents:output_type -> quorate.v1.WatchEventsResponse
+	16, // 67: quorate.v1.EventService.ListEvents:output_type -> quorate.v1.ListEventsResponse
+	25, // 68: quorate.v1.EventService.ListHistory:output_type -> quorate.v1.ListHistoryResponse
+	66, // [66:69] is the sub-list for method output_type
+	63, // [63:66] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_event_proto_init() }
@@ -2859,6 +2879,7 @@ func file_quorate_v1_event_proto_init() {
 	}
 	file_quorate_v1_barrier_proto_init()
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_fencing_proto_init()
 	file_quorate_v1_membership_proto_init()
 	file_quorate_v1_name_proto_init()
 	file_quorate_v1_quorum_proto_init()
@@ -2891,6 +2912,7 @@ func file_quorate_v1_event_proto_init() {
 		(*RecoveryChange_Unplaced)(nil),
 		(*RecoveryChange_Blocked)(nil),
 		(*RecoveryChange_NoRecovery)(nil),
+		(*RecoveryChange_Fencing)(nil),
 	}
 	file_quorate_v1_event_proto_msgTypes[8].OneofWrappers = []any{
 		(*WatchEventsResponse_Snapshot)(nil),

@@ -137,6 +137,59 @@ func (Failover) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{1}
 }
 
+// The need of a service for proof that the instance on a lost node has ended.
+type Fencing int32
+
+const (
+	// FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE.
+	Fencing_FENCING_UNSPECIFIED Fencing = 0
+	// Another node starts the instance after `grace` and `loss_timeout`.
+	Fencing_FENCING_NONE Fencing = 1
+	// Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL.
+	Fencing_FENCING_REQUIRED Fencing = 2
+)
+
+// Enum value maps for Fencing.
+var (
+	Fencing_name = map[int32]string{
+		0: "FENCING_UNSPECIFIED",
+		1: "FENCING_NONE",
+		2: "FENCING_REQUIRED",
+	}
+	Fencing_value = map[string]int32{
+		"FENCING_UNSPECIFIED": 0,
+		"FENCING_NONE":        1,
+		"FENCING_REQUIRED":    2,
+	}
+)
+
+func (x Fencing) Enum() *Fencing {
+	p := new(Fencing)
+	*p = x
+	return p
+}
+
+func (x Fencing) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Fencing) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorate_v1_recovery_proto_enumTypes[2].Descriptor()
+}
+
+func (Fencing) Type() protoreflect.EnumType {
+	return &file_quorate_v1_recovery_proto_enumTypes[2]
+}
+
+func (x Fencing) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Fencing.Descriptor instead.
+func (Fencing) EnumDescriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{2}
+}
+
 // What a service does while the members agree on a new view.
 type InTransition int32
 
@@ -178,11 +231,11 @@ func (x InTransition) String() string {
 }
 
 func (InTransition) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[2].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[3].Descriptor()
 }
 
 func (InTransition) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[2]
+	return &file_quorate_v1_recovery_proto_enumTypes[3]
 }
 
 func (x InTransition) Number() protoreflect.EnumNumber {
@@ -191,7 +244,7 @@ func (x InTransition) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InTransition.Descriptor instead.
 func (InTransition) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{2}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{3}
 }
 
 // Whether operators want a service to run.
@@ -235,11 +288,11 @@ func (x ServiceIntent) String() string {
 }
 
 func (ServiceIntent) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[3].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[4].Descriptor()
 }
 
 func (ServiceIntent) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[3]
+	return &file_quorate_v1_recovery_proto_enumTypes[4]
 }
 
 func (x ServiceIntent) Number() protoreflect.EnumNumber {
@@ -248,7 +301,7 @@ func (x ServiceIntent) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ServiceIntent.Descriptor instead.
 func (ServiceIntent) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{4}
 }
 
 // Kind of a change.
@@ -292,11 +345,11 @@ func (x ChangeKind) String() string {
 }
 
 func (ChangeKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[4].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[5].Descriptor()
 }
 
 func (ChangeKind) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[4]
+	return &file_quorate_v1_recovery_proto_enumTypes[5]
 }
 
 func (x ChangeKind) Number() protoreflect.EnumNumber {
@@ -305,7 +358,7 @@ func (x ChangeKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeKind.Descriptor instead.
 func (ChangeKind) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{5}
 }
 
 // Stage of a recovery. The stages are in order: recovery reaches a stage when all earlier ones are finished on all
@@ -355,11 +408,11 @@ func (x RecoveryStage) String() string {
 }
 
 func (RecoveryStage) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[5].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[6].Descriptor()
 }
 
 func (RecoveryStage) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[5]
+	return &file_quorate_v1_recovery_proto_enumTypes[6]
 }
 
 func (x RecoveryStage) Number() protoreflect.EnumNumber {
@@ -368,7 +421,7 @@ func (x RecoveryStage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecoveryStage.Descriptor instead.
 func (RecoveryStage) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{6}
 }
 
 // State of an instance.
@@ -432,11 +485,11 @@ func (x InstanceState) String() string {
 }
 
 func (InstanceState) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[6].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[7].Descriptor()
 }
 
 func (InstanceState) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[6]
+	return &file_quorate_v1_recovery_proto_enumTypes[7]
 }
 
 func (x InstanceState) Number() protoreflect.EnumNumber {
@@ -445,7 +498,7 @@ func (x InstanceState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InstanceState.Descriptor instead.
 func (InstanceState) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{7}
 }
 
 // Stream to which a line was printed.
@@ -489,11 +542,11 @@ func (x OutputStream) String() string {
 }
 
 func (OutputStream) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[7].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[8].Descriptor()
 }
 
 func (OutputStream) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[7]
+	return &file_quorate_v1_recovery_proto_enumTypes[8]
 }
 
 func (x OutputStream) Number() protoreflect.EnumNumber {
@@ -502,7 +555,7 @@ func (x OutputStream) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutputStream.Descriptor instead.
 func (OutputStream) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{8}
 }
 
 // What a participant has to do. It confirms each phase when the phase is done.
@@ -546,11 +599,11 @@ func (x Phase) String() string {
 }
 
 func (Phase) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[8].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[9].Descriptor()
 }
 
 func (Phase) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[8]
+	return &file_quorate_v1_recovery_proto_enumTypes[9]
 }
 
 func (x Phase) Number() protoreflect.EnumNumber {
@@ -559,7 +612,7 @@ func (x Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Phase.Descriptor instead.
 func (Phase) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{9}
 }
 
 // What happens if a participant misses its deadline.
@@ -600,11 +653,11 @@ func (x LatePolicy) String() string {
 }
 
 func (LatePolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[9].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[10].Descriptor()
 }
 
 func (LatePolicy) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[9]
+	return &file_quorate_v1_recovery_proto_enumTypes[10]
 }
 
 func (x LatePolicy) Number() protoreflect.EnumNumber {
@@ -613,7 +666,7 @@ func (x LatePolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LatePolicy.Descriptor instead.
 func (LatePolicy) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{10}
 }
 
 // Definition of a service.
@@ -647,7 +700,8 @@ type Service struct {
 	// What the service does when its node has lost quorum.
 	WithoutQuorum WithoutQuorum `protobuf:"varint,11,opt,name=without_quorum,json=withoutQuorum,proto3,enum=quorate.v1.WithoutQuorum" json:"without_quorum,omitempty"`
 	// Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
-	// `loss_timeout` together may be at most 4 s, because another node waits that long before it starts the instance.
+	// `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
+	// instance. More than 4 s needs the feature `fencing`.
 	Grace *durationpb.Duration `protobuf:"bytes,12,opt,name=grace,proto3" json:"grace,omitempty"`
 	// Time that an instance has to end after it lost the right to run, before it is killed; 500 ms if unset.
 	LossTimeout *durationpb.Duration `protobuf:"bytes,13,opt,name=loss_timeout,json=lossTimeout,proto3" json:"loss_timeout,omitempty"`
@@ -688,8 +742,16 @@ type Service struct {
 	// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Needs the feature
 	// `daemon-options`.
 	MonitorTimeout *durationpb.Duration `protobuf:"bytes,29,opt,name=monitor_timeout,json=monitorTimeout,proto3" json:"monitor_timeout,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
+	Fencing Fencing `protobuf:"varint,30,opt,name=fencing,proto3,enum=quorate.v1.Fencing" json:"fencing,omitempty"`
+	// True to have a device fence a member on which the instance fails to stop, after all other instances have moved.
+	// Needs FENCING_REQUIRED.
+	FenceOnStopFailure bool `protobuf:"varint,31,opt,name=fence_on_stop_failure,json=fenceOnStopFailure,proto3" json:"fence_on_stop_failure,omitempty"`
+	// False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
+	// `fencing`.
+	Probe         *bool `protobuf:"varint,32,opt,name=probe,proto3,oneof" json:"probe,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -940,6 +1002,27 @@ func (x *Service) GetMonitorTimeout() *durationpb.Duration {
 		return x.MonitorTimeout
 	}
 	return nil
+}
+
+func (x *Service) GetFencing() Fencing {
+	if x != nil {
+		return x.Fencing
+	}
+	return Fencing_FENCING_UNSPECIFIED
+}
+
+func (x *Service) GetFenceOnStopFailure() bool {
+	if x != nil {
+		return x.FenceOnStopFailure
+	}
+	return false
+}
+
+func (x *Service) GetProbe() bool {
+	if x != nil && x.Probe != nil {
+		return *x.Probe
+	}
+	return false
 }
 
 type isService_Kind interface {
@@ -2152,7 +2235,9 @@ type ApplyServicesResponse struct {
 	// have, and missing required ones. Only resource agents that are installed on the answering node are checked.
 	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Instances that will restart on their nodes, because a service that they require restarts or moves.
-	Restarts      []*Shift `protobuf:"bytes,6,rep,name=restarts,proto3" json:"restarts,omitempty"`
+	Restarts []*Shift `protobuf:"bytes,6,rep,name=restarts,proto3" json:"restarts,omitempty"`
+	// Failover times that are new or change. Services that wait for a proof or an operator have none.
+	FailoverTimes []*FailoverTime `protobuf:"bytes,7,rep,name=failover_times,json=failoverTimes,proto3" json:"failover_times,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2229,6 +2314,68 @@ func (x *ApplyServicesResponse) GetRestarts() []*Shift {
 	return nil
 }
 
+func (x *ApplyServicesResponse) GetFailoverTimes() []*FailoverTime {
+	if x != nil {
+		return x.FailoverTimes
+	}
+	return nil
+}
+
+// The time for which a service waits after the loss of its node.
+type FailoverTime struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Longest time from the new view to its start, without the start times of its dependencies.
+	Time          *durationpb.Duration `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailoverTime) Reset() {
+	*x = FailoverTime{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailoverTime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailoverTime) ProtoMessage() {}
+
+func (x *FailoverTime) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailoverTime.ProtoReflect.Descriptor instead.
+func (*FailoverTime) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *FailoverTime) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *FailoverTime) GetTime() *durationpb.Duration {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
 // A change of a service's definition.
 type ServiceChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2246,7 +2393,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2405,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2418,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ServiceChange) GetName() string {
@@ -2321,7 +2468,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2333,7 +2480,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2346,7 +2493,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Shift) GetService() string {
@@ -2398,7 +2545,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2557,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2570,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -2461,7 +2608,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2620,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2633,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListServicesResponse) GetHeader() *ResponseHeader {
@@ -2544,7 +2691,7 @@ type DrainedNode struct {
 
 func (x *DrainedNode) Reset() {
 	*x = DrainedNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2556,7 +2703,7 @@ func (x *DrainedNode) String() string {
 func (*DrainedNode) ProtoMessage() {}
 
 func (x *DrainedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2569,7 +2716,7 @@ func (x *DrainedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainedNode.ProtoReflect.Descriptor instead.
 func (*DrainedNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DrainedNode) GetNodeName() string {
@@ -2604,6 +2751,9 @@ type ControlServiceRequest struct {
 	//	*ControlServiceRequest_Maintain
 	//	*ControlServiceRequest_EndMaintenance
 	//	*ControlServiceRequest_ConfirmStopped
+	//	*ControlServiceRequest_RestartInstance
+	//	*ControlServiceRequest_RollBack
+	//	*ControlServiceRequest_ShutDown
 	Action        isControlServiceRequest_Action `protobuf_oneof:"action"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2611,7 +2761,7 @@ type ControlServiceRequest struct {
 
 func (x *ControlServiceRequest) Reset() {
 	*x = ControlServiceRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2773,7 @@ func (x *ControlServiceRequest) String() string {
 func (*ControlServiceRequest) ProtoMessage() {}
 
 func (x *ControlServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2786,7 @@ func (x *ControlServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlServiceRequest.ProtoReflect.Descriptor instead.
 func (*ControlServiceRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ControlServiceRequest) GetAction() isControlServiceRequest_Action {
@@ -2745,6 +2895,33 @@ func (x *ControlServiceRequest) GetConfirmStopped() string {
 	return ""
 }
 
+func (x *ControlServiceRequest) GetRestartInstance() *RestartInstance {
+	if x != nil {
+		if x, ok := x.Action.(*ControlServiceRequest_RestartInstance); ok {
+			return x.RestartInstance
+		}
+	}
+	return nil
+}
+
+func (x *ControlServiceRequest) GetRollBack() *RollBackService {
+	if x != nil {
+		if x, ok := x.Action.(*ControlServiceRequest_RollBack); ok {
+			return x.RollBack
+		}
+	}
+	return nil
+}
+
+func (x *ControlServiceRequest) GetShutDown() *ShutDownCluster {
+	if x != nil {
+		if x, ok := x.Action.(*ControlServiceRequest_ShutDown); ok {
+			return x.ShutDown
+		}
+	}
+	return nil
+}
+
 type isControlServiceRequest_Action interface {
 	isControlServiceRequest_Action()
 }
@@ -2760,7 +2937,7 @@ type ControlServiceRequest_Stop struct {
 }
 
 type ControlServiceRequest_Restart struct {
-	// Name of a service to restart. All its instances restart, and its failures are forgotten.
+	// Name of a service to restart. Its instances restart one after the other, and its failures are forgotten.
 	Restart string `protobuf:"bytes,3,opt,name=restart,proto3,oneof"`
 }
 
@@ -2807,6 +2984,21 @@ type ControlServiceRequest_ConfirmStopped struct {
 	ConfirmStopped string `protobuf:"bytes,11,opt,name=confirm_stopped,json=confirmStopped,proto3,oneof"`
 }
 
+type ControlServiceRequest_RestartInstance struct {
+	// Restarts one instance at once, also during a rolling change.
+	RestartInstance *RestartInstance `protobuf:"bytes,12,opt,name=restart_instance,json=restartInstance,proto3,oneof"`
+}
+
+type ControlServiceRequest_RollBack struct {
+	// Returns a service to its previous definition. Also needs the right to define the service.
+	RollBack *RollBackService `protobuf:"bytes,13,opt,name=roll_back,json=rollBack,proto3,oneof"`
+}
+
+type ControlServiceRequest_ShutDown struct {
+	// Stops all services in order, and then all agents. The services run again when the agents do.
+	ShutDown *ShutDownCluster `protobuf:"bytes,14,opt,name=shut_down,json=shutDown,proto3,oneof"`
+}
+
 func (*ControlServiceRequest_Start) isControlServiceRequest_Action() {}
 
 func (*ControlServiceRequest_Stop) isControlServiceRequest_Action() {}
@@ -2829,6 +3021,12 @@ func (*ControlServiceRequest_EndMaintenance) isControlServiceRequest_Action() {}
 
 func (*ControlServiceRequest_ConfirmStopped) isControlServiceRequest_Action() {}
 
+func (*ControlServiceRequest_RestartInstance) isControlServiceRequest_Action() {}
+
+func (*ControlServiceRequest_RollBack) isControlServiceRequest_Action() {}
+
+func (*ControlServiceRequest_ShutDown) isControlServiceRequest_Action() {}
+
 // Scope of maintenance: one node or one service, not both. If neither is set, the whole cluster.
 type Maintenance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2844,7 +3042,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2856,7 +3054,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2869,7 +3067,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Maintenance) GetNodeName() string {
@@ -2908,7 +3106,7 @@ type MoveService struct {
 
 func (x *MoveService) Reset() {
 	*x = MoveService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3118,7 @@ func (x *MoveService) String() string {
 func (*MoveService) ProtoMessage() {}
 
 func (x *MoveService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3131,7 @@ func (x *MoveService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveService.ProtoReflect.Descriptor instead.
 func (*MoveService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MoveService) GetService() string {
@@ -2957,6 +3155,162 @@ func (x *MoveService) GetNodeName() string {
 	return ""
 }
 
+// Restarts one instance.
+type RestartInstance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the service, which must not be a task.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Number of the instance, from 0.
+	Instance uint32 `protobuf:"varint,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	// Name of its node; required for a service with `every_member`.
+	NodeName      string `protobuf:"bytes,3,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartInstance) Reset() {
+	*x = RestartInstance{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartInstance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartInstance) ProtoMessage() {}
+
+func (x *RestartInstance) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartInstance.ProtoReflect.Descriptor instead.
+func (*RestartInstance) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *RestartInstance) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *RestartInstance) GetInstance() uint32 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
+}
+
+func (x *RestartInstance) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+// Returns a service to its previous definition. A second rollback undoes the first.
+type RollBackService struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Revision of the definitions, from ListServices; required. With another one, the call fails with CONFLICT.
+	ExpectedRevision uint64 `protobuf:"varint,2,opt,name=expected_revision,json=expectedRevision,proto3" json:"expected_revision,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *RollBackService) Reset() {
+	*x = RollBackService{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollBackService) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollBackService) ProtoMessage() {}
+
+func (x *RollBackService) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollBackService.ProtoReflect.Descriptor instead.
+func (*RollBackService) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *RollBackService) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *RollBackService) GetExpectedRevision() uint64 {
+	if x != nil {
+		return x.ExpectedRevision
+	}
+	return 0
+}
+
+// Shuts the whole cluster down. Fails with CLUSTER_STATE during maintenance.
+type ShutDownCluster struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutDownCluster) Reset() {
+	*x = ShutDownCluster{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutDownCluster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutDownCluster) ProtoMessage() {}
+
+func (x *ShutDownCluster) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutDownCluster.ProtoReflect.Descriptor instead.
+func (*ShutDownCluster) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{29}
+}
+
 // Disables a service.
 type DisableService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2970,7 +3324,7 @@ type DisableService struct {
 
 func (x *DisableService) Reset() {
 	*x = DisableService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3336,7 @@ func (x *DisableService) String() string {
 func (*DisableService) ProtoMessage() {}
 
 func (x *DisableService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3349,7 @@ func (x *DisableService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableService.ProtoReflect.Descriptor instead.
 func (*DisableService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DisableService) GetService() string {
@@ -3025,7 +3379,7 @@ type DrainNode struct {
 
 func (x *DrainNode) Reset() {
 	*x = DrainNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3391,7 @@ func (x *DrainNode) String() string {
 func (*DrainNode) ProtoMessage() {}
 
 func (x *DrainNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3404,7 @@ func (x *DrainNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNode.ProtoReflect.Descriptor instead.
 func (*DrainNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DrainNode) GetNodeName() string {
@@ -3080,7 +3434,7 @@ type ControlServiceResponse struct {
 
 func (x *ControlServiceResponse) Reset() {
 	*x = ControlServiceResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3446,7 @@ func (x *ControlServiceResponse) String() string {
 func (*ControlServiceResponse) ProtoMessage() {}
 
 func (x *ControlServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3459,7 @@ func (x *ControlServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlServiceResponse.ProtoReflect.Descriptor instead.
 func (*ControlServiceResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ControlServiceResponse) GetHeader() *ResponseHeader {
@@ -3150,14 +3504,24 @@ type Recovery struct {
 	// What the current stage waits for: at most 1 MiB of it.
 	Waits []*RecoveryWait `protobuf:"bytes,12,rep,name=waits,proto3" json:"waits,omitempty"`
 	// Names of the services that do not run here because another site has their ticket, or none.
-	Standby       []string `protobuf:"bytes,13,rep,name=standby,proto3" json:"standby,omitempty"`
+	Standby []string `protobuf:"bytes,13,rep,name=standby,proto3" json:"standby,omitempty"`
+	// Nodes that have a fence device, a proof, or instances that need one; sorted by name.
+	Fencing []*NodeFencing `protobuf:"bytes,14,rep,name=fencing,proto3" json:"fencing,omitempty"`
+	// Human-readable warnings about storage without fencing.
+	Warnings []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Rolling changes in which instances wait for their turn.
+	Rollouts []*Rollout `protobuf:"bytes,16,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	// True while the whole cluster shuts down.
+	ShuttingDown bool `protobuf:"varint,17,opt,name=shutting_down,json=shuttingDown,proto3" json:"shutting_down,omitempty"`
+	// Instances that have failed to stop. They start nowhere else.
+	FailedStops   []*ServiceInstance `protobuf:"bytes,18,rep,name=failed_stops,json=failedStops,proto3" json:"failed_stops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3169,7 +3533,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3182,7 +3546,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Recovery) GetEpoch() uint64 {
@@ -3276,6 +3640,105 @@ func (x *Recovery) GetStandby() []string {
 	return nil
 }
 
+func (x *Recovery) GetFencing() []*NodeFencing {
+	if x != nil {
+		return x.Fencing
+	}
+	return nil
+}
+
+func (x *Recovery) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *Recovery) GetRollouts() []*Rollout {
+	if x != nil {
+		return x.Rollouts
+	}
+	return nil
+}
+
+func (x *Recovery) GetShuttingDown() bool {
+	if x != nil {
+		return x.ShuttingDown
+	}
+	return false
+}
+
+func (x *Recovery) GetFailedStops() []*ServiceInstance {
+	if x != nil {
+		return x.FailedStops
+	}
+	return nil
+}
+
+// A rolling change.
+type Rollout struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Names of the nodes whose instances run on until it is their turn.
+	QueuedNodes []string `protobuf:"bytes,2,rep,name=queued_nodes,json=queuedNodes,proto3" json:"queued_nodes,omitempty"`
+	// True if the change does not go on, because an instance has not become ready.
+	Halted        bool `protobuf:"varint,3,opt,name=halted,proto3" json:"halted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rollout) Reset() {
+	*x = Rollout{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rollout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rollout) ProtoMessage() {}
+
+func (x *Rollout) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
+func (*Rollout) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Rollout) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Rollout) GetQueuedNodes() []string {
+	if x != nil {
+		return x.QueuedNodes
+	}
+	return nil
+}
+
+func (x *Rollout) GetHalted() bool {
+	if x != nil {
+		return x.Halted
+	}
+	return false
+}
+
 // A member, as recovery sees it.
 type RecoveryNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3293,7 +3756,7 @@ type RecoveryNode struct {
 
 func (x *RecoveryNode) Reset() {
 	*x = RecoveryNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3768,7 @@ func (x *RecoveryNode) String() string {
 func (*RecoveryNode) ProtoMessage() {}
 
 func (x *RecoveryNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3781,7 @@ func (x *RecoveryNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryNode.ProtoReflect.Descriptor instead.
 func (*RecoveryNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RecoveryNode) GetNodeName() string {
@@ -3368,7 +3831,7 @@ type ParticipantStatus struct {
 
 func (x *ParticipantStatus) Reset() {
 	*x = ParticipantStatus{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3380,7 +3843,7 @@ func (x *ParticipantStatus) String() string {
 func (*ParticipantStatus) ProtoMessage() {}
 
 func (x *ParticipantStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3393,7 +3856,7 @@ func (x *ParticipantStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantStatus.ProtoReflect.Descriptor instead.
 func (*ParticipantStatus) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ParticipantStatus) GetName() string {
@@ -3463,7 +3926,7 @@ type ServiceInstance struct {
 
 func (x *ServiceInstance) Reset() {
 	*x = ServiceInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3475,7 +3938,7 @@ func (x *ServiceInstance) String() string {
 func (*ServiceInstance) ProtoMessage() {}
 
 func (x *ServiceInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3488,7 +3951,7 @@ func (x *ServiceInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceInstance.ProtoReflect.Descriptor instead.
 func (*ServiceInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ServiceInstance) GetService() string {
@@ -3583,7 +4046,7 @@ type UnplacedInstance struct {
 
 func (x *UnplacedInstance) Reset() {
 	*x = UnplacedInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3595,7 +4058,7 @@ func (x *UnplacedInstance) String() string {
 func (*UnplacedInstance) ProtoMessage() {}
 
 func (x *UnplacedInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3608,7 +4071,7 @@ func (x *UnplacedInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedInstance.ProtoReflect.Descriptor instead.
 func (*UnplacedInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{33}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UnplacedInstance) GetService() string {
@@ -3645,7 +4108,7 @@ type PlacementObstacle struct {
 
 func (x *PlacementObstacle) Reset() {
 	*x = PlacementObstacle{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3657,7 +4120,7 @@ func (x *PlacementObstacle) String() string {
 func (*PlacementObstacle) ProtoMessage() {}
 
 func (x *PlacementObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3670,7 +4133,7 @@ func (x *PlacementObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementObstacle.ProtoReflect.Descriptor instead.
 func (*PlacementObstacle) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{34}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PlacementObstacle) GetNodeName() string {
@@ -3700,7 +4163,7 @@ type BlockedService struct {
 
 func (x *BlockedService) Reset() {
 	*x = BlockedService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3712,7 +4175,7 @@ func (x *BlockedService) String() string {
 func (*BlockedService) ProtoMessage() {}
 
 func (x *BlockedService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3725,7 +4188,7 @@ func (x *BlockedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedService.ProtoReflect.Descriptor instead.
 func (*BlockedService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{35}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BlockedService) GetService() string {
@@ -3757,7 +4220,7 @@ type RecoveryWait struct {
 
 func (x *RecoveryWait) Reset() {
 	*x = RecoveryWait{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +4232,7 @@ func (x *RecoveryWait) String() string {
 func (*RecoveryWait) ProtoMessage() {}
 
 func (x *RecoveryWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +4245,7 @@ func (x *RecoveryWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryWait.ProtoReflect.Descriptor instead.
 func (*RecoveryWait) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{36}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RecoveryWait) GetNodeName() string {
@@ -3815,7 +4278,7 @@ type GetRecoveryRequest struct {
 
 func (x *GetRecoveryRequest) Reset() {
 	*x = GetRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +4290,7 @@ func (x *GetRecoveryRequest) String() string {
 func (*GetRecoveryRequest) ProtoMessage() {}
 
 func (x *GetRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +4303,7 @@ func (x *GetRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*GetRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{37}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{42}
 }
 
 // Response message for GetRecovery.
@@ -3856,7 +4319,7 @@ type GetRecoveryResponse struct {
 
 func (x *GetRecoveryResponse) Reset() {
 	*x = GetRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3868,7 +4331,7 @@ func (x *GetRecoveryResponse) String() string {
 func (*GetRecoveryResponse) ProtoMessage() {}
 
 func (x *GetRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3881,7 +4344,7 @@ func (x *GetRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*GetRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{38}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetRecoveryResponse) GetHeader() *ResponseHeader {
@@ -3910,7 +4373,7 @@ type WatchRecoveryRequest struct {
 
 func (x *WatchRecoveryRequest) Reset() {
 	*x = WatchRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4385,7 @@ func (x *WatchRecoveryRequest) String() string {
 func (*WatchRecoveryRequest) ProtoMessage() {}
 
 func (x *WatchRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4398,7 @@ func (x *WatchRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*WatchRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{39}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WatchRecoveryRequest) GetRequireQuorum() bool {
@@ -3964,7 +4427,7 @@ type WatchRecoveryResponse struct {
 
 func (x *WatchRecoveryResponse) Reset() {
 	*x = WatchRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3976,7 +4439,7 @@ func (x *WatchRecoveryResponse) String() string {
 func (*WatchRecoveryResponse) ProtoMessage() {}
 
 func (x *WatchRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3989,7 +4452,7 @@ func (x *WatchRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*WatchRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{40}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *WatchRecoveryResponse) GetHeader() *ResponseHeader {
@@ -4067,7 +4530,7 @@ type NoRecovery struct {
 
 func (x *NoRecovery) Reset() {
 	*x = NoRecovery{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4079,7 +4542,7 @@ func (x *NoRecovery) String() string {
 func (*NoRecovery) ProtoMessage() {}
 
 func (x *NoRecovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4092,7 +4555,7 @@ func (x *NoRecovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoRecovery.ProtoReflect.Descriptor instead.
 func (*NoRecovery) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{41}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{46}
 }
 
 // Request message for ExplainRecovery.
@@ -4108,7 +4571,7 @@ type ExplainRecoveryRequest struct {
 
 func (x *ExplainRecoveryRequest) Reset() {
 	*x = ExplainRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4583,7 @@ func (x *ExplainRecoveryRequest) String() string {
 func (*ExplainRecoveryRequest) ProtoMessage() {}
 
 func (x *ExplainRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4596,7 @@ func (x *ExplainRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{42}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExplainRecoveryRequest) GetFailedNodes() []string {
@@ -4165,7 +4628,7 @@ type ExplainRecoveryResponse struct {
 
 func (x *ExplainRecoveryResponse) Reset() {
 	*x = ExplainRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4640,7 @@ func (x *ExplainRecoveryResponse) String() string {
 func (*ExplainRecoveryResponse) ProtoMessage() {}
 
 func (x *ExplainRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4653,7 @@ func (x *ExplainRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{43}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExplainRecoveryResponse) GetHeader() *ResponseHeader {
@@ -4236,7 +4699,7 @@ type ReadServiceOutputRequest struct {
 
 func (x *ReadServiceOutputRequest) Reset() {
 	*x = ReadServiceOutputRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4248,7 +4711,7 @@ func (x *ReadServiceOutputRequest) String() string {
 func (*ReadServiceOutputRequest) ProtoMessage() {}
 
 func (x *ReadServiceOutputRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4261,7 +4724,7 @@ func (x *ReadServiceOutputRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadServiceOutputRequest.ProtoReflect.Descriptor instead.
 func (*ReadServiceOutputRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{44}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReadServiceOutputRequest) GetService() string {
@@ -4324,7 +4787,7 @@ type ReadServiceOutputResponse struct {
 
 func (x *ReadServiceOutputResponse) Reset() {
 	*x = ReadServiceOutputResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4336,7 +4799,7 @@ func (x *ReadServiceOutputResponse) String() string {
 func (*ReadServiceOutputResponse) ProtoMessage() {}
 
 func (x *ReadServiceOutputResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4349,7 +4812,7 @@ func (x *ReadServiceOutputResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadServiceOutputResponse.ProtoReflect.Descriptor instead.
 func (*ReadServiceOutputResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{45}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReadServiceOutputResponse) GetHeader() *ResponseHeader {
@@ -4399,7 +4862,7 @@ type OutputLine struct {
 
 func (x *OutputLine) Reset() {
 	*x = OutputLine{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4411,7 +4874,7 @@ func (x *OutputLine) String() string {
 func (*OutputLine) ProtoMessage() {}
 
 func (x *OutputLine) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4424,7 +4887,7 @@ func (x *OutputLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutputLine.ProtoReflect.Descriptor instead.
 func (*OutputLine) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{46}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *OutputLine) GetTime() *timestamppb.Timestamp {
@@ -4473,7 +4936,7 @@ type ListServiceAgentsRequest struct {
 
 func (x *ListServiceAgentsRequest) Reset() {
 	*x = ListServiceAgentsRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4485,7 +4948,7 @@ func (x *ListServiceAgentsRequest) String() string {
 func (*ListServiceAgentsRequest) ProtoMessage() {}
 
 func (x *ListServiceAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4498,7 +4961,7 @@ func (x *ListServiceAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{47}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListServiceAgentsRequest) GetAgent() string {
@@ -4521,7 +4984,7 @@ type ListServiceAgentsResponse struct {
 
 func (x *ListServiceAgentsResponse) Reset() {
 	*x = ListServiceAgentsResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4533,7 +4996,7 @@ func (x *ListServiceAgentsResponse) String() string {
 func (*ListServiceAgentsResponse) ProtoMessage() {}
 
 func (x *ListServiceAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4546,7 +5009,7 @@ func (x *ListServiceAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceAgentsResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{48}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListServiceAgentsResponse) GetHeader() *ResponseHeader {
@@ -4582,7 +5045,7 @@ type ServiceAgent struct {
 
 func (x *ServiceAgent) Reset() {
 	*x = ServiceAgent{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +5057,7 @@ func (x *ServiceAgent) String() string {
 func (*ServiceAgent) ProtoMessage() {}
 
 func (x *ServiceAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +5070,7 @@ func (x *ServiceAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceAgent.ProtoReflect.Descriptor instead.
 func (*ServiceAgent) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{49}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ServiceAgent) GetName() string {
@@ -4666,7 +5129,7 @@ type AgentParameter struct {
 
 func (x *AgentParameter) Reset() {
 	*x = AgentParameter{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4678,7 +5141,7 @@ func (x *AgentParameter) String() string {
 func (*AgentParameter) ProtoMessage() {}
 
 func (x *AgentParameter) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4691,7 +5154,7 @@ func (x *AgentParameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentParameter.ProtoReflect.Descriptor instead.
 func (*AgentParameter) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{50}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AgentParameter) GetName() string {
@@ -4751,7 +5214,7 @@ type AgentAction struct {
 
 func (x *AgentAction) Reset() {
 	*x = AgentAction{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4763,7 +5226,7 @@ func (x *AgentAction) String() string {
 func (*AgentAction) ProtoMessage() {}
 
 func (x *AgentAction) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4776,7 +5239,7 @@ func (x *AgentAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentAction.ProtoReflect.Descriptor instead.
 func (*AgentAction) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{51}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AgentAction) GetName() string {
@@ -4816,7 +5279,7 @@ type ParticipateRequest struct {
 
 func (x *ParticipateRequest) Reset() {
 	*x = ParticipateRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4828,7 +5291,7 @@ func (x *ParticipateRequest) String() string {
 func (*ParticipateRequest) ProtoMessage() {}
 
 func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4841,7 +5304,7 @@ func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateRequest.ProtoReflect.Descriptor instead.
 func (*ParticipateRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{52}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ParticipateRequest) GetMessage() isParticipateRequest_Message {
@@ -4907,7 +5370,7 @@ type Participant struct {
 
 func (x *Participant) Reset() {
 	*x = Participant{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4919,7 +5382,7 @@ func (x *Participant) String() string {
 func (*Participant) ProtoMessage() {}
 
 func (x *Participant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4932,7 +5395,7 @@ func (x *Participant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Participant.ProtoReflect.Descriptor instead.
 func (*Participant) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{53}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Participant) GetName() string {
@@ -4983,7 +5446,7 @@ type PhaseDone struct {
 
 func (x *PhaseDone) Reset() {
 	*x = PhaseDone{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4995,7 +5458,7 @@ func (x *PhaseDone) String() string {
 func (*PhaseDone) ProtoMessage() {}
 
 func (x *PhaseDone) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5008,7 +5471,7 @@ func (x *PhaseDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseDone.ProtoReflect.Descriptor instead.
 func (*PhaseDone) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{54}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PhaseDone) GetEpoch() uint64 {
@@ -5044,7 +5507,7 @@ type ParticipateResponse struct {
 
 func (x *ParticipateResponse) Reset() {
 	*x = ParticipateResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5056,7 +5519,7 @@ func (x *ParticipateResponse) String() string {
 func (*ParticipateResponse) ProtoMessage() {}
 
 func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5069,7 +5532,7 @@ func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateResponse.ProtoReflect.Descriptor instead.
 func (*ParticipateResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{55}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ParticipateResponse) GetHeader() *ResponseHeader {
@@ -5152,7 +5615,7 @@ type PhaseOrder struct {
 
 func (x *PhaseOrder) Reset() {
 	*x = PhaseOrder{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5164,7 +5627,7 @@ func (x *PhaseOrder) String() string {
 func (*PhaseOrder) ProtoMessage() {}
 
 func (x *PhaseOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5177,7 +5640,7 @@ func (x *PhaseOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOrder.ProtoReflect.Descriptor instead.
 func (*PhaseOrder) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{56}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PhaseOrder) GetEpoch() uint64 {
@@ -5205,7 +5668,7 @@ type Isolated struct {
 
 func (x *Isolated) Reset() {
 	*x = Isolated{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5217,7 +5680,7 @@ func (x *Isolated) String() string {
 func (*Isolated) ProtoMessage() {}
 
 func (x *Isolated) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5230,7 +5693,7 @@ func (x *Isolated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Isolated.ProtoReflect.Descriptor instead.
 func (*Isolated) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{57}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Isolated) GetPhase() Phase {
@@ -5245,7 +5708,7 @@ var File_quorate_v1_recovery_proto protoreflect.FileDescriptor
 const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\n" +
 	"\x19quorate/v1/recovery.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xa6\v\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x18quorate/v1/fencing.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xad\f\n" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12/\n" +
@@ -5278,11 +5741,15 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x06ticket\x18\x1a \x01(\tR\x06ticket\x12:\n" +
 	"\asecrets\x18\x1b \x03(\v2 .quorate.v1.Service.SecretsEntryR\asecrets\x12$\n" +
 	"\x0estop_main_only\x18\x1c \x01(\bR\fstopMainOnly\x12B\n" +
-	"\x0fmonitor_timeout\x18\x1d \x01(\v2\x19.google.protobuf.DurationR\x0emonitorTimeout\x1a:\n" +
+	"\x0fmonitor_timeout\x18\x1d \x01(\v2\x19.google.protobuf.DurationR\x0emonitorTimeout\x12-\n" +
+	"\afencing\x18\x1e \x01(\x0e2\x13.quorate.v1.FencingR\afencing\x121\n" +
+	"\x15fence_on_stop_failure\x18\x1f \x01(\bR\x12fenceOnStopFailure\x12\x19\n" +
+	"\x05probe\x18  \x01(\bH\x01R\x05probe\x88\x01\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x06\n" +
-	"\x04kind\"\xed\x01\n" +
+	"\x04kindB\b\n" +
+	"\x06_probe\"\xed\x01\n" +
 	"\aProgram\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12F\n" +
 	"\venvironment\x18\x02 \x03(\v2$.quorate.v1.Program.EnvironmentEntryR\venvironment\x12\x12\n" +
@@ -5362,14 +5829,18 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2\x13.quorate.v1.ServiceR\bservices\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12+\n" +
-	"\x11expected_revision\x18\x04 \x01(\x04R\x10expectedRevision\"\x92\x02\n" +
+	"\x11expected_revision\x18\x04 \x01(\x04R\x10expectedRevision\"\xd3\x02\n" +
 	"\x15ApplyServicesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x123\n" +
 	"\achanges\x18\x03 \x03(\v2\x19.quorate.v1.ServiceChangeR\achanges\x12)\n" +
 	"\x06shifts\x18\x04 \x03(\v2\x11.quorate.v1.ShiftR\x06shifts\x12\x1a\n" +
 	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12-\n" +
-	"\brestarts\x18\x06 \x03(\v2\x11.quorate.v1.ShiftR\brestarts\"\x80\x01\n" +
+	"\brestarts\x18\x06 \x03(\v2\x11.quorate.v1.ShiftR\brestarts\x12?\n" +
+	"\x0efailover_times\x18\a \x03(\v2\x18.quorate.v1.FailoverTimeR\rfailoverTimes\"W\n" +
+	"\fFailoverTime\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12-\n" +
+	"\x04time\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04time\"\x80\x01\n" +
 	"\rServiceChange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x16.quorate.v1.ChangeKindR\x04kind\x12\x16\n" +
@@ -5394,7 +5865,7 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x06 \x01(\tR\rnextPageToken\"B\n" +
 	"\vDrainedNode\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xdd\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9f\x05\n" +
 	"\x15ControlServiceRequest\x12\x16\n" +
 	"\x05start\x18\x01 \x01(\tH\x00R\x05start\x12\x14\n" +
 	"\x04stop\x18\x02 \x01(\tH\x00R\x04stop\x12\x1a\n" +
@@ -5407,7 +5878,10 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\bmaintain\x18\t \x01(\v2\x17.quorate.v1.MaintenanceH\x00R\bmaintain\x12B\n" +
 	"\x0fend_maintenance\x18\n" +
 	" \x01(\v2\x17.quorate.v1.MaintenanceH\x00R\x0eendMaintenance\x12)\n" +
-	"\x0fconfirm_stopped\x18\v \x01(\tH\x00R\x0econfirmStoppedB\b\n" +
+	"\x0fconfirm_stopped\x18\v \x01(\tH\x00R\x0econfirmStopped\x12H\n" +
+	"\x10restart_instance\x18\f \x01(\v2\x1b.quorate.v1.RestartInstanceH\x00R\x0frestartInstance\x12:\n" +
+	"\troll_back\x18\r \x01(\v2\x1b.quorate.v1.RollBackServiceH\x00R\brollBack\x12:\n" +
+	"\tshut_down\x18\x0e \x01(\v2\x1b.quorate.v1.ShutDownClusterH\x00R\bshutDownB\b\n" +
 	"\x06action\"\\\n" +
 	"\vMaintenance\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x18\n" +
@@ -5416,7 +5890,15 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\vMoveService\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\rR\binstance\x12\x1b\n" +
-	"\tnode_name\x18\x03 \x01(\tR\bnodeName\"B\n" +
+	"\tnode_name\x18\x03 \x01(\tR\bnodeName\"d\n" +
+	"\x0fRestartInstance\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\rR\binstance\x12\x1b\n" +
+	"\tnode_name\x18\x03 \x01(\tR\bnodeName\"X\n" +
+	"\x0fRollBackService\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12+\n" +
+	"\x11expected_revision\x18\x02 \x01(\x04R\x10expectedRevision\"\x11\n" +
+	"\x0fShutDownCluster\"B\n" +
 	"\x0eDisableService\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"@\n" +
@@ -5425,7 +5907,7 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"h\n" +
 	"\x16ControlServiceResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"\xa0\x04\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\"\x85\x06\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12/\n" +
 	"\x05stage\x18\x02 \x01(\x0e2\x19.quorate.v1.RecoveryStageR\x05stage\x12\x14\n" +
@@ -5440,7 +5922,16 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	" \x03(\v2\x1c.quorate.v1.UnplacedInstanceR\bunplaced\x124\n" +
 	"\ablocked\x18\v \x03(\v2\x1a.quorate.v1.BlockedServiceR\ablocked\x12.\n" +
 	"\x05waits\x18\f \x03(\v2\x18.quorate.v1.RecoveryWaitR\x05waits\x12\x18\n" +
-	"\astandby\x18\r \x03(\tR\astandby\"\xa0\x01\n" +
+	"\astandby\x18\r \x03(\tR\astandby\x121\n" +
+	"\afencing\x18\x0e \x03(\v2\x17.quorate.v1.NodeFencingR\afencing\x12\x1a\n" +
+	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12/\n" +
+	"\brollouts\x18\x10 \x03(\v2\x13.quorate.v1.RolloutR\brollouts\x12#\n" +
+	"\rshutting_down\x18\x11 \x01(\bR\fshuttingDown\x12>\n" +
+	"\ffailed_stops\x18\x12 \x03(\v2\x1b.quorate.v1.ServiceInstanceR\vfailedStops\"^\n" +
+	"\aRollout\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12!\n" +
+	"\fqueued_nodes\x18\x02 \x03(\tR\vqueuedNodes\x12\x16\n" +
+	"\x06halted\x18\x03 \x01(\bR\x06halted\"\xa0\x01\n" +
 	"\fRecoveryNode\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x18\n" +
 	"\adrained\x18\x02 \x01(\bR\adrained\x12\x16\n" +
@@ -5581,7 +6072,11 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\bFailover\x12\x18\n" +
 	"\x14FAILOVER_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rFAILOVER_AUTO\x10\x01\x12\x13\n" +
-	"\x0fFAILOVER_MANUAL\x10\x02*z\n" +
+	"\x0fFAILOVER_MANUAL\x10\x02*J\n" +
+	"\aFencing\x12\x17\n" +
+	"\x13FENCING_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fFENCING_NONE\x10\x01\x12\x14\n" +
+	"\x10FENCING_REQUIRED\x10\x02*z\n" +
 	"\fInTransition\x12\x1d\n" +
 	"\x19IN_TRANSITION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12IN_TRANSITION_KEEP\x10\x01\x12\x18\n" +
@@ -5655,208 +6150,224 @@ func file_quorate_v1_recovery_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_recovery_proto_rawDescData
 }
 
-var file_quorate_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_quorate_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
+var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_quorate_v1_recovery_proto_goTypes = []any{
 	(WithoutQuorum)(0),                // 0: quorate.v1.WithoutQuorum
 	(Failover)(0),                     // 1: quorate.v1.Failover
-	(InTransition)(0),                 // 2: quorate.v1.InTransition
-	(ServiceIntent)(0),                // 3: quorate.v1.ServiceIntent
-	(ChangeKind)(0),                   // 4: quorate.v1.ChangeKind
-	(RecoveryStage)(0),                // 5: quorate.v1.RecoveryStage
-	(InstanceState)(0),                // 6: quorate.v1.InstanceState
-	(OutputStream)(0),                 // 7: quorate.v1.OutputStream
-	(Phase)(0),                        // 8: quorate.v1.Phase
-	(LatePolicy)(0),                   // 9: quorate.v1.LatePolicy
-	(*Service)(nil),                   // 10: quorate.v1.Service
-	(*Program)(nil),                   // 11: quorate.v1.Program
-	(*SystemdUnit)(nil),               // 12: quorate.v1.SystemdUnit
-	(*OcfAgent)(nil),                  // 13: quorate.v1.OcfAgent
-	(*ServiceGroup)(nil),              // 14: quorate.v1.ServiceGroup
-	(*Placement)(nil),                 // 15: quorate.v1.Placement
-	(*EveryMember)(nil),               // 16: quorate.v1.EveryMember
-	(*Readiness)(nil),                 // 17: quorate.v1.Readiness
-	(*NotifyReadiness)(nil),           // 18: quorate.v1.NotifyReadiness
-	(*Check)(nil),                     // 19: quorate.v1.Check
-	(*GrpcCheck)(nil),                 // 20: quorate.v1.GrpcCheck
-	(*CommandCheck)(nil),              // 21: quorate.v1.CommandCheck
-	(*HealthCheck)(nil),               // 22: quorate.v1.HealthCheck
-	(*RestartPolicy)(nil),             // 23: quorate.v1.RestartPolicy
-	(*LogLimits)(nil),                 // 24: quorate.v1.LogLimits
-	(*DefinedService)(nil),            // 25: quorate.v1.DefinedService
-	(*ApplyServicesRequest)(nil),      // 26: quorate.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),     // 27: quorate.v1.ApplyServicesResponse
-	(*ServiceChange)(nil),             // 28: quorate.v1.ServiceChange
-	(*Shift)(nil),                     // 29: quorate.v1.Shift
-	(*ListServicesRequest)(nil),       // 30: quorate.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),      // 31: quorate.v1.ListServicesResponse
-	(*DrainedNode)(nil),               // 32: quorate.v1.DrainedNode
-	(*ControlServiceRequest)(nil),     // 33: quorate.v1.ControlServiceRequest
-	(*Maintenance)(nil),               // 34: quorate.v1.Maintenance
-	(*MoveService)(nil),               // 35: quorate.v1.MoveService
-	(*DisableService)(nil),            // 36: quorate.v1.DisableService
-	(*DrainNode)(nil),                 // 37: quorate.v1.DrainNode
-	(*ControlServiceResponse)(nil),    // 38: quorate.v1.ControlServiceResponse
-	(*Recovery)(nil),                  // 39: quorate.v1.Recovery
-	(*RecoveryNode)(nil),              // 40: quorate.v1.RecoveryNode
-	(*ParticipantStatus)(nil),         // 41: quorate.v1.ParticipantStatus
-	(*ServiceInstance)(nil),           // 42: quorate.v1.ServiceInstance
-	(*UnplacedInstance)(nil),          // 43: quorate.v1.UnplacedInstance
-	(*PlacementObstacle)(nil),         // 44: quorate.v1.PlacementObstacle
-	(*BlockedService)(nil),            // 45: quorate.v1.BlockedService
-	(*RecoveryWait)(nil),              // 46: quorate.v1.RecoveryWait
-	(*GetRecoveryRequest)(nil),        // 47: quorate.v1.GetRecoveryRequest
-	(*GetRecoveryResponse)(nil),       // 48: quorate.v1.GetRecoveryResponse
-	(*WatchRecoveryRequest)(nil),      // 49: quorate.v1.WatchRecoveryRequest
-	(*WatchRecoveryResponse)(nil),     // 50: quorate.v1.WatchRecoveryResponse
-	(*NoRecovery)(nil),                // 51: quorate.v1.NoRecovery
-	(*ExplainRecoveryRequest)(nil),    // 52: quorate.v1.ExplainRecoveryRequest
-	(*ExplainRecoveryResponse)(nil),   // 53: quorate.v1.ExplainRecoveryResponse
-	(*ReadServiceOutputRequest)(nil),  // 54: quorate.v1.ReadServiceOutputRequest
-	(*ReadServiceOutputResponse)(nil), // 55: quorate.v1.ReadServiceOutputResponse
-	(*OutputLine)(nil),                // 56: quorate.v1.OutputLine
-	(*ListServiceAgentsRequest)(nil),  // 57: quorate.v1.ListServiceAgentsRequest
-	(*ListServiceAgentsResponse)(nil), // 58: quorate.v1.ListServiceAgentsResponse
-	(*ServiceAgent)(nil),              // 59: quorate.v1.ServiceAgent
-	(*AgentParameter)(nil),            // 60: quorate.v1.AgentParameter
-	(*AgentAction)(nil),               // 61: quorate.v1.AgentAction
-	(*ParticipateRequest)(nil),        // 62: quorate.v1.ParticipateRequest
-	(*Participant)(nil),               // 63: quorate.v1.Participant
-	(*PhaseDone)(nil),                 // 64: quorate.v1.PhaseDone
-	(*ParticipateResponse)(nil),       // 65: quorate.v1.ParticipateResponse
-	(*PhaseOrder)(nil),                // 66: quorate.v1.PhaseOrder
-	(*Isolated)(nil),                  // 67: quorate.v1.Isolated
-	nil,                               // 68: quorate.v1.Service.SecretsEntry
-	nil,                               // 69: quorate.v1.Program.EnvironmentEntry
-	nil,                               // 70: quorate.v1.OcfAgent.ParametersEntry
-	nil,                               // 71: quorate.v1.Placement.SelectorEntry
-	(*durationpb.Duration)(nil),       // 72: google.protobuf.Duration
-	(*ResponseHeader)(nil),            // 73: quorate.v1.ResponseHeader
-	(*Token)(nil),                     // 74: quorate.v1.Token
-	(*Bookmark)(nil),                  // 75: quorate.v1.Bookmark
-	(*timestamppb.Timestamp)(nil),     // 76: google.protobuf.Timestamp
+	(Fencing)(0),                      // 2: quorate.v1.Fencing
+	(InTransition)(0),                 // 3: quorate.v1.InTransition
+	(ServiceIntent)(0),                // 4: quorate.v1.ServiceIntent
+	(ChangeKind)(0),                   // 5: quorate.v1.ChangeKind
+	(RecoveryStage)(0),                // 6: quorate.v1.RecoveryStage
+	(InstanceState)(0),                // 7: quorate.v1.InstanceState
+	(OutputStream)(0),                 // 8: quorate.v1.OutputStream
+	(Phase)(0),                        // 9: quorate.v1.Phase
+	(LatePolicy)(0),                   // 10: quorate.v1.LatePolicy
+	(*Service)(nil),                   // 11: quorate.v1.Service
+	(*Program)(nil),                   // 12: quorate.v1.Program
+	(*SystemdUnit)(nil),               // 13: quorate.v1.SystemdUnit
+	(*OcfAgent)(nil),                  // 14: quorate.v1.OcfAgent
+	(*ServiceGroup)(nil),              // 15: quorate.v1.ServiceGroup
+	(*Placement)(nil),                 // 16: quorate.v1.Placement
+	(*EveryMember)(nil),               // 17: quorate.v1.EveryMember
+	(*Readiness)(nil),                 // 18: quorate.v1.Readiness
+	(*NotifyReadiness)(nil),           // 19: quorate.v1.NotifyReadiness
+	(*Check)(nil),                     // 20: quorate.v1.Check
+	(*GrpcCheck)(nil),                 // 21: quorate.v1.GrpcCheck
+	(*CommandCheck)(nil),              // 22: quorate.v1.CommandCheck
+	(*HealthCheck)(nil),               // 23: quorate.v1.HealthCheck
+	(*RestartPolicy)(nil),             // 24: quorate.v1.RestartPolicy
+	(*LogLimits)(nil),                 // 25: quorate.v1.LogLimits
+	(*DefinedService)(nil),            // 26: quorate.v1.DefinedService
+	(*ApplyServicesRequest)(nil),      // 27: quorate.v1.ApplyServicesRequest
+	(*ApplyServicesResponse)(nil),     // 28: quorate.v1.ApplyServicesResponse
+	(*FailoverTime)(nil),              // 29: quorate.v1.FailoverTime
+	(*ServiceChange)(nil),             // 30: quorate.v1.ServiceChange
+	(*Shift)(nil),                     // 31: quorate.v1.Shift
+	(*ListServicesRequest)(nil),       // 32: quorate.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),      // 33: quorate.v1.ListServicesResponse
+	(*DrainedNode)(nil),               // 34: quorate.v1.DrainedNode
+	(*ControlServiceRequest)(nil),     // 35: quorate.v1.ControlServiceRequest
+	(*Maintenance)(nil),               // 36: quorate.v1.Maintenance
+	(*MoveService)(nil),               // 37: quorate.v1.MoveService
+	(*RestartInstance)(nil),           // 38: quorate.v1.RestartInstance
+	(*RollBackService)(nil),           // 39: quorate.v1.RollBackService
+	(*ShutDownCluster)(nil),           // 40: quorate.v1.ShutDownCluster
+	(*DisableService)(nil),            // 41: quorate.v1.DisableService
+	(*DrainNode)(nil),                 // 42: quorate.v1.DrainNode
+	(*ControlServiceResponse)(nil),    // 43: quorate.v1.ControlServiceResponse
+	(*Recovery)(nil),                  // 44: quorate.v1.Recovery
+	(*Rollout)(nil),                   // 45: quorate.v1.Rollout
+	(*RecoveryNode)(nil),              // 46: quorate.v1.RecoveryNode
+	(*ParticipantStatus)(nil),         // 47: quorate.v1.ParticipantStatus
+	(*ServiceInstance)(nil),           // 48: quorate.v1.ServiceInstance
+	(*UnplacedInstance)(nil),          // 49: quorate.v1.UnplacedInstance
+	(*PlacementObstacle)(nil),         // 50: quorate.v1.PlacementObstacle
+	(*BlockedService)(nil),            // 51: quorate.v1.BlockedService
+	(*RecoveryWait)(nil),              // 52: quorate.v1.RecoveryWait
+	(*GetRecoveryRequest)(nil),        // 53: quorate.v1.GetRecoveryRequest
+	(*GetRecoveryResponse)(nil),       // 54: quorate.v1.GetRecoveryResponse
+	(*WatchRecoveryRequest)(nil),      // 55: quorate.v1.WatchRecoveryRequest
+	(*WatchRecoveryResponse)(nil),     // 56: quorate.v1.WatchRecoveryResponse
+	(*NoRecovery)(nil),                // 57: quorate.v1.NoRecovery
+	(*ExplainRecoveryRequest)(nil),    // 58: quorate.v1.ExplainRecoveryRequest
+	(*ExplainRecoveryResponse)(nil),   // 59: quorate.v1.ExplainRecoveryResponse
+	(*ReadServiceOutputRequest)(nil),  // 60: quorate.v1.ReadServiceOutputRequest
+	(*ReadServiceOutputResponse)(nil), // 61: quorate.v1.ReadServiceOutputResponse
+	(*OutputLine)(nil),                // 62: quorate.v1.OutputLine
+	(*ListServiceAgentsRequest)(nil),  // 63: quorate.v1.ListServiceAgentsRequest
+	(*ListServiceAgentsResponse)(nil), // 64: quorate.v1.ListServiceAgentsResponse
+	(*ServiceAgent)(nil),              // 65: quorate.v1.ServiceAgent
+	(*AgentParameter)(nil),            // 66: quorate.v1.AgentParameter
+	(*AgentAction)(nil),               // 67: quorate.v1.AgentAction
+	(*ParticipateRequest)(nil),        // 68: quorate.v1.ParticipateRequest
+	(*Participant)(nil),               // 69: quorate.v1.Participant
+	(*PhaseDone)(nil),                 // 70: quorate.v1.PhaseDone
+	(*ParticipateResponse)(nil),       // 71: quorate.v1.ParticipateResponse
+	(*PhaseOrder)(nil),                // 72: quorate.v1.PhaseOrder
+	(*Isolated)(nil),                  // 73: quorate.v1.Isolated
+	nil,                               // 74: quorate.v1.Service.SecretsEntry
+	nil,                               // 75: quorate.v1.Program.EnvironmentEntry
+	nil,                               // 76: quorate.v1.OcfAgent.ParametersEntry
+	nil,                               // 77: quorate.v1.Placement.SelectorEntry
+	(*durationpb.Duration)(nil),       // 78: google.protobuf.Duration
+	(*ResponseHeader)(nil),            // 79: quorate.v1.ResponseHeader
+	(*NodeFencing)(nil),               // 80: quorate.v1.NodeFencing
+	(*Token)(nil),                     // 81: quorate.v1.Token
+	(*Bookmark)(nil),                  // 82: quorate.v1.Bookmark
+	(*timestamppb.Timestamp)(nil),     // 83: google.protobuf.Timestamp
 }
 var file_quorate_v1_recovery_proto_depIdxs = []int32{
-	11,  // 0: quorate.v1.Service.program:type_name -> quorate.v1.Program
-	11,  // 1: quorate.v1.Service.task:type_name -> quorate.v1.Program
-	12,  // 2: quorate.v1.Service.systemd:type_name -> quorate.v1.SystemdUnit
-	13,  // 3: quorate.v1.Service.ocf:type_name -> quorate.v1.OcfAgent
-	14,  // 4: quorate.v1.Service.site_group:type_name -> quorate.v1.ServiceGroup
-	15,  // 5: quorate.v1.Service.placement:type_name -> quorate.v1.Placement
+	12,  // 0: quorate.v1.Service.program:type_name -> quorate.v1.Program
+	12,  // 1: quorate.v1.Service.task:type_name -> quorate.v1.Program
+	13,  // 2: quorate.v1.Service.systemd:type_name -> quorate.v1.SystemdUnit
+	14,  // 3: quorate.v1.Service.ocf:type_name -> quorate.v1.OcfAgent
+	15,  // 4: quorate.v1.Service.site_group:type_name -> quorate.v1.ServiceGroup
+	16,  // 5: quorate.v1.Service.placement:type_name -> quorate.v1.Placement
 	0,   // 6: quorate.v1.Service.without_quorum:type_name -> quorate.v1.WithoutQuorum
-	72,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
-	72,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
-	2,   // 9: quorate.v1.Service.in_transition:type_name -> quorate.v1.InTransition
-	17,  // 10: quorate.v1.Service.readiness:type_name -> quorate.v1.Readiness
-	22,  // 11: quorate.v1.Service.health:type_name -> quorate.v1.HealthCheck
-	72,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
-	72,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
-	23,  // 14: quorate.v1.Service.restart:type_name -> quorate.v1.RestartPolicy
-	24,  // 15: quorate.v1.Service.log:type_name -> quorate.v1.LogLimits
-	72,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
+	78,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
+	78,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
+	3,   // 9: quorate.v1.Service.in_transition:type_name -> quorate.v1.InTransition
+	18,  // 10: quorate.v1.Service.readiness:type_name -> quorate.v1.Readiness
+	23,  // 11: quorate.v1.Service.health:type_name -> quorate.v1.HealthCheck
+	78,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
+	78,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
+	24,  // 14: quorate.v1.Service.restart:type_name -> quorate.v1.RestartPolicy
+	25,  // 15: quorate.v1.Service.log:type_name -> quorate.v1.LogLimits
+	78,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
 	1,   // 17: quorate.v1.Service.failover:type_name -> quorate.v1.Failover
-	68,  // 18: quorate.v1.Service.secrets:type_name -> quorate.v1.Service.SecretsEntry
-	72,  // 19: quorate.v1.Service.monitor_timeout:type_name -> google.protobuf.Duration
-	69,  // 20: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
-	70,  // 21: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
-	16,  // 22: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
-	71,  // 23: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
-	18,  // 24: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
-	19,  // 25: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
-	72,  // 26: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
-	20,  // 27: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
-	21,  // 28: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
-	72,  // 29: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
-	19,  // 30: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
-	72,  // 31: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	72,  // 32: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	72,  // 33: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
-	72,  // 34: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
-	10,  // 35: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
-	3,   // 36: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
-	10,  // 37: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
-	73,  // 38: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	28,  // 39: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
-	29,  // 40: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
-	29,  // 41: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
-	4,   // 42: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
-	73,  // 43: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	25,  // 44: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
-	32,  // 45: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
-	34,  // 46: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
-	35,  // 47: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
-	36,  // 48: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
-	37,  // 49: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
-	34,  // 50: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
-	34,  // 51: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
-	73,  // 52: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
-	5,   // 53: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
-	72,  // 54: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
-	72,  // 55: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
-	40,  // 56: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
-	42,  // 57: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
-	43,  // 58: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
-	45,  // 59: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
-	46,  // 60: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
-	41,  // 61: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
-	8,   // 62: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
-	6,   // 63: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
-	74,  // 64: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
-	44,  // 65: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
-	73,  // 66: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	39,  // 67: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	73,  // 68: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	39,  // 69: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	51,  // 70: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
-	75,  // 71: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
-	73,  // 72: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	29,  // 73: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
-	29,  // 74: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
-	72,  // 75: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
-	73,  // 76: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
-	56,  // 77: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
-	76,  // 78: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
-	7,   // 79: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
-	73,  // 80: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
-	59,  // 81: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
-	60,  // 82: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
-	61,  // 83: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
-	72,  // 84: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
-	72,  // 85: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
-	63,  // 86: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
-	64,  // 87: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
-	72,  // 88: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
-	9,   // 89: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
-	8,   // 90: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
-	73,  // 91: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
-	66,  // 92: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
-	67,  // 93: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
-	75,  // 94: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
-	8,   // 95: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
-	8,   // 96: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
-	26,  // 97: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
-	30,  // 98: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
-	33,  // 99: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
-	47,  // 100: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
-	49,  // 101: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
-	52,  // 102: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
-	54,  // 103: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
-	57,  // 104: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
-	62,  // 105: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
-	27,  // 106: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
-	31,  // 107: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
-	38,  // 108: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
-	48,  // 109: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
-	50,  // 110: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
-	53,  // 111: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
-	55,  // 112: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
-	58,  // 113: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
-	65,  // 114: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
-	106, // [106:115] is the sub-list for method output_type
-	97,  // [97:106] is the sub-list for method input_type
-	97,  // [97:97] is the sub-list for extension type_name
-	97,  // [97:97] is the sub-list for extension extendee
-	0,   // [0:97] is the sub-list for field type_name
+	74,  // 18: quorate.v1.Service.secrets:type_name -> quorate.v1.Service.SecretsEntry
+	78,  // 19: quorate.v1.Service.monitor_timeout:type_name -> google.protobuf.Duration
+	2,   // 20: quorate.v1.Service.fencing:type_name -> quorate.v1.Fencing
+	75,  // 21: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
+	76,  // 22: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
+	17,  // 23: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
+	77,  // 24: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
+	19,  // 25: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
+	20,  // 26: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
+	78,  // 27: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
+	21,  // 28: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
+	22,  // 29: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
+	78,  // 30: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
+	20,  // 31: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
+	78,  // 32: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	78,  // 33: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	78,  // 34: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
+	78,  // 35: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
+	11,  // 36: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
+	4,   // 37: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
+	11,  // 38: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
+	79,  // 39: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	30,  // 40: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
+	31,  // 41: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
+	31,  // 42: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
+	29,  // 43: quorate.v1.ApplyServicesResponse.failover_times:type_name -> quorate.v1.FailoverTime
+	78,  // 44: quorate.v1.FailoverTime.time:type_name -> google.protobuf.Duration
+	5,   // 45: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
+	79,  // 46: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	26,  // 47: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
+	34,  // 48: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
+	36,  // 49: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
+	37,  // 50: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
+	41,  // 51: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
+	42,  // 52: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
+	36,  // 53: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
+	36,  // 54: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
+	38,  // 55: quorate.v1.ControlServiceRequest.restart_instance:type_name -> quorate.v1.RestartInstance
+	39,  // 56: quorate.v1.ControlServiceRequest.roll_back:type_name -> quorate.v1.RollBackService
+	40,  // 57: quorate.v1.ControlServiceRequest.shut_down:type_name -> quorate.v1.ShutDownCluster
+	79,  // 58: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,   // 59: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
+	78,  // 60: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
+	78,  // 61: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
+	46,  // 62: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
+	48,  // 63: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
+	49,  // 64: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
+	51,  // 65: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
+	52,  // 66: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
+	80,  // 67: quorate.v1.Recovery.fencing:type_name -> quorate.v1.NodeFencing
+	45,  // 68: quorate.v1.Recovery.rollouts:type_name -> quorate.v1.Rollout
+	48,  // 69: quorate.v1.Recovery.failed_stops:type_name -> quorate.v1.ServiceInstance
+	47,  // 70: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
+	9,   // 71: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
+	7,   // 72: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
+	81,  // 73: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
+	50,  // 74: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
+	79,  // 75: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	44,  // 76: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	79,  // 77: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	44,  // 78: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	57,  // 79: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
+	82,  // 80: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
+	79,  // 81: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	31,  // 82: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
+	31,  // 83: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
+	78,  // 84: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
+	79,  // 85: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
+	62,  // 86: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
+	83,  // 87: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
+	8,   // 88: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
+	79,  // 89: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
+	65,  // 90: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
+	66,  // 91: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
+	67,  // 92: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
+	78,  // 93: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
+	78,  // 94: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
+	69,  // 95: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
+	70,  // 96: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
+	78,  // 97: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
+	10,  // 98: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
+	9,   // 99: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
+	79,  // 100: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
+	72,  // 101: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
+	73,  // 102: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
+	82,  // 103: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
+	9,   // 104: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
+	9,   // 105: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
+	27,  // 106: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
+	32,  // 107: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
+	35,  // 108: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
+	53,  // 109: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
+	55,  // 110: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
+	58,  // 111: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
+	60,  // 112: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
+	63,  // 113: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
+	68,  // 114: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
+	28,  // 115: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
+	33,  // 116: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
+	43,  // 117: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
+	54,  // 118: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
+	56,  // 119: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
+	59,  // 120: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
+	61,  // 121: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
+	64,  // 122: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
+	71,  // 123: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
+	115, // [115:124] is the sub-list for method output_type
+	106, // [106:115] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_recovery_proto_init() }
@@ -5865,6 +6376,7 @@ func file_quorate_v1_recovery_proto_init() {
 		return
 	}
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_fencing_proto_init()
 	file_quorate_v1_membership_proto_init()
 	file_quorate_v1_name_proto_init()
 	file_quorate_v1_rights_proto_init()
@@ -5890,7 +6402,7 @@ func file_quorate_v1_recovery_proto_init() {
 		(*Check_Command)(nil),
 	}
 	file_quorate_v1_recovery_proto_msgTypes[13].OneofWrappers = []any{}
-	file_quorate_v1_recovery_proto_msgTypes[23].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[24].OneofWrappers = []any{
 		(*ControlServiceRequest_Start)(nil),
 		(*ControlServiceRequest_Stop)(nil),
 		(*ControlServiceRequest_Restart)(nil),
@@ -5902,18 +6414,21 @@ func file_quorate_v1_recovery_proto_init() {
 		(*ControlServiceRequest_Maintain)(nil),
 		(*ControlServiceRequest_EndMaintenance)(nil),
 		(*ControlServiceRequest_ConfirmStopped)(nil),
+		(*ControlServiceRequest_RestartInstance)(nil),
+		(*ControlServiceRequest_RollBack)(nil),
+		(*ControlServiceRequest_ShutDown)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[40].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[45].OneofWrappers = []any{
 		(*WatchRecoveryResponse_Recovery)(nil),
 		(*WatchRecoveryResponse_NoRecovery)(nil),
 		(*WatchRecoveryResponse_Bookmark)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[44].OneofWrappers = []any{}
-	file_quorate_v1_recovery_proto_msgTypes[52].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[49].OneofWrappers = []any{}
+	file_quorate_v1_recovery_proto_msgTypes[57].OneofWrappers = []any{
 		(*ParticipateRequest_Participant)(nil),
 		(*ParticipateRequest_Done)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[55].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[60].OneofWrappers = []any{
 		(*ParticipateResponse_Order)(nil),
 		(*ParticipateResponse_Isolated)(nil),
 		(*ParticipateResponse_Bookmark)(nil),
@@ -5923,8 +6438,8 @@ func file_quorate_v1_recovery_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_recovery_proto_rawDesc), len(file_quorate_v1_recovery_proto_rawDesc)),
-			NumEnums:      10,
-			NumMessages:   62,
+			NumEnums:      11,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -33,6 +33,7 @@ REPLACEMENTS = {
             "Barrier",
             "Election",
             "Event",
+            "Fencing",
             "Hierarchy",
             "Lock",
             "Membership",

@@ -5,7 +5,7 @@
  */
 
 import type * as v1 from "../src/v1.js";
-import { RecoveryStage, ViewState } from "../src/v1.js";
+import { FenceStage, RecoveryStage, ViewState } from "../src/v1.js";
 import type { Tone } from "./elements.js";
 import type { Cluster } from "./model.js";
 import type { Picture, PicturedNode } from "./picture.js";
@@ -96,10 +96,28 @@ function networks({ networks, nodes }: Picture): Problem[] {
   return found;
 }
 
+/** Nodes that wait for a proof, faults of fence devices, failed stops, and storage without fencing. */
+function fencing({ fencing: all, failedStops, warnings }: v1.Recovery): Problem[] {
+  const found: Problem[] = [];
+  for (const { nodeName, stage, reason, instances } of all) {
+    const waiting = instances.length > 0 ? `; it may still run ${listing(instances)}` : "";
+    if (stage === FenceStage.PENDING) found.push({ tone: "busy", text: `Fencing of ${nodeName}: ${reason}${waiting}` });
+    if (stage === FenceStage.BLOCKED) found.push({ tone: "bad", text: `${nodeName} is unfenced: ${reason}${waiting}` });
+  }
+  for (const { service, nodeName, reason } of failedStops) {
+    found.push({ tone: "bad", text: `${service} fails to stop on ${nodeName}: ${reason}` });
+  }
+  for (const node of all) {
+    if (node.problems[0]) found.push({ tone: "bad", text: `Fencing of ${node.nodeName}: ${node.problems[0]}` });
+  }
+  return [...found, ...warnings.map((text) => ({ tone: "plain", text }) as const)].slice(0, 2 * MOST_NAMED);
+}
+
 function services({ services }: Cluster): Problem[] {
   const { recovery, isLed, drained, maintenance } = services;
   const found: Problem[] = [];
   if (isLed !== false) {
+    if (recovery) found.push(...fencing(recovery));
     const wrong = services.standings().filter((one) => (one.wanted > 0 || one.unplaced.length > 0) && !runs(one));
     found.push(...wrong.slice(0, MOST_NAMED).map(service));
     if (wrong.length > MOST_NAMED) {

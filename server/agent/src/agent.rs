@@ -24,7 +24,7 @@ use quorate_core::{
     Node,
     coordination::{Patience, Reply},
     types::Identity,
-    wire::Answer,
+    wire::{Act, Answer},
 };
 use tokio::{
     runtime::Handle as Runtime,
@@ -129,6 +129,7 @@ impl Agent {
             Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
         }
         let mut node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
+        node.set_machine(services::machine());
         node.set_known_starts(store.known_starts());
         node.set_former_owners(store::peers::load_owners(&config.data_dir));
         tracing::info!(?identity, cluster = config.cluster, api = %config.api_listen, version = VERSION, "agent starts");
@@ -188,7 +189,7 @@ impl Agent {
             Above::start(above.clone(), below, tunnels, &cancel)
         });
         let at = AtLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
-        tokio::spawn(end_holders(ended, handle.clone()));
+        serving.spawn(end_holders(ended, context.clone()));
         serving.spawn(cancel.clone().run_until_cancelled_owned(free_space::watch(
             handle.clone(),
             (&config.data_dir).into(),
@@ -272,7 +273,8 @@ impl Agent {
             None => self.leave().await,
         };
         let outcome = match ended.map_err(AgentError::runtime)? {
-            Ended::Departed { confirmed } => {
+            Ended::Departed { is_shutdown: true, .. } => Err(AgentError::Shutdown),
+            Ended::Departed { confirmed, .. } => {
                 tracing::info!(confirmed, "the node has left the cluster");
                 Ok(())
             }
@@ -413,14 +415,18 @@ async fn supervisor(
     Ok(Supervisor::new(place, found))
 }
 
-/// Frees the locks of services that have ended whose agents were killed.
-async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, handle: Handle) {
+/// Frees the locks and ends the duties of services that have ended whose agents were killed.
+async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, context: Arc<api::Context>) {
     let Some(mut ended) = ended else { return };
     while let Some(EndedHolder { request, answer }) = ended.recv().await {
-        let handle = handle.clone();
+        let context = context.clone();
         tokio::spawn(async move {
-            let Ok(mut call) = handle.coordinate(request, Patience::Answer).await else { return };
+            let act = request.act.clone();
+            let Ok(mut call) = context.handle.coordinate(request, Patience::Answer).await else { return };
             if let Some(Reply::Answer(Answer { outcome, .. })) = call.next().await {
+                if let (Ok(_), Act::HolderEnded { path, token }) = (&outcome, act) {
+                    context.end_duty(&path, token).await;
+                }
                 // Whoever reported it may have given up.
                 let _ = answer.send(outcome.map(drop));
             }

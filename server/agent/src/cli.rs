@@ -15,7 +15,8 @@ Exit codes:
   1  failed while running
   2  wrong usage or configuration, or a forced cluster has replaced that of this node
   3  the data folder cannot be used
-  4  the agent cannot listen on an address, for example because it is in use";
+  4  the agent cannot listen on an address, for example because it is in use
+  6  ended by `quorate shutdown`";
 
 const INIT_EXAMPLES: &str = "\
 Run the same command on every machine. Examples:

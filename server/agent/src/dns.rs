@@ -7,6 +7,7 @@
 use std::{
     io,
     net::{IpAddr, SocketAddr},
+    time::Duration,
 };
 
 use hickory_resolver::{
@@ -16,8 +17,13 @@ use hickory_resolver::{
     proto::rr::{RData, rdata::SRV},
 };
 use quorate_core::types::Address;
-use tokio::net::TcpStream;
+use tokio::{
+    net::TcpStream,
+    time::{sleep, timeout},
+};
 
+/// Time between two attempts to connect while none is answered.
+const CONNECT_AGAIN: Duration = Duration::from_millis(200);
 /// Service names may lead to at most this many hosts.
 const MAX_TARGETS: usize = 64;
 
@@ -39,15 +45,32 @@ impl Dns {
     /// # Errors
     /// The error of the look-up, or that of the last address.
     pub async fn connect(&self, address: &str) -> io::Result<TcpStream> {
+        let addresses = self.addresses(address).await?;
+        let connect = || TcpStream::connect(addresses.as_slice());
+        // TCP repeats a lost SYN only after a second. Short attempts beside the first find a mended network sooner.
+        let retries = async {
+            sleep(CONNECT_AGAIN).await;
+            loop {
+                if let Ok(result) = timeout(CONNECT_AGAIN, connect()).await {
+                    return result;
+                }
+            }
+        };
+        tokio::select! {
+            result = connect() => result,
+            Ok(stream) = retries => Ok(stream),
+        }
+    }
+
+    async fn addresses(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
         if self.servers.is_empty() || address.parse::<SocketAddr>().is_ok() {
-            return TcpStream::connect(address).await;
+            return Ok(tokio::net::lookup_host(address).await?.collect());
         }
         let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)));
         let (host, port) =
             parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no port"))?;
         let found = self.resolver().map_err(io::Error::other)?.lookup_ip(host).await.map_err(io::Error::other)?;
-        let addresses: Vec<SocketAddr> = found.iter().map(|ip| SocketAddr::new(ip, port)).collect();
-        TcpStream::connect(addresses.as_slice()).await
+        Ok(found.iter().map(|ip| SocketAddr::new(ip, port)).collect())
     }
 
     /// The addresses of a host.

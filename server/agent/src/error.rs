@@ -41,6 +41,9 @@ pub enum AgentError {
     /// An operator has the agent restart: start the installed program.
     #[error("the agent was asked to restart: start it again")]
     Restart,
+    /// An operator has shut the cluster down. The exit code tells a supervisor not to start the agent again.
+    #[error("the cluster was shut down: start the agents to run it again")]
+    Shutdown,
     /// The cluster uses features that this agent does not support. The data folder is unchanged.
     #[error(
         "the cluster uses {0}, which this agent does not support: install the release that the other members run, and check \
@@ -90,6 +93,7 @@ impl AgentError {
             Self::Config(_) | Self::Setup(_) | Self::Tls { .. } | Self::Unsupported(_) | Self::Superseded => 2,
             Self::Store(_) | Self::Database(_) | Self::Disk | Self::Outdated { .. } | Self::Renewed => 3,
             Self::Listen { .. } => 4,
+            Self::Shutdown => 6,
             Self::Join(why) => why.exit_code(),
         })
     }

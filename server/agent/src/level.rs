@@ -29,7 +29,7 @@ use crate::{
     metrics::Metrics,
     problems::Problems,
     scheduling,
-    services::Ways,
+    services::{Ways, record_failures},
     transport::{AdmissionCall, Connector, EndedHolder, Entrance, Traffic, Transport, Tunnel},
     upgrade,
 };
@@ -130,6 +130,9 @@ impl Level {
         };
         let gate = Gate::new(handle.clone(), options, metrics.clone());
         from.serving.spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_questions())));
+        let (node, failures, recorder) = (config.node_name.clone(), driver.failures(), gate.clone());
+        from.serving
+            .spawn(async move { record_failures(node.as_str(), failures, |line| recorder.audit.note(line)).await });
         let program_questions = driver.program_questions();
         let span = match config.level {
             0 => Span::none(),

@@ -15,6 +15,7 @@ use quorate_agent::{
     init, logging,
     own_program::OWN_PROGRAM,
     parent, scheduling,
+    services::FEEDER,
     upgrade::installed::{self, Description},
 };
 use quorate_processes::UNAVAILABLE;
@@ -40,6 +41,7 @@ fn main() -> ExitCode {
     match std::env::args_os().nth(1) {
         Some(word) if word == RUNNER => return quorate_processes::runner::main(),
         Some(word) if word == UNIT => return unit(),
+        Some(word) if word == FEEDER => return quorate_processes::watchdog::main(),
         Some(word) if word == ENDED => return ended::main(),
         _ => {}
     }

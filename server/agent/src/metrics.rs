@@ -136,6 +136,9 @@ struct Inner {
     limits: Family<Limit, Ratio>,
     instances: Family<State, Gauge>,
     missing_instances: Gauge,
+    unfenced_nodes: Gauge,
+    fencing_problems: Gauge,
+    failed_stops: Gauge,
     not_ready: Family<Service, Gauge>,
     database_writes: Counter,
     database_seconds: Counter<f64, AtomicU64>,
@@ -342,6 +345,9 @@ impl Metrics {
             inner.instances.get_or_create(&State { state }).set(count(*instances));
         }
         inner.missing_instances.set(count(load.not_ready.values().sum()));
+        inner.unfenced_nodes.set(count(load.unfenced_nodes));
+        inner.fencing_problems.set(count(load.fencing_problems));
+        inner.failed_stops.set(count(load.failed_stops));
         inner.not_ready.clear();
         for (service, instances) in &load.not_ready {
             inner.not_ready.get_or_create(&Service { service: service.clone() }).set(count(*instances));
@@ -409,6 +415,17 @@ impl Inner {
             "Instances of each service that should run and are not ready, reported by the recovery leader",
             self.not_ready.clone(),
         );
+        all.register(
+            "unfenced_nodes",
+            "Nodes that wait for a proof of fencing, reported by the recovery leader",
+            self.unfenced_nodes.clone(),
+        );
+        all.register(
+            "fencing_problems",
+            "Problems of fence devices and watchdogs, reported by the recovery leader",
+            self.fencing_problems.clone(),
+        );
+        all.register("failed_stops", "Instances on this node that fail to stop", self.failed_stops.clone());
         all.register("database_writes", "Writes to the cluster database", self.database_writes.clone());
         all.register("database_write_seconds", "Time that these writes took", self.database_seconds.clone());
         all.register(

@@ -1,5 +1,9 @@
 //! The state of recovery as messages of the public API.
 
+mod fencing;
+
+use std::collections::BTreeMap;
+
 use prost::Message;
 use quorate_core::{
     database::catalog::Catalog,
@@ -72,6 +76,7 @@ pub fn recovery_out(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         .blocked
         .iter()
         .map(|(service, on)| v1::BlockedService { service: service.to_string(), requires: on.to_string() });
+    let is_stuck = |unit: &&UnitStatus| unit.report.as_ref().is_some_and(|report| report.safety.is_stuck);
     v1::Recovery {
         epoch: status.epoch.0,
         stage: stage.into(),
@@ -86,7 +91,28 @@ pub fn recovery_out(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         blocked: blocked.collect(),
         waits: status.waits.iter().map(wait_out).collect(),
         standby: status.standby.iter().map(ToString::to_string).collect(),
+        fencing: status.fencing.iter().map(fencing::node_out).collect(),
+        warnings: status.warnings.clone(),
+        rollouts: rollouts_out(status),
+        shutting_down: status.shuts_down,
+        failed_stops: status.units.iter().filter(is_stuck).map(|unit| unit_out(unit, status)).collect(),
     }
+}
+
+fn rollouts_out(status: &RecoveryStatus) -> Vec<v1::Rollout> {
+    let mut nodes = BTreeMap::<_, Vec<String>>::new();
+    for (slot, node) in &status.queued {
+        nodes.entry(&slot.service).or_default().push(node.to_string());
+    }
+    let halted = |service| status.halted.iter().any(|slot| &slot.service == service);
+    nodes
+        .into_iter()
+        .map(|(service, queued_nodes)| v1::Rollout {
+            service: service.to_string(),
+            queued_nodes,
+            halted: halted(service),
+        })
+        .collect()
 }
 
 fn span(time: Duration) -> prost_types::Duration {

@@ -7,6 +7,7 @@ mod coordination;
 mod entry;
 mod recovery;
 mod request;
+mod safety;
 pub mod snapshot;
 
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
@@ -20,6 +21,7 @@ pub use request::{
     AbortReason, Act, Answer, Claim, Denial, Departure, Done, LimitKind, Mode, NameKind, Opening, Parties, Permission,
     Plan, RangeKind, Request,
 };
+pub use safety::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafety, UnitSafety, Watchdog};
 
 use crate::types::{
     Address, ClusterUid, Duration, Epoch, Features, Grant, Identity, Incarnation, Loss, Members, Network, NodeName,

@@ -101,6 +101,15 @@ impl Folder {
         if is_of_earlier_boot(&self.0.join("facts.json"))? { Ok(None) } else { Err(why) }
     }
 
+    /// Returns whether something of the instance may be left. A folder that cannot be read may have anything.
+    pub(crate) fn is_in_use(&self) -> bool {
+        match self.facts() {
+            Ok(Some(facts)) => facts.are_of_this_boot() && !matches!(self.end(), Ok(Some(end)) if end.run == facts.run),
+            Ok(None) => false,
+            Err(_) => true,
+        }
+    }
+
     pub(crate) fn write_facts(&self, facts: &Facts) -> io::Result<()> {
         self.write("facts.json", facts)
     }

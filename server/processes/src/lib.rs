@@ -20,6 +20,7 @@
 //! whose runner was killed with SIGKILL is not found by [`Remains`].
 
 mod account;
+mod call;
 pub mod check;
 mod end;
 mod event;
@@ -42,10 +43,12 @@ mod signal;
 mod snapshot;
 mod spawn;
 mod sweep;
+pub mod watchdog;
 mod whole;
 mod wire;
 
 pub use account::{kept_out, user_id};
+pub use call::{CallOutput, call};
 pub use end::{End, StopOutcome, Why};
 pub use event::{Event, Health, Notice};
 pub use exit::Exit;

@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{event::Event, moment::Right, signal::SignalName, snapshot::Snapshot};
 
 /// The version of what is said here.
-pub(crate) const VERSION: u32 = 2;
+pub(crate) const VERSION: u32 = 3;
+/// The first version that waits for dependents.
+pub(crate) const AWAITS_DEPENDENTS: u32 = 3;
 /// From this version on a runner knows of maintenance.
 pub(crate) const KEEPS: u32 = 2;
 /// Bytes of the launch.
@@ -19,7 +21,7 @@ pub(crate) const MAX_LAUNCH: usize = 1024 * 1024;
 pub(crate) const MAX_LINE: usize = 32 * 1024;
 
 /// What the agent says.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Order {
     /// It may run until then.
@@ -33,6 +35,8 @@ pub(crate) enum Order {
     Signal(SignalName),
     /// It runs on, whatever becomes of its right and of the agent, and is not looked at; or that is over.
     Keep(bool),
+    /// The names of neighbouring folders whose instances end first when the agent is gone.
+    Dependents(Vec<String>),
     /// Nothing more is to be said: leave as soon as nothing is left.
     Bye,
 }

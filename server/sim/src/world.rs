@@ -5,6 +5,7 @@ mod clients;
 mod conn;
 mod consensus;
 mod features;
+mod fencing;
 mod operators;
 mod prompt;
 mod recovery;
@@ -19,7 +20,7 @@ use std::{
 
 use quorate_core::{
     Durable, Effect, Event, Note, Publication, Timer,
-    types::{Address, Duration},
+    types::{Address, ConnId, Duration},
     wire::{Frame, Request},
 };
 
@@ -37,6 +38,7 @@ use clients::Turn;
 use conn::Conn;
 pub use consensus::Consensus;
 use consensus::{Seat, Step};
+pub use fencing::{DeviceFault, Fences};
 pub use operators::Operators;
 use operators::Part;
 pub use prompt::{PROMPT, Promptness};
@@ -53,6 +55,10 @@ enum SimEvent {
     Arrival { conn: u64, end: usize, frame: Option<Frame> },
     /// A connection arrives at the host that was dialled.
     Connection { conn: u64 },
+    /// A host tries again to connect, until a time.
+    Redial { host: usize, start: u64, id: ConnId, address: Address, until: Time },
+    /// Fence devices and watchdogs act.
+    Fencing,
     /// A disk has synced.
     Synced { host: usize, start: u64, number: u64 },
     /// A site has stored a write of its seat.
@@ -128,6 +134,8 @@ pub struct World {
     pub operators: Operators,
     /// What runs services.
     pub runners: Runners,
+    /// Fence devices and watchdogs.
+    pub fences: Fences,
     /// How promptly quorum returns.
     pub prompt: Promptness,
     /// When consensus goes on by itself.
@@ -168,6 +176,7 @@ impl World {
             access: AccessRun::default(),
             operators: Operators::new(seed),
             runners: Runners::new(seed, hosts),
+            fences: Fences::default(),
             prompt: Promptness::default(),
             ticked: Time::ZERO,
             tune,
@@ -244,6 +253,12 @@ impl World {
             }
             SimEvent::Arrival { conn, end, frame } => self.arrive(conn, end, frame),
             SimEvent::Connection { conn } => self.connect(conn),
+            SimEvent::Redial { host, start, id, address, until } => {
+                if self.hosts[host].starts == start && self.hosts[host].node.is_some() {
+                    self.dial(host, id, address, until);
+                }
+            }
+            SimEvent::Fencing => self.step_fences(),
             SimEvent::Synced { host, start, number } => {
                 if self.hosts[host].starts == start && self.hosts[host].disk.sync(number) {
                     self.handle(host, Event::Persisted { number });
@@ -291,7 +306,7 @@ impl World {
 
     fn carry_out(&mut self, host: usize, effect: Effect) {
         match effect {
-            Effect::Dial { conn, address } => self.dial(host, conn, &address),
+            Effect::Dial { conn, address } => self.dial(host, conn, address, self.time + self.network.connect),
             Effect::Send { conn, frame } => self.send(host, conn, Some(frame)),
             Effect::Close { conn } => self.close(host, conn),
             Effect::Arm { timer, at } => self.arm(host, timer, self.hosts[host].when(at)),

@@ -24,6 +24,8 @@ pub(crate) async fn start(name: &str, begun: impl FnOnce() -> io::Result<()>) ->
     let unit = systemd.load(name).await.map_err(nowhere)?;
     check(&unit, name).await?;
     unit.reset_failed().await;
+    // This fails if an earlier start has done it, or if the agent has no unit.
+    let _ = unit.order_before_agent().await;
     systemd.subscribe().await?;
     let mut jobs = systemd.jobs().await?;
     begun().map_err(Failure::Untold)?;

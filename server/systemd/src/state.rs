@@ -26,6 +26,8 @@ pub(crate) struct State {
     pub queued: bool,
     /// The condition in its file that kept it from being started last, if one did.
     pub unmet: Option<String>,
+    /// The units that start before it.
+    pub after: Vec<String>,
 }
 
 /// How its last run ended.
@@ -48,6 +50,10 @@ impl State {
         Self {
             load: text(properties, "LoadState"),
             load_error,
+            after: match properties.get("After").map(|value| &**value) {
+                Some(Variant::Array(units)) => units.iter().map(string).collect(),
+                _ => Vec::new(),
+            },
             file: text(properties, "UnitFileState"),
             active: text(properties, "ActiveState"),
             sub: text(properties, "SubState"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tokio_stream::StreamExt as _;
 use zbus::{
-    Connection, DynamicType, Error, MatchRule, MessageStream, OwnedObjectPath,
+    Connection, DynamicType, Error, MatchRule, MessageStream, OwnedObjectPath, Variant,
     connection::Builder,
     fdo,
     message::{Body, Type},
@@ -124,16 +124,41 @@ impl Unit<'_> {
 
     /// Begins to start it.
     pub(crate) async fn start(&self) -> Result<OwnedObjectPath, Failure> {
-        self.job("StartUnit").await
+        self.job("StartUnit", "replace").await
     }
 
     /// Begins to stop it.
     pub(crate) async fn stop(&self) -> Result<OwnedObjectPath, Failure> {
-        self.job("StopUnit").await
+        // A shutdown has queued this stop behind that of the agent, which waits for it.
+        let mode = if self.state().await?.queued { "ignore-dependencies" } else { "replace" };
+        self.job("StopUnit", mode).await
     }
 
-    async fn job(&self, method: &'static str) -> Result<OwnedObjectPath, Failure> {
-        let answer = self.systemd.call(PATH, MANAGER, method, &(self.name, "replace")).await;
+    /// Makes a shutdown stop the agent before this unit and the bus (U7). A transient unit between them needs no reload, and has
+    /// no effect when only the agent stops.
+    pub(crate) async fn order_before_agent(&self) -> Result<(), Failure> {
+        let systemd = self.systemd;
+        let answer =
+            systemd.call(PATH, MANAGER, "GetUnitByPID", &std::process::id()).await.map_err(refused("GetUnitByPID"))?;
+        let agent = Unit { systemd, name: "", path: read(&answer, "GetUnitByPID")? }.state().await?.id;
+        // systemd would break a cycle by dropping any of its jobs.
+        let is_later = self.state().await?.after.iter().any(|unit| *unit == agent || unit == "multi-user.target");
+        let after: Vec<_> =
+            ["dbus.service", "dbus.socket"].into_iter().chain((!is_later).then_some(self.name)).collect();
+        let properties = vec![
+            ("Description", Variant::from(format!("Stop {agent} before {}", self.name))),
+            ("RemainAfterExit", true.into()),
+            ("ExecStart", vec![("/bin/true", vec!["true"], false)].into()),
+            ("After", after.into()),
+            ("Before", vec![agent.as_str()].into()),
+        ];
+        let name = format!("quorate-order-{}.service", self.name.replace('@', "_"));
+        let body = (name, "replace", properties, Vec::<(&str, Vec<(&str, Variant<'_>)>)>::new());
+        systemd.call(PATH, MANAGER, "StartTransientUnit", &body).await.map(drop).map_err(refused("StartTransientUnit"))
+    }
+
+    async fn job(&self, method: &'static str, mode: &str) -> Result<OwnedObjectPath, Failure> {
+        let answer = self.systemd.call(PATH, MANAGER, method, &(self.name, mode)).await;
         read(&answer.map_err(refused(method))?, method)
     }
 

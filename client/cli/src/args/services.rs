@@ -26,6 +26,7 @@ are texts as in \"500ms\" or \"10s\".
                                                 # network, failback
   without_quorum = \"stop\"                       # freeze, carry-on; grace, loss_timeout
   failover = \"auto\"                             # manual
+  fencing = \"required\"                          # none; fence_on_stop_failure, probe
   in_transition = \"keep\"                        # signal, restart; transition_signal
   readiness = { tcp = \"127.0.0.1:80\" }          # \"notify\", http, grpc, command; timeout, interval
   health = { http = \"http://127.0.0.1/healthz\" } # { watchdog = \"5s\" }; timeout, interval, failures
@@ -91,6 +92,22 @@ Examples:
   quorate drain n2 --reason 'new disk' --wait
   quorate drain n2 --reason 'kernel update' --wait=5m && ssh n2 reboot";
 
+pub const SHUTDOWN_EXAMPLES: &str = "\
+Returns when all services have stopped, or with 10 when one fails to stop. The agents then exit with
+code 6, and the machines stay on. The services run again when enough agents have started.
+
+Examples:
+  quorate shutdown
+  quorate shutdown --yes && echo 'the machines can be switched off'";
+
+const RESTART_EXAMPLES: &str = "\
+The instances of a service restart one after the other, until one does not become ready.
+
+Examples:
+  quorate service restart web --wait=1m
+  quorate service restart web/1
+  quorate service restart metrics --node n2";
+
 pub const MAINTENANCE_EXAMPLES: &str = "\
 Without --node and --service, maintenance applies to the whole cluster. You can upgrade or restart
 agents in the meantime: services keep running. When maintenance ends, services that have stopped
@@ -146,9 +163,19 @@ pub enum ServiceAction {
     /// Stop services until they are started again
     #[command(after_help = "Examples:\n  quorate service stop web\n  quorate service stop web db --wait")]
     Stop(NamedArgs),
-    /// Restart services and forget their failures
-    #[command(after_help = "Examples:\n  quorate service restart web\n  quorate service restart web --wait=1m")]
-    Restart(NamedArgs),
+    /// Restart services, or single instances such as web/1, and forget their failures
+    #[command(after_help = RESTART_EXAMPLES)]
+    Restart {
+        /// The services.
+        #[command(flatten)]
+        args: NamedArgs,
+        /// Restart only the instance on this node
+        #[arg(long)]
+        node: Option<String>,
+    },
+    /// Return a service to its previous definition; instances that still have it keep running
+    #[command(after_help = "A second rollback undoes the first.\n\nExamples:\n  quorate service rollback web --wait")]
+    Rollback(NamedArgs),
     /// Allow disabled services to run again
     #[command(after_help = "Examples:\n  quorate service enable web")]
     Enable(NamedArgs),

@@ -1,6 +1,10 @@
 //! `quorate events`: the history, then what happens.
 
-use std::time::SystemTime;
+use std::collections::VecDeque;
+use std::time::{Duration, SystemTime};
+
+use quorate::v1::{self, history_record::Kind};
+use tokio::time::timeout;
 
 use super::follow::{self, End, show};
 use super::selection::Selection;
@@ -8,28 +12,57 @@ use crate::app::App;
 use crate::args::EventsArgs;
 use crate::failure::Failure;
 use crate::signals::until_interrupted;
+use crate::words::system_time;
 use crate::{json, text};
+
+/// Time for the cluster database to answer. Events must also work without it.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub async fn run(mut app: App, args: EventsArgs) -> Result<(), Failure> {
     let selection = Selection::new(&args, SystemTime::now());
     let mut end = End { cursor: selection.filter.cursor.clone(), newest: None };
+    let mut incidents = incidents(&app, &selection).await.unwrap_or_default();
     if selection.has_views() {
         let history = app.client.list_events(selection.filter.clone()).await?;
         if history.history_dropped {
             show_dropped(&mut app)?;
         }
         for event in &history.events {
+            let time = event.observed_time.as_ref().and_then(system_time);
+            let earlier =
+                incidents.iter().take_while(|record| record.time.as_ref().and_then(system_time) < time).count();
+            show_records(&mut app, incidents.drain(..earlier))?;
             show(&mut app, event)?;
             end.shown(event);
         }
     }
-    if !args.follow && !selection.has_views() && !app.out.is_json() {
+    let has_incidents = !incidents.is_empty();
+    show_records(&mut app, incidents)?;
+    if !args.follow && !selection.has_views() && !has_incidents && !app.out.is_json() {
         eprintln!("only views are kept as history; use --follow to see the other kinds as they happen");
     }
     if args.follow {
         return until_interrupted(follow::run(app, selection, end)).await;
     }
     Ok(())
+}
+
+/// Returns the failures of services and the steps of fencing since `--since`. JSON output keeps to events, which have cursors.
+async fn incidents(app: &App, selection: &Selection) -> Option<VecDeque<v1::HistoryRecord>> {
+    let since = selection.filter.since_time.filter(|_| selection.has(v1::EventKind::Recovery) && !app.out.is_json())?;
+    let request = v1::ListHistoryRequest {
+        since_time: Some(since),
+        kinds: vec![v1::HistoryKind::Action.into()],
+        ..<_>::default()
+    };
+    let mut records = timeout(HISTORY_TIMEOUT, app.client.list_history(request)).await.ok()?.ok()?.records;
+    let is_incident = |text: &str| text.starts_with("service ") || text.starts_with("fencing: ");
+    records.retain(|record| matches!(&record.kind, Some(Kind::Action(action)) if is_incident(&action.text)));
+    Some(records.into())
+}
+
+fn show_records(app: &mut App, records: impl IntoIterator<Item = v1::HistoryRecord>) -> Result<(), Failure> {
+    Ok(records.into_iter().try_for_each(|record| app.out.text(&text::history::record(&record, app.out.paint())))?)
 }
 
 /// Says that events are missing before the first.

@@ -1,6 +1,6 @@
 //! `quorate free` and `quorate sessions end`: what operators do when something is stuck.
 
-use quorate::v1::{Binding, Session};
+use quorate::v1::{Binding, FenceStage, Session};
 
 use crate::app::App;
 use crate::args::{FreeArgs, SessionsChange};
@@ -31,6 +31,18 @@ async fn free_all(mut app: App, yes: bool) -> Result<(), Failure> {
 
 async fn free(mut app: App, name: &str, args: &FreeArgs) -> Result<(), Failure> {
     let (shown, known) = (clean(name), app.client.name(name).await?);
+    if let Some(instance) = name.strip_prefix("_quorate/services/") {
+        // The cluster database remembers a lost instance when its reservation is gone. The holder then only waits for it.
+        let nodes = app.client.recovery().await?.recovery.unwrap_or_default().fencing;
+        if nodes
+            .iter()
+            .any(|node| node.stage() != FenceStage::Member && node.instances.iter().any(|one| one == instance))
+        {
+            confirm(&question(&shown, &[], &[], false), args.yes)?;
+            app.client.end_reservation(Some(name)).await?;
+            return app.report(&Freed::new(Some(name), Vec::new(), None), &format!("'{shown}' is free"));
+        }
+    }
     if known.bindings.is_empty() && known.reserved_for.is_none() {
         let freed = Freed { path: Some(name.to_owned()), ..Freed::default() };
         return app.report(&freed, &format!("'{shown}' is free"));

@@ -1,5 +1,6 @@
 //! Waiting until everything is recovered and stays up, and telling what happens meanwhile.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use futures_util::StreamExt;
@@ -152,6 +153,27 @@ impl<'a> Goal<'a> {
         })
     }
 
+    fn awaits_fencing(&self, recovery: &v1::Recovery) -> bool {
+        let pending = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Pending);
+        pending
+            .flat_map(|node| &node.instances)
+            .filter_map(|instance| instance.split('/').next())
+            .any(|service| self.up.has(service))
+    }
+
+    /// Returns the reason why waiting is in vain: a rolling change has halted at an instance that keeps failing or has no place.
+    fn halt(&self, recovery: &v1::Recovery) -> Option<String> {
+        let matters = |one: &&v1::Rollout| {
+            let instances = || recovery.instances.iter().filter(|instance| instance.service == one.service);
+            let is_final = instances().any(has_failed) || instances().all(|instance| !instance.wanted);
+            one.halted
+                && is_final
+                && (self.up.has(&one.service) || one.queued_nodes.iter().any(|node| self.empty == Some(node)))
+        };
+        let rollout = recovery.rollouts.iter().find(matters).filter(|_| recovery.revision >= self.revision)?;
+        Some(clean(&format!("{}; see `quorate service why {}`", crate::standing::rollout(rollout), rollout.service)))
+    }
+
     fn is_reached(&self, recovery: &v1::Recovery) -> bool {
         let is_there = |&(service, index, node): &(&str, u32, &str)| {
             let found = |one: &v1::ServiceInstance| {
@@ -161,6 +183,8 @@ impl<'a> Goal<'a> {
         };
         recovery.stage() == RecoveryStage::Recovered
             && recovery.revision >= self.revision
+            && !self.awaits_fencing(recovery)
+            && !recovery.rollouts.iter().any(|one| self.up.has(&one.service))
             && !recovery.instances.iter().any(|one| self.is_kept_by(one))
             && self.there.as_ref().is_none_or(is_there)
     }
@@ -238,6 +262,9 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
                 if !app.out.is_json() {
                     text::changes(last.as_ref(), &now).iter().for_each(|line| eprintln!("{}", timed(line)));
                 }
+                if let Some(halt) = goal.halt(&now) {
+                    return Err(Failure::Unsound(halt));
+                }
                 let decided = goal.decided(&now).filter(|_| goal.is_reached(&now));
                 due = match decided {
                     None => None,
@@ -264,6 +291,27 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
 pub async fn check(app: &App, up: &Up<'_>, recovery: &v1::Recovery) -> Result<(), Failure> {
     let defined = app.client.services().await?.services;
     unsound(up, &defined, recovery).map_or(Ok(()), |what| Err(Failure::Unsound(what)))
+}
+
+/// Returns the services that have a ready instance before a change, if the flags ask to wait for it.
+pub async fn running(app: &App, flags: FollowArgs) -> Result<BTreeSet<String>, Failure> {
+    let recovery = if flags.wait.is_some() { app.client.recovery().await?.recovery } else { None };
+    Ok(recovery.as_ref().map(ready_services).unwrap_or_default())
+}
+
+fn ready_services(recovery: &v1::Recovery) -> BTreeSet<String> {
+    recovery.instances.iter().filter(|one| one.state() == InstanceState::Ready).map(|one| one.service.clone()).collect()
+}
+
+/// Fails if a change has left one of these services without a ready instance.
+pub fn check_still_running(before: &BTreeSet<String>, after: Option<&v1::Recovery>) -> Result<(), Failure> {
+    let Some(after) = after.map(ready_services) else { return Ok(()) };
+    let lost: Vec<_> = before.difference(&after).map(String::as_str).collect();
+    let Some(first) = lost.first() else { return Ok(()) };
+    Err(Failure::Unsound(clean(&format!(
+        "{} ran before, and now nowhere; see `quorate service why {first}`",
+        lost.join(", ")
+    ))))
 }
 
 fn unsound(up: &Up<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Option<String> {

@@ -7,7 +7,7 @@ use quorate::WatchStatus;
 use quorate::v1::{self, watch_recovery_response::Message};
 use tokio::time::{Instant, MissedTickBehavior};
 
-use super::recovered::{Goal, NOBODY, Up, check, follow, timed};
+use super::recovered::{Goal, NOBODY, Up, check, check_still_running, follow, running, timed};
 use crate::app::App;
 use crate::args::{DrainArgs, RecoveryArgs, RecoveryQuestion, UndrainArgs, WhatIfArgs};
 use crate::failure::Failure;
@@ -137,16 +137,19 @@ fn aged(recovery: &v1::Recovery, by: Duration) -> v1::Recovery {
 
 /// Has no service run on a node.
 pub async fn drain(mut app: App, args: DrainArgs) -> Result<(), Failure> {
+    let before = running(&app, args.follow).await?;
     let answer = app.client.drain_node(&args.node, &args.reason).await?;
     let goal = Goal::after(answer.revision, Up::Nothing).empty(&args.node);
     let recovery = follow(&app, args.follow, goal).await?;
     let name = clean(&args.node);
+    let outcome = check_still_running(&before, recovery.as_ref());
     let text = match &recovery {
+        Some(_) if outcome.is_err() => format!("{name} is drained"),
         Some(_) => format!("{name} is drained, and everything is recovered"),
         None => format!("{name} is drained; its services move to other nodes, see `quorate recovery`"),
     };
     let decision = Decision { action: "drain", node_name: Some(args.node), ..Decision::default() };
-    app.report(&decision.answered(&answer, recovery.as_ref()), &text)
+    app.report(&decision.answered(&answer, recovery.as_ref()), &text).and(outcome)
 }
 
 /// Lets services run on a node again.

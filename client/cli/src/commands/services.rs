@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use quorate::v1::{self, ChangeKind, placement::Count};
 use quorate::{Error, Reason};
 
-use super::logs;
-use super::recovered::{Goal, Up, check, follow};
+use super::recovered::{Goal, Up, check, check_still_running, follow, running};
+use super::{fence, logs};
 use crate::app::App;
 use crate::args::{
     ApplyArgs, DisableArgs, FollowArgs, InstanceName, MoveArgs, NamedArgs, RemoveArgs, ServiceAction, ShowArgs,
 };
 use crate::confirm::confirm;
-use crate::definition::{self, nearest};
+use crate::definition::{self, Definitions, nearest};
 use crate::failure::Failure;
 use crate::json::{self, Decision};
 use crate::output::Paint;
@@ -30,7 +30,8 @@ pub async fn run(app: App, action: ServiceAction) -> Result<(), Failure> {
         ServiceAction::Agents { name } => agents(app, &name).await,
         ServiceAction::Start(args) => decide(app, Wish::Start, args).await,
         ServiceAction::Stop(args) => decide(app, Wish::Stop, args).await,
-        ServiceAction::Restart(args) => decide(app, Wish::Restart, args).await,
+        ServiceAction::Restart { args, node } => decide(app, Wish::Restart(node.as_deref()), args).await,
+        ServiceAction::Rollback(args) => decide(app, Wish::RollBack, args).await,
         ServiceAction::Enable(args) => decide(app, Wish::Enable, args).await,
         ServiceAction::Disable(args) => disable(app, args).await,
         ServiceAction::Move(args) => relocate(app, args).await,
@@ -51,7 +52,10 @@ struct Manner {
 }
 
 async fn apply(mut app: App, args: ApplyArgs) -> Result<(), Failure> {
-    let services = definition::read(&args.files).map_err(Failure::Usage)?;
+    let Definitions { services, fencing } = definition::read(&args.files).map_err(Failure::Usage)?;
+    if let Some(config) = fencing {
+        fence::require_applied(&app, config).await?;
+    }
     if services.is_empty() && !args.prune {
         return Err(Failure::Usage("the files define no service: there is no table [services.NAME]".to_owned()));
     }
@@ -222,29 +226,36 @@ fn unknown(services: &[v1::DefinedService], name: &str) -> Failure {
 
 /// What is to become of services.
 #[derive(Debug, Clone, Copy)]
-enum Wish {
+enum Wish<'a> {
     Start,
     Stop,
-    Restart,
+    /// On this node only, if one is named.
+    Restart(Option<&'a str>),
+    RollBack,
     Enable,
 }
 
 /// Decides one after the other; a failure ends that, and is told after what was done.
-async fn decide(mut app: App, wish: Wish, args: NamedArgs) -> Result<(), Failure> {
+async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Failure> {
+    let about = Up::These(args.names.iter().filter_map(|name| name.split('/').next()).collect());
     for (index, name) in args.names.iter().enumerate() {
         let client = &app.client;
         let (action, done, answer) = match wish {
             Wish::Start => ("start", "will start", client.start_service(name).await?),
             Wish::Stop => ("stop", "will stop", client.stop_service(name).await?),
-            Wish::Restart => ("restart", "will restart", client.restart_service(name).await?),
+            Wish::Restart(node) => ("restart", "will restart", restart(&app, name, node).await?),
+            Wish::RollBack => (
+                "rollback",
+                "has its previous definition",
+                client.roll_back_service(name, client.services().await?.revision).await?,
+            ),
             Wish::Enable => ("enable", "is enabled", client.enable_service(name).await?),
         };
         let last = index + 1 == args.names.len();
         let flags = if last { args.follow } else { FollowArgs::default() };
         let stays = last && !matches!(wish, Wish::Stop);
-        let up = if stays { Up::These(args.names.iter().map(String::as_str).collect()) } else { Up::Nothing };
-        let about = Up::These(args.names.iter().map(String::as_str).collect());
-        let recovery = follow(&app, flags, Goal::after(answer.revision, about).up(up.clone())).await?;
+        let up = if stays { about.clone() } else { Up::Nothing };
+        let recovery = follow(&app, flags, Goal::after(answer.revision, about.clone()).up(up.clone())).await?;
         let text = format!("{} {done}{}", clean(name), hint(recovery.is_some()));
         let decision = Decision { action, service: Some(name.clone()), ..Decision::default() };
         let decision = decision.answered(&answer, recovery.as_ref());
@@ -259,6 +270,24 @@ async fn decide(mut app: App, wish: Wish, args: NamedArgs) -> Result<(), Failure
         }
     }
     Ok(())
+}
+
+/// Restarts a service, or the instance that a number or a node selects.
+async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::ControlServiceResponse, Failure> {
+    let InstanceName { service, index } = name.parse().map_err(Failure::Usage)?;
+    let index = match (index, node) {
+        (None, None) => return Ok(app.client.restart_service(name).await?),
+        (Some(index), _) => index,
+        (None, Some(node)) => {
+            let instances = app.client.recovery().await?.recovery.unwrap_or_default().instances;
+            let there = instances
+                .iter()
+                .filter(|one| one.service == service && one.node_name == node)
+                .max_by_key(|one| one.wanted);
+            there.ok_or_else(|| Failure::NotFound(format!("{service:?} has no instance on {node:?}")))?.instance
+        }
+    };
+    Ok(app.client.restart_instance(&service, index, node.unwrap_or_default()).await?)
 }
 
 fn hint(recovered: bool) -> &'static str {
@@ -279,13 +308,15 @@ async fn relocate(mut app: App, args: MoveArgs) -> Result<(), Failure> {
         Some(index) => index,
         None => only_instance(&app, &service).await?,
     };
+    let before = running(&app, args.follow).await?;
     let answer = app.client.move_service(&service, index, &args.node).await?;
     let goal = Goal::after(answer.revision, Up::These(vec![&service])).there(&service, index, &args.node);
     let recovery = follow(&app, args.follow, goal).await?;
     let text = format!("{}/{index} moves to {}{}", clean(&service), clean(&args.node), hint(recovery.is_some()));
     let (service, instance, node_name) = (Some(service), Some(index), Some(args.node));
     let decision = Decision { action: "move", service, instance, node_name, ..Decision::default() };
-    app.report(&decision.answered(&answer, recovery.as_ref()), &text)
+    app.report(&decision.answered(&answer, recovery.as_ref()), &text)?;
+    check_still_running(&before, recovery.as_ref())
 }
 
 /// The number of an instance when there is but one.

@@ -13,6 +13,9 @@ use crate::{json, text};
 pub async fn run(mut app: App, args: StatusArgs) -> Result<(), Failure> {
     let health = look(&app).await?;
     app.out.show(&json::Status::from(&health), |paint| text::status::status(&health, paint))?;
+    for warning in health.services.iter().flat_map(|all| &all.recovery.warnings) {
+        app.out.warn("fencing", warning);
+    }
     match args.check {
         true if !health.best().has_quorum() => Err(Failure::NoQuorum),
         true if !health.problems.is_empty() => Err(Failure::Unhealthy),

@@ -18,6 +18,12 @@ pub struct File {
     /// Short for `requires` and `placement.with`: each service of a list follows the one before it.
     #[serde(default, skip_serializing)]
     pub groups: BTreeMap<String, Vec<String>>,
+    /// The fence devices. An empty table removes all.
+    pub fencing: Option<BTreeMap<String, Device>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fencing_levels: BTreeMap<String, Vec<Vec<String>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fencing_options: Option<FencingOptions>,
 }
 
 /// The right to run a group of services in one site at a time.
@@ -114,6 +120,12 @@ pub struct Definition {
     pub loss_timeout: Option<Span>,
     #[serde(skip_serializing_if = "is_default")]
     pub failover: Option<Failover>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub fencing: Option<Fencing>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub fence_on_stop_failure: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub probe: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
     pub in_transition: Option<InTransition>,
     #[serde(skip_serializing_if = "is_default")]
@@ -232,6 +244,43 @@ pub enum WithoutQuorum {
     Stop,
     Freeze,
     CarryOn,
+}
+
+/// The need for proof that a lost instance has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fencing {
+    None,
+    Required,
+}
+
+/// A fence device, without its name.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Device {
+    #[serde(skip_serializing_if = "is_default")]
+    pub agent: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub watchdog: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub nodes: Vec<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub timeout: Option<Span>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub power_on: Option<bool>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub parameters: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub secrets: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub plugs: BTreeMap<String, String>,
+}
+
+/// Options for all fence devices.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct FencingOptions {
+    pub delay: Option<Span>,
 }
 
 /// What happens when its node is lost.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use quorate::v1::{self, check, placement, readiness, service::Kind};
 
 use super::form::{
-    Definition, Failover, Grpc, Health, InTransition, Log, Ocf, Placement, Program, Readiness, Restart, SiteGroup,
-    Systemd, WithoutQuorum,
+    Definition, Failover, Fencing, Grpc, Health, InTransition, Log, Ocf, Placement, Program, Readiness, Restart,
+    SiteGroup, Systemd, WithoutQuorum,
 };
 use super::value::{Bytes, FlagOr, FlagOrSpan, Span, TextOr};
 
@@ -33,6 +33,13 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, M
         without_quorum: from.without_quorum.map_or(v1::WithoutQuorum::Unspecified, Into::into).into(),
         grace: from.grace.map(span).transpose()?,
         loss_timeout: from.loss_timeout.map(span).transpose()?,
+        fencing: i32::from(match from.fencing {
+            None => v1::Fencing::Unspecified,
+            Some(Fencing::None) => v1::Fencing::None,
+            Some(Fencing::Required) => v1::Fencing::Required,
+        }),
+        fence_on_stop_failure: from.fence_on_stop_failure,
+        probe: from.probe,
         failover: from.failover.map_or(v1::Failover::Unspecified, Into::into).into(),
         in_transition: from.in_transition.map_or(v1::InTransition::Unspecified, Into::into).into(),
         transition_signal: from.transition_signal,
@@ -191,7 +198,7 @@ fn restart(from: Restart) -> Result<v1::RestartPolicy, Misfit> {
     })
 }
 
-fn span(Span(from): Span) -> Result<prost_types::Duration, Misfit> {
+pub(super) fn span(Span(from): Span) -> Result<prost_types::Duration, Misfit> {
     prost_types::Duration::try_from(from).map_err(|_| format!("the duration {from:?} is too long"))
 }
 
@@ -234,6 +241,13 @@ pub(super) fn definition(from: &v1::Service) -> Result<Definition, Misfit> {
         without_quorum: without_quorum_back(from.without_quorum)?,
         grace: spans(from.grace.as_ref())?,
         loss_timeout: spans(from.loss_timeout.as_ref())?,
+        fencing: match v1::Fencing::try_from(from.fencing).map_err(|_| newer("fencing"))? {
+            v1::Fencing::Unspecified => None,
+            v1::Fencing::None => Some(Fencing::None),
+            v1::Fencing::Required => Some(Fencing::Required),
+        },
+        fence_on_stop_failure: from.fence_on_stop_failure,
+        probe: from.probe,
         failover: failover_back(from.failover)?,
         in_transition: in_transition_back(from.in_transition)?,
         transition_signal: from.transition_signal.clone(),
@@ -276,7 +290,7 @@ fn put_program(to: &mut Definition, from: v1::Program) {
     (to.user, to.group, to.folder) = (from.user, from.group, from.folder);
 }
 
-fn spans(from: Option<&prost_types::Duration>) -> Result<Option<Span>, Misfit> {
+pub(super) fn spans(from: Option<&prost_types::Duration>) -> Result<Option<Span>, Misfit> {
     let read = |from: &prost_types::Duration| Duration::try_from(*from).map(Span);
     from.map(read).transpose().map_err(|_| "a duration is negative".to_owned())
 }

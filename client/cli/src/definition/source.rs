@@ -7,19 +7,30 @@ use std::path::{Path, PathBuf};
 
 use quorate::v1;
 
-use super::{Fault, of_toml, to_message};
+use super::{Fault, devices, of_toml, to_message};
 
 /// Most bytes of a file: far more than all definitions of a cluster may have.
 const MOST: u64 = 16 * 1024 * 1024;
 
+/// The contents of all files.
+#[derive(Debug)]
+pub struct Definitions {
+    pub services: Vec<v1::Service>,
+    /// None if no file has a table about fencing.
+    pub fencing: Option<v1::FencingConfig>,
+}
+
 /// Reads all services from files, folders with `*.toml`, and standard input (`-`), in the order of their names. All that is
 /// wrong with any of them is told at once.
-pub fn read(paths: &[PathBuf]) -> Result<Vec<v1::Service>, Fault> {
+pub fn read(paths: &[PathBuf]) -> Result<Definitions, Fault> {
+    let mut fencing = None;
     let (mut services, mut faults) = (BTreeMap::<String, (String, v1::Service)>::new(), Vec::new());
     for path in files(paths)? {
         let source = if is_stdin(&path) { "standard input".to_owned() } else { path.display().to_string() };
         let text = text(&path).map_err(|why| format!("{source}: {why}"));
-        let definitions = match text.and_then(|text| of_toml(&source, &text)) {
+        let definitions = match text
+            .and_then(|text| devices::add(&mut fencing, &source, &text).and_then(|()| of_toml(&source, &text)))
+        {
             Ok(definitions) => definitions,
             Err(fault) => {
                 faults.push(fault);
@@ -38,7 +49,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<v1::Service>, Fault> {
         }
     }
     if faults.is_empty() {
-        Ok(services.into_values().map(|(_, service)| service).collect())
+        Ok(Definitions { services: services.into_values().map(|(_, service)| service).collect(), fencing })
     } else {
         Err(faults.join("; "))
     }
@@ -89,7 +100,7 @@ mod tests {
     use super::*;
 
     fn names(paths: &[PathBuf]) -> Vec<String> {
-        read(paths).unwrap().into_iter().map(|service| service.name).collect()
+        read(paths).unwrap().services.into_iter().map(|service| service.name).collect()
     }
 
     #[test]

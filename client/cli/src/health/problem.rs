@@ -34,6 +34,8 @@ pub enum ProblemKind {
     BadLink,
     /// A service fails, or suits no node.
     Service,
+    /// A lost node is not fenced, a fence device fails, or a service fails to stop.
+    Fencing,
     /// Something is wrong with one agent: its disk, its certificates, its addresses.
     Agent,
 }

@@ -3,7 +3,7 @@
 use quorate::v1;
 
 use super::problem::{Problem, ProblemKind, problem};
-use crate::standing::{Standing, why};
+use crate::standing::{Standing, failed_stop, why};
 use crate::words::{clean, count};
 
 /// Most services that are named one by one.
@@ -20,6 +20,19 @@ pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recov
         found.push(problem(ProblemKind::Service, text, [], "service list", endpoint));
     }
     found
+}
+
+/// Returns the nodes that wait for an operator, the faults of fence devices, and failed stops.
+pub fn fencing(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
+    let blocked = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Blocked);
+    let blocked = blocked.map(|node| (format!("{} is not fenced: {}", node.node_name, node.reason), &node.node_name));
+    let stops = recovery.failed_stops.iter().map(|one| (failed_stop(one), &one.node_name));
+    let faults = recovery.fencing.iter().filter_map(|node| {
+        Some((format!("fencing of {}: {}", node.node_name, node.problems.first()?), &node.node_name))
+    });
+    let all = blocked.chain(stops).chain(faults).take(NAMED);
+    all.map(|(text, node)| problem(ProblemKind::Fencing, clean(&text), [node.as_str()], "fence list", endpoint))
+        .collect()
 }
 
 fn describe(endpoint: &str, one: &Standing<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Problem {

@@ -1,10 +1,13 @@
 //! Services and their recovery.
 
+use std::collections::BTreeMap;
+
 use quorate::v1;
 use serde::Serialize;
 
 use super::common::{Header, list, some_text};
 use super::coordination::Token;
+use super::fencing::NodeFencing;
 use crate::definition::Definition;
 use crate::standing::{self, Standing, Why};
 use crate::words::{seconds, time, word};
@@ -26,6 +29,25 @@ pub struct Recovery {
     blocked: Vec<Blocked>,
     waits: Vec<Wait>,
     standby: Vec<String>,
+    fencing: Vec<NodeFencing>,
+    warnings: Vec<String>,
+    rollouts: Vec<Rollout>,
+    failed_stops: Vec<Instance>,
+    shutting_down: bool,
+}
+
+/// A rolling change.
+#[derive(Debug, Serialize)]
+struct Rollout {
+    service: String,
+    queued_nodes: Vec<String>,
+    halted: bool,
+}
+
+impl From<&v1::Rollout> for Rollout {
+    fn from(from: &v1::Rollout) -> Self {
+        Self { service: from.service.clone(), queued_nodes: from.queued_nodes.clone(), halted: from.halted }
+    }
 }
 
 impl From<&v1::Recovery> for Recovery {
@@ -44,6 +66,11 @@ impl From<&v1::Recovery> for Recovery {
             blocked: list(&from.blocked),
             waits: list(&from.waits),
             standby: from.standby.clone(),
+            fencing: list(&from.fencing),
+            warnings: from.warnings.clone(),
+            rollouts: list(&from.rollouts),
+            failed_stops: list(&from.failed_stops),
+            shutting_down: from.shutting_down,
         }
     }
 }
@@ -181,6 +208,7 @@ enum Changed {
     Gone(Instance),
     Unplaced(Unplaced),
     Blocked(Blocked),
+    Fencing(NodeFencing),
     NoRecovery {},
     Unknown {},
 }
@@ -200,6 +228,7 @@ impl From<&v1::RecoveryChange> for RecoveryChange {
             Some(Change::Gone(one)) => Changed::Gone(one.into()),
             Some(Change::Unplaced(one)) => Changed::Unplaced(one.into()),
             Some(Change::Blocked(one)) => Changed::Blocked(one.into()),
+            Some(Change::Fencing(one)) => Changed::Fencing(one.into()),
             Some(Change::NoRecovery(_)) => Changed::NoRecovery {},
             None => Changed::Unknown {},
         };
@@ -301,6 +330,7 @@ pub struct Plan {
     shifts: Vec<Shift>,
     restarts: Vec<Shift>,
     warnings: Vec<String>,
+    failover_seconds: BTreeMap<String, Option<f64>>,
     recovery: Option<Recovery>,
 }
 
@@ -314,6 +344,11 @@ impl Plan {
             shifts: list(&answer.shifts),
             restarts: list(&answer.restarts),
             warnings: answer.warnings.clone(),
+            failover_seconds: answer
+                .failover_times
+                .iter()
+                .map(|one| (one.service.clone(), one.time.as_ref().and_then(seconds)))
+                .collect(),
             recovery: recovery.map(Recovery::from),
         }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate::v1::{self, InstanceState, RecoveryStage, recovery_change::Change};
 
 use super::coordination::token;
+use super::fencing;
 use crate::output::{Paint, Tone, lines};
 use crate::standing::{obstacles, stage, stage_at, wait};
 use crate::words::{clean, count, or_dash, short, times, word};
@@ -156,6 +157,10 @@ pub fn changes(before: Option<&v1::Recovery>, now: &v1::Recovery) -> Vec<String>
     for (service, index) in nowhere(now).difference(&before.map(nowhere).unwrap_or_default()) {
         told.push(format!("{}/{index} can run nowhere", clean(service)));
     }
+    let lost = |recovery: &v1::Recovery| -> BTreeSet<String> {
+        recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member).map(fencing::line).collect()
+    };
+    told.extend(lost(now).difference(&before.map(lost).unwrap_or_default()).cloned());
     let far = |recovery: &v1::Recovery| (recovery.epoch, recovery.stage, recovery.level, recovery.waits.clone());
     if before.map(far) != Some(far(now)) {
         let first = before.is_some_and(|before| before.epoch != now.epoch || before.took.is_none());
@@ -200,6 +205,7 @@ pub fn change(change: &v1::RecoveryChange, paint: Paint) -> String {
             titled("service", Tone::Bad, format!("{service}/{} can run nowhere ({why})", one.instance))
         }
         Some(Change::Blocked(one)) => titled("service", Tone::Bad, blocked(one)),
+        Some(Change::Fencing(node)) => titled("fencing", fencing::tone(node), fencing::line(node)),
         Some(Change::NoRecovery(_)) => titled("recovery", Tone::Bad, "no leader".to_owned()),
         None => "a change of recovery of a kind this version does not know".to_owned(),
     }

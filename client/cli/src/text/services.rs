@@ -23,6 +23,9 @@ pub fn list(all: &Services, paint: Paint) -> String {
         let note = match one.defined.intent() {
             ServiceIntent::Disabled => one.defined.reason.clone(),
             _ if one.is_standby => "another site has its ticket, or none".to_owned(),
+            _ if !one.failed_stops.is_empty() => "it fails to stop".to_owned(),
+            _ if !one.unfenced.is_empty() => "waits for a proof: see `quorate fence list`".to_owned(),
+            _ if one.rollout.is_some() => one.rollout.map(crate::standing::rollout).unwrap_or_default(),
             _ if !blocked.is_empty() => format!("requires {blocked}"),
             _ if !one.unplaced.is_empty() => format!("{} can run nowhere", count(one.unplaced.len(), "instance")),
             _ => String::new(),
@@ -182,6 +185,13 @@ pub fn plan(
     }
     for v1::Shift { service, instance, to_node, reason, .. } in &answer.restarts {
         text += &format!("  {}\n", clean(&format!("{service}/{instance} on {to_node}: {reason}")));
+    }
+    let mut by_time: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for one in &answer.failover_times {
+        by_time.entry(one.time.as_ref().map(short).unwrap_or_default()).or_default().push(&one.service);
+    }
+    for (time, services) in by_time {
+        text += &format!("  failover of {}: at most {time} after a node is found lost\n", clean(&services.join(", ")));
     }
     for warning in &answer.warnings {
         text += &(paint.text(format!("! {}", clean(warning)), Tone::Middling) + "\n");

@@ -266,6 +266,7 @@ pub fn recovery() -> v1::Recovery {
             what: "web/1".to_owned(),
             reason: "starts: is not ready".to_owned(),
         }],
+        ..v1::Recovery::default()
     }
 }
 

@@ -281,6 +281,9 @@ impl RecoveryService for Mock {
     async fn control_service(&self, request: Request<v1::ControlServiceRequest>) -> Reply<v1::ControlServiceResponse> {
         let header = self.header();
         let call = match request.into_inner().action.unwrap() {
+            Action::RestartInstance(_) | Action::RollBack(_) | Action::ShutDown(_) => {
+                unimplemented!("only real agents do this")
+            }
             Action::Start(name) => format!("Start {name}"),
             Action::Stop(name) => format!("Stop {name}"),
             Action::Restart(name) => format!("Restart {name}"),

@@ -31,6 +31,8 @@ export class Stubs {
   readonly elections: Stub<typeof v1.ElectionService>;
   /** Events of the cluster. */
   readonly events: Stub<typeof v1.EventService>;
+  /** Fence devices and confirmations. */
+  readonly fencing: Stub<typeof v1.FencingService>;
   /** Levels and sites. */
   readonly hierarchy: Stub<typeof v1.HierarchyService>;
   /** Locks. */
@@ -56,6 +58,7 @@ export class Stubs {
     this.barriers = createClient(v1.BarrierService, transport);
     this.elections = createClient(v1.ElectionService, transport);
     this.events = createClient(v1.EventService, transport);
+    this.fencing = createClient(v1.FencingService, transport);
     this.hierarchy = createClient(v1.HierarchyService, transport);
     this.locks = createClient(v1.LockService, transport);
     this.membership = createClient(v1.MembershipService, transport);

@@ -29,7 +29,7 @@ use super::session::{self, SeatSession};
 use crate::{
     definition,
     driver::{Access, Handle, HeldTicket, Reign},
-    services::{Place, Record, Rights, Ways, Work},
+    services::{Record, Rights, Ways, Work},
 };
 
 /// How often the groups are looked at, and their session is renewed.
@@ -137,7 +137,7 @@ impl Desk {
             desk.adopt(record, ending);
         }
         let epoch = watch::Sender::default();
-        (desk, Ways { place: Place::default(), work, rights, epoch, facts: told })
+        (desk, Ways { work, rights, epoch, facts: told, ..Ways::closed() })
     }
 
     fn adopt(&mut self, record: Record, ending: Option<ProcessFactKind>) {
@@ -224,7 +224,12 @@ impl Desk {
                 }
             }
             ProcessOrder::Keep { slot, run, keep } => self.tell(&slot, run, ProcessFactKind::Kept(keep)),
-            ProcessOrder::Freeze { .. } | ProcessOrder::Thaw { .. } | ProcessOrder::Signal { .. } => {}
+            ProcessOrder::Freeze { .. }
+            | ProcessOrder::Thaw { .. }
+            | ProcessOrder::Signal { .. }
+            | ProcessOrder::Probe(_)
+            | ProcessOrder::Clean { .. }
+            | ProcessOrder::Dependents { .. } => {}
         }
     }
 
@@ -408,6 +413,7 @@ fn standing(access: &Access<'_>, status: &RecoveryStatus, ticket: &ServiceName) 
         let held = state.names_from(&names).take_while(|(path, _)| path.as_str().starts_with(&names)).next().is_some();
         let may_be_elsewhere = !service.is_exclusive() && status.since < LossTimes::LOCAL.ttl;
         held || may_be_elsewhere
+            || catalog.fencing.duties.keys().any(|slot| slot.service == service.name)
             || units_of(status, service).any(|unit| unit.report.as_ref().is_some_and(|report| report.state.is_live()))
     };
     let is_ready = |service: &Arc<Service>| {

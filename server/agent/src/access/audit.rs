@@ -67,6 +67,11 @@ impl Audit {
         self.enqueue(Some(author), AuditText { text, refused: 0 }, WAITING);
     }
 
+    /// Adds a line to the history that no caller has caused.
+    pub fn note(&self, text: String) {
+        self.enqueue(None, AuditText { text, refused: 0 }, WAITING / 4);
+    }
+
     pub(super) fn refusal(&self, author: Author, text: String) {
         let (mut refused, kind) = (lock(&self.refused), (Some(author), text));
         let has_room = refused.len() < KINDS || refused.contains_key(&kind);

@@ -14,6 +14,7 @@ mod browser;
 mod call;
 mod election;
 mod event;
+mod fencing;
 mod health;
 mod hierarchy;
 mod intake;

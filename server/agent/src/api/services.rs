@@ -11,6 +11,7 @@ use quorate_proto::v1::{
     call_service_server::{CallServiceServer, SERVICE_NAME as CALLS},
     election_service_server::{ElectionServiceServer, SERVICE_NAME as ELECTIONS},
     event_service_server::{EventServiceServer, SERVICE_NAME as EVENTS},
+    fencing_service_server::{FencingServiceServer, SERVICE_NAME as FENCING},
     hierarchy_service_server::{HierarchyServiceServer, SERVICE_NAME as HIERARCHY},
     lock_service_server::{LockServiceServer, SERVICE_NAME as LOCKS},
     membership_service_server::{MembershipServiceServer, SERVICE_NAME as MEMBERSHIP},
@@ -24,16 +25,16 @@ use tonic::service::Routes;
 
 use super::{
     access::Accesses, admin::Admin, admission::Admissions, barrier::Barriers, call::CallStreams, election::Elections,
-    event::Events, hierarchy::Hierarchy, lock::Locks, membership::Membership, name::Names, quorum::Quorum,
-    recovery::Recoveries, session::Sessions, shared::context::Context, value::Values,
+    event::Events, fencing::Fencing, hierarchy::Hierarchy, lock::Locks, membership::Membership, name::Names,
+    quorum::Quorum, recovery::Recoveries, session::Sessions, shared::context::Context, value::Values,
 };
 
 /// Most bytes of a request: more than any cursor, and nothing a client sends is longer.
 pub const MAX_REQUEST: usize = 1024 * 1024;
 /// The names of the services.
-pub const SERVICES: [&str; 15] = [
-    MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, HIERARCHY, ACCESS,
-    ADMIN, ADMISSION, CALLS,
+pub const SERVICES: [&str; 16] = [
+    MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, FENCING, HIERARCHY,
+    ACCESS, ADMIN, ADMISSION, CALLS,
 ];
 
 /// The services.
@@ -53,6 +54,7 @@ pub fn services(context: &Arc<Context>) -> Routes {
         .add_service(EventServiceServer::new(Events(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(RecoveryServiceServer::new(Recoveries(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(AdmissionServiceServer::new(Admissions(context())).max_decoding_message_size(MAX_REQUEST))
+        .add_service(FencingServiceServer::new(Fencing(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(HierarchyServiceServer::new(Hierarchy(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(AccessServiceServer::new(Accesses(context())).max_decoding_message_size(MAX_REQUEST))
         .add_service(AdminServiceServer::new(Admin(context())).max_decoding_message_size(MAX_REQUEST))

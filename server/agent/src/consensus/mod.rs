@@ -259,7 +259,7 @@ impl Council {
         }
         tokio::select! {
             Some(event) = self.events.recv() => match event {
-                Event::State(state) => self.stands(Fact::State(core_state(&state))),
+                Event::State(state) => { self.role.send_replace(()); self.after_rules(Fact::State(core_state(&state))) }
                 Event::Send { to, message } => Happened::Fact(Fact::Send { to, message }),
                 Event::Failed { why } => {
                     let text = format!(
@@ -280,19 +280,18 @@ impl Council {
                 }
             },
             Ok(()) = self.rules.changed() => self.new_rules(),
-            Some(fact) = self.outcomes.recv() => Happened::Fact(fact),
+            Some(fact) = self.outcomes.recv() => self.after_rules(fact),
             Some(served) = self.served.1.recv() => Happened::Served(served),
             else => std::future::pending().await,
         }
     }
 
-    /// Whoever leads knows what operators decided.
-    fn stands(&mut self, state: Fact) -> Happened {
-        self.role.send_replace(());
+    /// Delivers changed rules before a fact, so that a new primary knows all duties and decisions before its grant.
+    fn after_rules(&mut self, fact: Fact) -> Happened {
         if !self.rules.has_changed().unwrap_or(false) {
-            return Happened::Fact(state);
+            return Happened::Fact(fact);
         }
-        self.held_back = Some(state);
+        self.held_back = Some(fact);
         self.new_rules()
     }
 

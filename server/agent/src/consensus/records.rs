@@ -19,7 +19,7 @@ use quorate_proto::store::v1::{
 use crate::{
     access::records as access,
     definition,
-    wire::{WireError, parts, values},
+    wire::{WireError, fencing, parts, values},
 };
 
 /// Why a record cannot be read.
@@ -62,6 +62,10 @@ pub fn change_out(change: &Change) -> Vec<u8> {
         }),
         ChangeKind::Finished { finished, version } => Kind::Finished(finished_out(finished, *version)),
         ChangeKind::Kept { unit, kept } => Kind::Kept(kept_out(unit, *kept)),
+        ChangeKind::Fencing { epoch, changes } => Kind::Fencing(pb::FenceChanges {
+            epoch: epoch.0,
+            changes: changes.iter().map(fencing::change_out).collect(),
+        }),
         ChangeKind::LongestTtl { ttl, epoch } => {
             Kind::LongestTtl(pb::LongestTtl { millis: millis(*ttl), epoch: epoch.0 })
         }
@@ -96,6 +100,10 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
             let (unit, kept) = kept(from)?;
             ChangeKind::Kept { unit, kept }
         }
+        Kind::Fencing(from) => ChangeKind::Fencing {
+            epoch: Epoch(from.epoch),
+            changes: from.changes.into_iter().map(fencing::change).collect::<Result<_, _>>()?,
+        },
         Kind::LongestTtl(from) => {
             ChangeKind::LongestTtl { ttl: Duration::from_millis(from.millis), epoch: Epoch(from.epoch) }
         }
@@ -305,6 +313,8 @@ pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
     let kind = match edit {
         Edit::Put(service) => Edited::Put(service.body.to_vec()),
         Edit::Refine(service) => Edited::Refine(service.body.to_vec()),
+        Edit::Revert(service) => Edited::Revert(parts::service_out(service)),
+        Edit::Fencing(config) => Edited::Fencing(fencing::config_out(config)),
         Edit::Remove(name) => Edited::Remove(name.to_string()),
         Edit::Intend(name, intent) => Edited::Intend(intent_out(name, intent.as_ref())),
         Edit::Drain(node, Some(reason)) => {
@@ -326,6 +336,8 @@ pub fn edit(from: pb::CatalogEdit) -> Result<Edit, RecordError> {
     Ok(match from.kind.ok_or(RecordError::Kind)? {
         Edited::Put(bytes) => Edit::Put(edited(&bytes)?),
         Edited::Refine(bytes) => Edit::Refine(edited(&bytes)?),
+        Edited::Revert(from) => Edit::Revert(parts::service(from)?),
+        Edited::Fencing(from) => Edit::Fencing(fencing::config(from)?),
         Edited::Remove(name) => Edit::Remove(parts::service_name("edit.remove", &name)?),
         Edited::Intend(from) => {
             let (name, intent) = intent(from)?;
@@ -406,6 +418,8 @@ fn catalog_out(catalog: &Catalog) -> pb::Catalog {
         finished: catalog.finished.iter().map(|(finished, version)| finished_out(finished, *version)).collect(),
         maintained: catalog.maintained.iter().map(|(scope, reason)| maintenance_out(scope, reason)).collect(),
         kept: catalog.kept.iter().map(|unit| kept_out(unit, true)).collect(),
+        previous: catalog.previous.values().map(|service| parts::service_out(service)).collect(),
+        fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_out(&catalog.fencing)),
     }
 }
 
@@ -415,6 +429,11 @@ fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
         let service = parts::service(service)?;
         catalog.services.insert(service.name.clone(), service);
     }
+    for service in from.previous {
+        let service = parts::service(service)?;
+        catalog.previous.insert(service.name.clone(), service);
+    }
+    catalog.fencing = fencing::state(from.fencing.unwrap_or_default())?;
     for known in from.intents {
         let (name, intent) = intent(known)?;
         catalog.intents.extend(intent.map(|intent| (name, intent)));

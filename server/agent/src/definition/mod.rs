@@ -1,6 +1,7 @@
 //! What a definition means: from the message to what recovery must know of a service.
 
 pub(crate) mod circumstances;
+pub(crate) mod device;
 mod fault;
 pub(crate) mod ocf;
 pub(crate) mod program;
@@ -12,7 +13,7 @@ use std::{sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::types::{
     Features, Network, NodeName, ServiceName,
-    service::{Count, Failover, InTransition, Placement, Restart, Service, WithoutQuorum},
+    service::{Count, Failover, Fencing, InTransition, Placement, Restart, Safeguards, Service, WithoutQuorum},
 };
 use quorate_processes::check::url_fault;
 use quorate_proto::v1::{self, check, placement, readiness, service::Kind};
@@ -72,6 +73,7 @@ pub fn goes_on(known: &Service, new: &Service) -> bool {
 pub fn features(from: &v1::Service) -> Features {
     let when = |is_used: bool, feature| if is_used { feature } else { Features::default() };
     when(!from.ticket.is_empty(), Features::TICKETS)
+        | when(from.fencing != 0 || from.probe.is_some(), Features::FENCING)
         | when(
             from.monitor_timeout.is_some() || from.stop_main_only || !from.secrets.is_empty(),
             Features::DAEMON_OPTIONS,
@@ -121,6 +123,7 @@ fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
         grace: span("grace", from.grace.as_ref(), Duration::from_millis(500))?,
         loss_timeout: span("loss_timeout", from.loss_timeout.as_ref(), program::loss_timeout_of(from))?,
         failover: failover(from)?,
+        safeguards: safeguards(from)?,
         in_transition: in_transition(from)?,
         start_timeout: span("start_timeout", from.start_timeout.as_ref(), program::start_timeout_of(from))?,
         stop_timeout: span("stop_timeout", from.stop_timeout.as_ref(), program::stop_timeout_of(from))?,
@@ -182,6 +185,21 @@ fn failover(from: &v1::Service) -> Result<Failover, Fault> {
         Ok(v1::Failover::Manual) => Ok(Failover::Manual),
         Err(_) => Err(unknown("failover", from.failover)),
     }
+}
+
+fn safeguards(from: &v1::Service) -> Result<Safeguards, Fault> {
+    let is_single =
+        !matches!(from.placement.as_ref().and_then(|one| one.count), Some(placement::Count::EveryMember(_)));
+    let is_storage = matches!(&from.kind, Some(Kind::Ocf(agent)) if ocf::is_storage(agent));
+    let fencing = match v1::Fencing::try_from(from.fencing).map_err(|_| unknown("fencing", from.fencing))? {
+        v1::Fencing::Unspecified if is_storage && is_single && from.failover() != v1::Failover::Manual => {
+            Fencing::IfConfigured
+        }
+        v1::Fencing::Unspecified | v1::Fencing::None => Fencing::None,
+        v1::Fencing::Required => Fencing::Required,
+    };
+    let probe = is_single && matches!(from.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))) && from.probe != Some(false);
+    Ok(Safeguards { fencing, fence_on_stop_failure: from.fence_on_stop_failure, probe })
 }
 
 fn in_transition(from: &v1::Service) -> Result<InTransition, Fault> {

@@ -54,6 +54,36 @@ fn name(agent: &str) -> Result<(&str, &str), Fault> {
     named.ok_or_else(|| ("ocf.agent", format!("{agent:?} is not of the form \"heartbeat:IPaddr2\"")))
 }
 
+/// Returns whether a text can name a parameter.
+pub(crate) fn is_parameter_name(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-'))
+}
+
+/// Returns whether a resource is storage that two nodes must not use at once.
+pub(crate) fn is_storage(agent: &v1::OcfAgent) -> bool {
+    const STORAGE: [&str; 11] = [
+        "LVM",
+        "LVM-activate",
+        "Raid1",
+        "ZFS",
+        "crypt",
+        "drbd",
+        "iSCSILogicalUnit",
+        "iSCSITarget",
+        "iscsi",
+        "mdraid",
+        "vdo-vol",
+    ];
+    const NO_BLOCK_DEVICE: [&str; 10] =
+        ["ceph", "cifs", "glusterfs", "lustre", "nfs", "nfs4", "none", "overlay", "smbfs", "tmpfs"];
+    match name(&agent.agent) {
+        Ok((_, "Filesystem")) => {
+            agent.parameters.get("fstype").is_none_or(|kind| !NO_BLOCK_DEVICE.contains(&kind.as_str()))
+        }
+        named => named.is_ok_and(|(_, kind)| STORAGE.contains(&kind)),
+    }
+}
+
 /// The folder of all that belongs to the framework.
 pub(crate) fn root() -> String {
     env::var("OCF_ROOT").ok().filter(|root| root.starts_with('/')).unwrap_or_else(|| ROOT.to_owned())
@@ -128,7 +158,7 @@ pub(crate) fn environment(
         all.extend(clone.map(|(name, value)| (format!("OCF_RESKEY_CRM_meta_{name}"), value)));
     }
     for (name, value) in &agent.parameters {
-        if name.is_empty() || !name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'_' || c == b'-') {
+        if !is_parameter_name(name) {
             return Err(("ocf.parameters", format!("{name:?} is not a valid parameter name")));
         }
         all.insert(format!("OCF_RESKEY_{name}"), value.clone());

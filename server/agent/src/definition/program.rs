@@ -323,6 +323,7 @@ fn suits_groups(from: &v1::Service) -> Result<(), Fault> {
         ("in_transition", from.in_transition() != v1::InTransition::Unspecified, "a group is not told of transitions"),
         ("readiness", from.readiness.is_some(), "a group is ready when its services are"),
         ("health", from.health.is_some(), "the sites look after the services of a group"),
+        ("fencing", from.fencing != 0, "sites are not fenced: use manual failover"),
         ("ticket", !from.ticket.is_empty(), "a group is a ticket itself"),
     ];
     match unsuitable.iter().find(|(_, given, _)| *given) {
@@ -369,10 +370,7 @@ fn suits_units(from: &v1::Service) -> Result<(), Fault> {
 fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration) -> Result<RunKind, Fault> {
     quorate_systemd::check_name(&unit.unit).map_err(|why| ("systemd.unit", why))?;
     within("health.interval", every, Duration::from_secs(3600))?;
-    let command = |verb: Verb| {
-        let own = [OWN_PROGRAM, UNIT].map(str::to_owned);
-        own.into_iter().chain(verb.arguments(&unit.unit)).collect()
-    };
+    let command = |verb: Verb| unit_command(unit, verb);
     Ok(RunKind::Commands {
         start: command(Verb::Start),
         says_begun: true,
@@ -384,6 +382,25 @@ fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration) -> Result
         start_timeout: None,
         monitor_timeout: None,
     })
+}
+
+/// Returns the command that looks for a resource, with its time limit. It exits with 0 if the resource runs.
+pub(crate) fn probe(from: &v1::Service, program: &Program) -> Option<(Vec<String>, Duration)> {
+    let RunKind::Commands { monitor, timeout, monitor_timeout, .. } = &program.kind else { return None };
+    // Resource agents recognise a probe by the interval 0.
+    let interval = "OCF_RESKEY_CRM_meta_interval=";
+    let argv = match &from.kind {
+        Some(Kind::Systemd(unit)) => unit_command(unit, Verb::Watch(Duration::ZERO)),
+        _ => monitor
+            .iter()
+            .map(|word| if word.starts_with(interval) { format!("{interval}0") } else { word.clone() })
+            .collect(),
+    };
+    Some((argv, monitor_timeout.unwrap_or(*timeout)))
+}
+
+fn unit_command(unit: &v1::SystemdUnit, verb: Verb) -> Vec<String> {
+    [OWN_PROGRAM, UNIT].map(str::to_owned).into_iter().chain(verb.arguments(&unit.unit)).collect()
 }
 
 /// Whether an instance may be taken over by the next start of the agent.

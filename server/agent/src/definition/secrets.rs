@@ -8,7 +8,7 @@ use std::{
 
 use quorate_proto::v1::{self, service::Kind};
 
-use super::fault::Fault;
+use super::{fault::Fault, ocf::is_parameter_name};
 
 const MAX_SECRETS: usize = 16;
 const MAX_BYTES: u64 = 16 * 1024;
@@ -24,7 +24,7 @@ pub(super) fn check(from: &v1::Service) -> Result<(), Fault> {
         _ => return fail("only commands, tasks and resource agents take them".to_owned()),
     };
     for (name, path) in &from.secrets {
-        if name.is_empty() || !name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-')) {
+        if !is_parameter_name(name) {
             return fail(format!("{name:?} is not a valid name"));
         } else if plain.contains_key(name) {
             return fail(format!("{name} also has a plain value"));
@@ -39,11 +39,19 @@ pub(super) fn check(from: &v1::Service) -> Result<(), Fault> {
 /// Returns the secrets of a service as environment variables. Blocks.
 pub(crate) fn read(from: &v1::Service) -> Result<BTreeMap<String, String>, String> {
     let prefix = if matches!(from.kind, Some(Kind::Ocf(_))) { "OCF_RESKEY_" } else { "" };
+    read_files(&from.secrets, prefix)
+}
+
+/// Returns the contents of files, by their names with a prefix. Blocks.
+pub(crate) fn read_files<'a>(
+    files: impl IntoIterator<Item = (&'a String, &'a String)>,
+    prefix: &str,
+) -> Result<BTreeMap<String, String>, String> {
     let variable = |(name, path): (&String, &String)| {
         let value = read_file(path).map_err(|why| format!("cannot read the secret {name} from {path}: {why}"))?;
         Ok((format!("{prefix}{name}"), value))
     };
-    from.secrets.iter().map(variable).collect()
+    files.into_iter().map(variable).collect()
 }
 
 fn read_file(path: &str) -> io::Result<String> {

@@ -119,6 +119,8 @@ pub enum Ended {
     Departed {
         /// Whether the others agreed in time.
         confirmed: bool,
+        /// Whether the whole cluster shuts down.
+        is_shutdown: bool,
     },
     /// The cluster knows a newer start of this node than that of its data folder.
     Outdated {
@@ -257,10 +259,11 @@ impl<T: Connections> Driver<T> {
     /// Runs until the node has left the cluster, or `cancel`.
     pub async fn run(mut self, cancel: CancellationToken) -> Ended {
         self.handle(Event::Start);
+        self.take_leftovers();
         let (mut cancelled, mut polling) = (pin!(cancel.cancelled()), Polling::new(self.busy_poll));
         let ended = loop {
             if let Departure::Departed { confirmed } = *self.departure.borrow() {
-                break Ended::Departed { confirmed };
+                break Ended::Departed { confirmed, is_shutdown: self.node.recovers().shutdown_time().is_some() };
             }
             if let Some(ended) = self.unfit {
                 break ended;
@@ -319,7 +322,7 @@ impl<T: Connections> Driver<T> {
                 let dead = self.carriers.borrow_and_update().clone();
                 self.handle(Event::Carrier { dead });
             }
-            Some(fact) = self.recovery.fact() => self.handle(Event::Process(fact)),
+            Some(event) = self.recovery.fact() => self.handle(event),
             Some(request) = self.requests.recv() => self.answer(request),
             Some(ticket) = self.forgotten.recv() => {
                 if self.lines.remove(&ticket).is_some() {
@@ -428,6 +431,9 @@ impl<T: Connections> Driver<T> {
                 self.metrics.publication(&publication);
                 if let Publication::Quorum { granted, lack } = &publication {
                     self.quorum.send_replace(QuorumNews { granted: granted.clone(), lack: lack.clone() });
+                }
+                if let Publication::Recovery(quorate_core::recovery::News::Failure(unit)) = &publication {
+                    self.recovery.note_failure(unit);
                 }
                 if let Publication::Coordination(update) = &publication {
                     self.audience.publish(update);

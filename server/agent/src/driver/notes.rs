@@ -148,6 +148,10 @@ fn write_recovery(news: &News) {
             warn!(%slot, why, tries, "service failed, and is started again");
         }
         News::Unit(UnitReport { slot, state, why, .. }) => info!(%slot, ?state, why, "service"),
+        News::Failure(UnitReport { slot, why, safety, .. }) if safety.is_stuck => {
+            warn!(%slot, why, "service fails to stop")
+        }
+        News::Failure(_) => {}
         News::Over(slot) => info!(%slot, "service ended"),
         News::Stage { epoch, stage } => info!(%epoch, ?stage, "recovery"),
     }

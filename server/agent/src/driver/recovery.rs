@@ -6,8 +6,9 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::{
     Command, Event,
-    recovery::{Call, Directive, MAX_PARTICIPANTS, NotDirected, ProcessFact, ProcessOrder, Question, TicketRight},
+    recovery::{Call, Directive, MAX_PARTICIPANTS, NotDirected, ProcessOrder, Question, TicketRight},
     types::{Instant, NodeName, Slot},
+    wire::UnitReport,
 };
 use quorate_processes::Moment;
 use quorate_proto::store::v1::{self as pb, recovery_answer::Kind, recovery_request::Kind as Request};
@@ -20,7 +21,7 @@ use super::{Driver, HeldTicket, requests::Asker};
 use crate::{
     recovery_status,
     requests::{Obstacle, RequestError, Response},
-    services::{Ways, Work, output, right},
+    services::{TimedWork, Ways, Work, output, right},
     transport::Connections,
     wire::parts,
 };
@@ -52,18 +53,37 @@ pub(super) struct Desk {
     reading: Arc<Semaphore>,
     /// Before this, those who wait are not answered again.
     quiet_until: Instant,
+    failures: mpsc::Sender<UnitReport>,
 }
 
 impl Desk {
     pub fn new(services: Ways) -> Self {
         let (programs, directives) = (HashMap::new(), HashMap::new());
         let reading = Arc::new(Semaphore::new(READING));
-        Self { services, programs, next: 1, waiting: Vec::new(), directives, reading, quiet_until: Instant::ZERO }
+        Self {
+            services,
+            programs,
+            next: 1,
+            waiting: Vec::new(),
+            directives,
+            reading,
+            quiet_until: Instant::ZERO,
+            failures: mpsc::channel(1).0,
+        }
     }
 
-    /// What happened to processes next.
-    pub async fn fact(&mut self) -> Option<ProcessFact> {
-        self.services.facts.recv().await
+    /// Waits for the next fact of processes or of fencing.
+    pub async fn fact(&mut self) -> Option<Event> {
+        tokio::select! {
+            Some(fact) = self.services.facts.recv() => Some(Event::Process(fact)),
+            Some(fact) = self.services.fence_facts.recv() => Some(Event::Command(Command::Fencing(fact))),
+            else => None,
+        }
+    }
+
+    /// Passes a failure on to the history, if there is room.
+    pub fn note_failure(&self, unit: &UnitReport) {
+        let _ = self.failures.try_send(unit.clone());
     }
 
     /// One more program takes part.
@@ -90,6 +110,20 @@ impl Desk {
 }
 
 impl<T: Connections> Driver<T> {
+    /// Returns the failures of instances from now on.
+    pub fn failures(&mut self) -> mpsc::Receiver<UnitReport> {
+        let failures;
+        (self.recovery.failures, failures) = mpsc::channel(WAITING);
+        failures
+    }
+
+    /// Tells the core what earlier starts of the agent have left. Its first report must have all of that (F1).
+    pub(super) fn take_leftovers(&mut self) {
+        while let Ok(fact) = self.recovery.services.facts.try_recv() {
+            self.handle(Event::Process(fact));
+        }
+    }
+
     /// Has something done with processes.
     pub(super) fn process(&mut self, order: ProcessOrder) {
         let from = Moment::now();
@@ -124,6 +158,12 @@ impl<T: Connections> Driver<T> {
         if !rights.is_empty() || !self.recovery.services.rights.borrow().is_empty() {
             self.recovery.services.rights.send_replace(rights);
         }
+        let timed = TimedWork { work: self.node.recovers().fence_work(now), clocks: Some((from, now)) };
+        let is_busy = |timed: &TimedWork| !timed.work.jobs.is_empty() || timed.work.watchdog.is_some();
+        self.recovery
+            .services
+            .fence_work
+            .send_if_modified(|known| is_busy(&std::mem::replace(known, timed)) || is_busy(known));
     }
 
     /// The seat on this node has these tickets. The clocks are read in this order so that a pause between them shortens the rights.
@@ -168,6 +208,15 @@ impl<T: Connections> Driver<T> {
                     _ => self.tell(asker, refusal(&NotDirected::Unknown)),
                 }
             }
+            Request::RestartInstance(from) => match parts::service_name("restart", &from.service) {
+                Ok(service) => self.direct(
+                    Directive::RestartInstance(Slot { service, index: from.index }, NodeName::new(&from.node).ok()),
+                    asker,
+                ),
+                Err(_) => self.tell(asker, refusal(&NotDirected::Unknown)),
+            },
+            Request::CheckDevices(_) => self.direct(Directive::CheckDevices, asker),
+            Request::ShutDown(_) => self.direct(Directive::ShutDown, asker),
             Request::Explain(bytes) => {
                 self.tell_shifts(asker, recovery_status::question(&bytes));
             }

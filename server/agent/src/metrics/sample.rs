@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use quorate_consensus::DiskUse;
 use quorate_core::{
     quorum::QuorumStatus,
+    recovery::FenceStage,
     values::{MAX_LEASES, MAX_VALUES, MAX_VALUES_BYTES},
     wire::UnitState,
 };
@@ -40,6 +41,12 @@ pub struct Load {
     /// For each service, how many instances should run in the cluster and are not ready; empty if this node does not lead
     /// recovery.
     pub not_ready: BTreeMap<String, usize>,
+    /// The lost nodes whose instances wait for a proof; 0 if this node does not lead recovery.
+    pub unfenced_nodes: usize,
+    /// The problems of fence devices and watchdogs; 0 if this node does not lead recovery.
+    pub fencing_problems: usize,
+    /// The instances on this node that fail to stop.
+    pub failed_stops: usize,
     /// How long writes to the cluster database take.
     pub database: DiskUse,
 }
@@ -84,5 +91,17 @@ fn load(access: &Access<'_>) -> Load {
     let here = access.recovery().units();
     let instances = STATES.map(|(state, name)| (name, here.iter().filter(|unit| unit.state == state).count()));
     let not_ready = access.recovery().not_ready().into_iter().map(|(service, count)| (service.to_string(), count));
-    Load { limits, instances: instances.into(), not_ready: not_ready.collect(), database: access.database() }
+    let fencing = access.recovery().fence_status();
+    Load {
+        unfenced_nodes: fencing
+            .iter()
+            .filter(|node| matches!(node.stage, FenceStage::Pending | FenceStage::Blocked))
+            .count(),
+        fencing_problems: fencing.iter().map(|node| node.problems.len()).sum(),
+        failed_stops: here.iter().filter(|unit| unit.safety.is_stuck).count(),
+        limits,
+        instances: instances.into(),
+        not_ready: not_ready.collect(),
+        database: access.database(),
+    }
 }

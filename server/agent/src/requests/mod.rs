@@ -133,7 +133,7 @@ impl TypedRequest for recovery_request::Kind {
     }
 
     fn is_change(&self) -> bool {
-        matches!(self, Self::Restart(_) | Self::Move(_))
+        matches!(self, Self::Restart(_) | Self::Move(_) | Self::RestartInstance(_) | Self::ShutDown(_))
     }
 
     fn time_limit(&self) -> Duration {

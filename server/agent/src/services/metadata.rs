@@ -99,7 +99,7 @@ fn times(agent: &ServiceAgent) -> Times {
     }
 }
 
-fn read(name: &str, metadata: &str) -> Option<ServiceAgent> {
+pub(super) fn read(name: &str, metadata: &str) -> Option<ServiceAgent> {
     let options = ParsingOptions { allow_dtd: true, ..<_>::default() };
     let document = Document::parse_with_options(metadata, options).ok()?;
     let agent = document.root_element();

@@ -8,13 +8,20 @@
 //! It decides nothing: which instance runs, and for how long without quorum, is the core's business; that nothing is left
 //! behind is the runner's.
 
+mod failures;
+pub mod fence_agent;
+mod fencing;
 mod journal;
 mod key_file;
 pub mod metadata;
 pub mod output;
 mod record;
+mod strays;
 mod supervisor;
 mod unit;
 
+pub use failures::record_failures;
+pub use fencing::{FEEDER, TimedWork};
 pub use record::Record;
+pub use strays::machine;
 pub use supervisor::{Found, Place, Rights, Supervisor, Ways, Work, look, right};

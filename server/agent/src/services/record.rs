@@ -10,6 +10,11 @@ use serde::{Deserialize, Serialize};
 /// Name of the file.
 const FILE: &str = "unit.json";
 
+/// Returns the name of an instance's folder.
+pub(super) fn folder_name(slot: &Slot) -> String {
+    format!("{}.{}", slot.service, slot.index)
+}
+
 /// What an instance is.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

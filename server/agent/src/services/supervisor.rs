@@ -9,17 +9,20 @@ use std::{
 };
 
 use quorate_core::{
-    recovery::{ProcessFact, ProcessFactKind, ProcessOrder},
-    types::{Epoch, Slot, service::Service},
+    recovery::{FenceFact, ProcessFact, ProcessFactKind, ProcessOrder},
+    types::{Epoch, Slot, Token, service::Service},
     wire::Request,
 };
 use quorate_processes::{Event, Instance, Moment, Right, Swept, sweep};
+use quorate_proto::v1;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::{
+    fencing::{Executor, TimedWork},
     key_file,
-    record::Record,
-    unit::{Order, Start, Told, Unit, stop_and_wait},
+    record::{Record, folder_name},
+    strays,
+    unit::{Order, Start, Told, Unit},
 };
 use crate::{
     access::keys::{self, ServiceKeys},
@@ -35,6 +38,9 @@ const WORK: usize = 8192;
 const ORDERS: usize = 64;
 /// A right that is later than the one before by less than this is not worth a message.
 const STEP: Duration = Duration::from_millis(150);
+
+/// Most probes that run at once.
+const PROBES: usize = 8;
 
 /// Where services run, and as what they know this node.
 #[derive(Clone, Default, Debug)]
@@ -86,11 +92,11 @@ pub struct Found {
     service: Arc<Service>,
     generation: u64,
     level: u32,
-    instance: Instance,
-    events: mpsc::Receiver<Event>,
+    /// Its runner, if that answers.
+    runner: Option<Connected>,
 }
 
-/// Looks for what earlier starts of the agent have left: what may go on is returned, everything else is ended.
+/// Looks for what earlier starts of the agent have left, and returns all that may still run.
 pub async fn look(place: &Place) -> Vec<Found> {
     let swept = match sweep(&place.root).await {
         Ok(swept) => swept,
@@ -101,21 +107,19 @@ pub async fn look(place: &Place) -> Vec<Found> {
     };
     let mut found = Vec::new();
     for (folder, swept) in swept {
-        match swept {
-            Swept::Running(instance, events) => match taken_over(&folder, (instance, events)) {
-                Ok(one) => found.push(one),
-                Err((instance, events)) => {
-                    tracing::info!(folder = %folder.display(), "stopping a service of an earlier start");
-                    tokio::spawn(stop_and_wait(*instance, events));
-                }
-            },
-            Swept::Gone(_) => {}
+        let runner = match swept {
+            Swept::Running(instance, events) => Ok((instance, events)),
+            Swept::Gone(_) => continue,
             Swept::Cleaned(_) => {
                 tracing::warn!(folder = %folder.display(), "killed a service that had lost its runner");
+                continue;
             }
-            Swept::Silent(why) => tracing::error!(folder = %folder.display(), "a service may still run: {why}"),
-            Swept::Left(why) => tracing::error!(folder = %folder.display(), "a service may still run: {why}"),
-        }
+            Swept::Silent(why) => Err(why.to_string()),
+            Swept::Left(why) => Err(why.to_string()),
+        };
+        let runner =
+            runner.inspect_err(|why| tracing::error!(folder = %folder.display(), "a service may still run: {why}"));
+        found.extend(identify(&folder, runner.ok()));
     }
     found
 }
@@ -123,26 +127,20 @@ pub async fn look(place: &Place) -> Vec<Found> {
 /// A runner that is connected, and what it tells.
 type Connected = (Box<Instance>, mpsc::Receiver<Event>);
 
-fn taken_over(folder: &Path, (instance, events): Connected) -> Result<Found, Connected> {
+/// Returns the instance in a folder. Without a readable record, the name of the folder tells which instance must end.
+fn identify(folder: &Path, runner: Option<Connected>) -> Option<Found> {
     let known = Record::read(folder).and_then(|record| {
-        let slot = record.slot()?;
-        let service = definition::stored(record.version, &record.definition()).ok()?;
-        Some((record, slot, service))
+        Some((record.slot()?, definition::stored(record.version, &record.definition()).ok()?, record))
     });
-    match known {
-        Some((record, slot, service)) if program::may_outlive(service.without_quorum) || instance.snapshot().kept => {
-            Ok(Found {
-                slot,
-                run: record.run,
-                service: Arc::new(service),
-                generation: record.generation,
-                level: record.level,
-                instance: *instance,
-                events,
-            })
-        }
-        _ => Err((instance, events)),
+    if let Some((slot, service, Record { run, generation, level, .. })) = known {
+        return Some(Found { slot, run, service: Arc::new(service), generation, level, runner });
     }
+    let (name, index) = folder.file_name()?.to_str()?.rsplit_once('.')?;
+    let kind = Some(v1::service::Kind::Program(v1::Program { command: vec!["false".into()], ..<_>::default() }));
+    let unknown = v1::Service { name: name.into(), kind, fencing: v1::Fencing::Required.into(), ..<_>::default() };
+    let service = Arc::new(definition::service(0, &unknown).ok()?);
+    let slot = Slot { service: service.name.clone(), index: index.parse().ok()? };
+    Some(Found { slot, run: 0, service, generation: 0, level: 0, runner: None })
 }
 
 /// Does what the core orders.
@@ -155,6 +153,7 @@ pub struct Supervisor {
     facts: mpsc::Sender<ProcessFact>,
     units: HashMap<Slot, Known>,
     turns: Arc<Semaphore>,
+    probes: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
@@ -177,14 +176,26 @@ pub struct Ways {
     pub epoch: watch::Sender<Option<Epoch>>,
     /// What happened.
     pub facts: mpsc::Receiver<ProcessFact>,
+    /// The fencing work.
+    pub fence_work: watch::Sender<TimedWork>,
+    /// The results of that work.
+    pub fence_facts: mpsc::Receiver<FenceFact>,
 }
 
 impl Ways {
     /// The ways of a node that runs no services: what is ordered is dropped.
     #[must_use]
     pub fn closed() -> Self {
-        let (rights, epoch) = (watch::Sender::default(), watch::Sender::default());
-        Self { place: Place::default(), work: mpsc::channel(1).0, rights, epoch, facts: mpsc::channel(1).1 }
+        let (rights, epoch, fence_work) = <_>::default();
+        Self {
+            place: Place::default(),
+            work: mpsc::channel(1).0,
+            rights,
+            epoch,
+            facts: mpsc::channel(1).1,
+            fence_work,
+            fence_facts: mpsc::channel(1).1,
+        }
     }
 }
 
@@ -194,12 +205,19 @@ impl Supervisor {
         let (work, waiting) = mpsc::channel(WORK);
         let (rights, allowed) = watch::channel(Rights::default());
         let (epoch, obeyed) = watch::channel(None);
-        let (tell, facts) = mpsc::channel(FACTS.max(found.len()));
+        let (tell, facts) = mpsc::channel(FACTS + found.len());
         // Half of the processors are left to heartbeats, and to what runs already.
         let turns = std::thread::available_parallelism().map_or(1, |all| all.get().div_ceil(2));
         let (units, turns) = (HashMap::new(), Arc::new(Semaphore::new(turns)));
-        let ways = Ways { place: place.clone(), work, rights, epoch, facts };
-        let mut supervisor = Self { place, work: waiting, rights: allowed, epoch: obeyed, facts: tell, units, turns };
+        let (fence_work, (results, fence_facts)) = (watch::Sender::default(), mpsc::channel(FACTS));
+        let allows_root = place.users.as_ref().is_none_or(|users| users.iter().any(|user| user == "root"));
+        let executor = Executor { work: fence_work.subscribe(), facts: results, root: place.root.clone(), allows_root };
+        tokio::spawn(executor.clone().run_jobs());
+        tokio::spawn(executor.run_watchdog());
+        let ways = Ways { place: place.clone(), work, rights, epoch, facts, fence_work, fence_facts };
+        let probes = Arc::new(Semaphore::new(PROBES));
+        let mut supervisor =
+            Self { place, work: waiting, rights: allowed, epoch: obeyed, facts: tell, units, turns, probes };
         for one in found {
             supervisor.adopt(one);
         }
@@ -207,7 +225,23 @@ impl Supervisor {
     }
 
     fn adopt(&mut self, found: Found) {
-        let Found { slot, run, service, generation, level, instance, events } = found;
+        let Found { slot, run, service, generation, level, runner } = found;
+        let (instance, events) = match runner {
+            Some((instance, events)) if program::may_outlive(service.without_quorum) || instance.snapshot().kept => {
+                (*instance, events)
+            }
+            runner => {
+                tracing::info!(%slot, "stopping a service of an earlier start");
+                let kind = ProcessFactKind::Leftover { service: service.clone(), level };
+                let _ = self.facts.try_send(ProcessFact { slot: slot.clone(), run, kind });
+                tokio::spawn(
+                    self.unit(slot, run, service, Right::Forever, None)
+                        .0
+                        .end_leftover(runner.map(|(instance, _)| *instance)),
+                );
+                return;
+            }
+        };
         let kept = instance.snapshot().kept;
         // Only what is ready is kept, and checks say nothing to the runner.
         let ready = kept || instance.snapshot().ready;
@@ -266,22 +300,21 @@ impl Supervisor {
     fn take(&mut self, Work { order, right, ended }: Work) {
         match order {
             ProcessOrder::Launch { slot, run, service, generation, level, token, epoch } => {
-                let about = Circumstances {
-                    slot: slot.clone(),
-                    node: self.place.node.clone(),
-                    epoch: epoch.0,
-                    token: token.map(|token| token.to_string()),
-                    endpoint: self.place.endpoint.clone(),
-                    bus: self.place.bus.clone(),
-                };
                 let record = Record::new(&slot, run, service.version, generation, level, &service.body);
-                let (runner, turns) = (self.place.runner.clone(), self.turns.clone());
                 let hook =
                     ended.zip(self.place.reporter.as_ref()).and_then(|(request, reporter)| reporter.hook(&request));
-                let (key, users) = (keys::for_service(), self.place.users.clone());
-                let start = Start { about, key, users, record, epoch: self.epoch.clone(), runner, turns, hook };
+                let start = Start { hook, ..self.start(self.circumstances(&slot, epoch, token), record) };
                 let (unit, told) = self.unit(slot, run, service, right, Some(&start.key));
                 tokio::spawn(unit.start(start, told));
+            }
+            ProcessOrder::Probe(service) => self.probe(service),
+            ProcessOrder::Clean { slot, run, service } => {
+                let record = Record::new(&slot, run, service.version, 0, 0, &service.body);
+                let start = self.start(self.circumstances(&slot, Epoch(0), None), record);
+                tokio::spawn(self.unit(slot, run, service, right, None).0.clean(start));
+            }
+            ProcessOrder::Dependents { slot, run, dependents } => {
+                self.tell(&slot, run, Order::Dependents(dependents.iter().map(folder_name).collect()))
             }
             ProcessOrder::Stop { slot, run, within } => self.tell(&slot, run, Order::Stop(within)),
             ProcessOrder::Freeze { slot, run } => self.tell(&slot, run, Order::Freeze),
@@ -295,6 +328,42 @@ impl Supervisor {
             ProcessOrder::Define { slot, run, service } => self.tell(&slot, run, Order::Define(service)),
             ProcessOrder::Signal { slot, run } => self.tell(&slot, run, Order::Signal),
         }
+    }
+
+    fn circumstances(&self, slot: &Slot, epoch: Epoch, token: Option<Token>) -> Circumstances {
+        let Place { node, endpoint, bus, .. } = self.place.clone();
+        Circumstances {
+            slot: slot.clone(),
+            node,
+            epoch: epoch.0,
+            token: token.map(|token| token.to_string()),
+            endpoint,
+            bus,
+        }
+    }
+
+    fn start(&self, about: Circumstances, record: Record) -> Start {
+        let (runner, users) = (self.place.runner.clone(), self.place.users.clone());
+        Start {
+            about,
+            key: keys::for_service(),
+            users,
+            record,
+            epoch: self.epoch.clone(),
+            runner,
+            turns: self.turns.clone(),
+            hook: None,
+        }
+    }
+
+    fn probe(&self, service: Arc<Service>) {
+        let about = self.circumstances(&Slot { service: service.name.clone(), index: 0 }, Epoch(0), None);
+        let (probes, users, facts) = (self.probes.clone(), self.place.users.clone(), self.facts.clone());
+        tokio::spawn(async move {
+            let _turn = probes.acquire().await;
+            let kind = ProcessFactKind::Probe(strays::probe(&service, &about, users.as_deref()).await);
+            facts.send(ProcessFact { slot: about.slot, run: 0, kind }).await
+        });
     }
 
     fn tell(&mut self, slot: &Slot, run: u64, order: Order) {

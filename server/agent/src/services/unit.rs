@@ -7,8 +7,8 @@ use quorate_core::{
     types::{Epoch, Slot, service::Service},
 };
 use quorate_processes::{
-    AdoptError, End, Event, Exit, Found, Health, Hook, Instance, InstanceError, Launch, LaunchError, Notice, Refusal,
-    Right, RunId, SignalName, StopOutcome, UNAVAILABLE, Why, adopt, check::Check, kept_out,
+    AdoptError, End, Event, Exit, Found, Health, Hook, Instance, InstanceError, Launch, LaunchError, Notice, Program,
+    Refusal, Right, RunId, SignalName, StopOutcome, UNAVAILABLE, Why, adopt, check::Check, kept_out,
 };
 use quorate_proto::v1::service::Kind;
 use tokio::{
@@ -32,7 +32,7 @@ use crate::{
 /// How long what was left without its runner may take to go.
 const CLEAN: Duration = Duration::from_secs(10);
 /// Pause before it is looked again for a runner that does not answer.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+pub(super) const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// Pause before a runner that does not keep up is told again.
 const TELL_AGAIN: Duration = Duration::from_millis(50);
 
@@ -50,6 +50,8 @@ pub(super) enum Order {
     Renew(Right),
     /// It runs on in maintenance, and is not looked at; or that is over.
     Keep(bool),
+    /// The folders of the instances that end first when the agent is gone.
+    Dependents(Vec<String>),
     /// It is looked at by this definition from now on.
     Define(Arc<Service>),
 }
@@ -127,19 +129,7 @@ impl Unit {
     ) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
         let Start { about, record, epoch, runner, turns, hook, key, users } = start;
         let failed = |why: String| ProcessFactKind::Gone(why);
-        let message = definition::message(&self.service);
-        program::check_user(&message, users.as_deref()).map_err(ProcessFactKind::Unfit)?;
-        let advice = match &message.kind {
-            Some(Kind::Ocf(agent)) => metadata::advice(&agent.agent).await.map_err(ProcessFactKind::Unfit)?,
-            _ => ocf::Times::default(),
-        };
-        let program = program::program(&message, &about, advice);
-        let mut program = program.map_err(|(field, why)| failed(format!("{field}: {why}")))?;
-        if !message.secrets.is_empty() {
-            let read = told.unless_stopped(spawn_blocking(move || secrets::read(&message))).await?;
-            let secrets = read.map_err(|why| failed(why.to_string()))?.map_err(ProcessFactKind::Unfit)?;
-            program.environment.variables.extend(secrets);
-        }
+        let mut program = told.unless_stopped(prepare(&self.service, &about, users.as_deref())).await??;
         if let Err(why) = key_file::write(&self.folder, &key, &mut program) {
             tracing::warn!(service = %self.slot.service, "the service starts without an access key: {why}");
         }
@@ -258,7 +248,7 @@ impl Unit {
     }
 
     /// Has what an earlier start of the agent left here end, and waits for that.
-    async fn make_room(&self) {
+    pub(super) async fn make_room(&self) {
         while let Ok((instance, mut events)) = self.find().await {
             let _ = instance.stop(None);
             while let Some(event) = events.recv().await {
@@ -331,7 +321,7 @@ impl Unit {
         self.tell(ProcessFactKind::Unwell(why)).await;
     }
 
-    async fn tell(&self, kind: ProcessFactKind) {
+    pub(super) async fn tell(&self, kind: ProcessFactKind) {
         // A driver that is gone needs no facts.
         let _ = self.facts.send(ProcessFact { slot: self.slot.clone(), run: self.run, kind }).await;
     }
@@ -394,6 +384,7 @@ async fn obey(instance: &Instance, order: Order, signal: SignalName) {
         Order::Signal => instance.signal(signal),
         Order::Renew(right) => instance.renew(right),
         Order::Keep(keep) => instance.keep(keep),
+        Order::Dependents(ref folders) => instance.set_dependents(folders),
         // That is no matter of its runner.
         Order::Define(_) => Ok(()),
     };
@@ -402,11 +393,27 @@ async fn obey(instance: &Instance, order: Order, signal: SignalName) {
     }
 }
 
-/// Stops an instance and waits until it has ended. When the connection to its runner is lost, the runner stops it alone.
-pub(super) async fn stop_and_wait(instance: Instance, mut events: mpsc::Receiver<Event>) {
-    let _ = instance.stop(None);
-    while !matches!(events.recv().await, Some(Event::Gone(_) | Event::Lost) | None) {}
-    let _ = instance.bye();
+/// Returns the program of an instance, with the advice of its resource agent and with its secrets.
+pub(super) async fn prepare(
+    service: &Service,
+    about: &Circumstances,
+    users: Option<&[String]>,
+) -> Result<Program, ProcessFactKind> {
+    let message = definition::message(service);
+    program::check_user(&message, users).map_err(ProcessFactKind::Unfit)?;
+    let advice = match &message.kind {
+        Some(Kind::Ocf(agent)) => metadata::advice(&agent.agent).await.map_err(ProcessFactKind::Unfit)?,
+        _ => ocf::Times::default(),
+    };
+    let program = program::program(&message, about, advice);
+    let mut program = program.map_err(|(field, why)| ProcessFactKind::Gone(format!("{field}: {why}")))?;
+    if !message.secrets.is_empty() {
+        let read = spawn_blocking(move || secrets::read(&message))
+            .await
+            .map_err(|why| ProcessFactKind::Gone(why.to_string()))?;
+        program.environment.variables.extend(read.map_err(ProcessFactKind::Unfit)?);
+    }
+    Ok(program)
 }
 
 /// Returns the reason why an instance does not end, if the event gives one.

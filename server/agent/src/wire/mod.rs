@@ -11,10 +11,12 @@
 
 mod bounds;
 mod coordination;
+pub(crate) mod fencing;
 mod frame;
 mod payload;
 mod quorum;
 mod recovery;
+mod safety;
 #[cfg(test)]
 mod tests;
 pub mod values;
@@ -29,8 +31,8 @@ pub(crate) mod parts {
         coordination::{entry, entry_out, record, record_out},
         payload::{evictions, evictions_out},
         quorum::{grant, grant_out, maybe_uid, maybe_uid_out},
-        recovery::{service, service_name, service_out},
-        words::{identity, identity_out, view, view_id, view_id_out, view_out},
+        recovery::{service, service_out},
+        words::{identity, identity_out, service_name, view, view_id, view_id_out, view_out},
     };
 }
 

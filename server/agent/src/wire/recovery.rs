@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
-    types::{Epoch, Instant, Network, Networks, Reach, ServiceName, Slot, Token, service::Service},
+    types::{Epoch, Instant, Network, Networks, Reach, ServiceName, Token, service::Service},
     wire::{
         Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
         UnitState,
@@ -13,7 +13,8 @@ use quorate_proto::peer::v1::{self as pb, recovery_talk::Talk};
 
 use super::{
     bounds::{WireError, clip, list, required, text},
-    words::{view_id, view_id_out},
+    safety,
+    words::{service_name, slot, slot_out, view_id, view_id_out},
 };
 use crate::definition;
 
@@ -22,11 +23,20 @@ pub(super) fn talk_out(talk: &RecoveryTalk) -> pb::RecoveryTalk {
         RecoveryTalk::StatusRequest { epoch, view } => {
             (epoch, Talk::Muster(pb::Muster { view: Some(view_id_out(view)) }))
         }
-        RecoveryTalk::StatusReport(StatusReport { epoch, leaving, networks, units, participants }) => {
+        RecoveryTalk::StatusReport(StatusReport { epoch, leaving, networks, units, participants, safety }) => {
             let participants = participants.iter().map(participant_out).collect();
             let units = units.iter().map(unit_out).collect();
             let networks = networks.iter().map(network_out).collect();
-            (epoch, Talk::Standing(pb::Standing { leaving: *leaving, units, participants, networks }))
+            (
+                epoch,
+                Talk::Standing(pb::Standing {
+                    leaving: *leaving,
+                    units,
+                    participants,
+                    networks,
+                    safety: safety.as_deref().map(safety::node_out),
+                }),
+            )
         }
         RecoveryTalk::Definitions { epoch, services } => {
             let services = services.iter().map(|service| service_out(service)).collect();
@@ -54,6 +64,7 @@ pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
             networks: list("standing.networks", from.networks, network)?.into_iter().collect::<Networks>(),
             units: list("standing.units", from.units, unit)?,
             participants: list("standing.participants", from.participants, participant)?,
+            safety: from.safety.map(safety::node).transpose()?.map(Box::new),
         }),
         Talk::Definitions(from) => {
             RecoveryTalk::Definitions { epoch, services: list("definitions", from.services, service)? }
@@ -62,6 +73,7 @@ pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
             epoch,
             stage: stage(from.stage, from.level)?,
             units: list("orders.units", from.units, order)?,
+            node: Box::new(safety::orders(from.node.unwrap_or_default())?),
             forget: list("orders.forget", from.forget, slot)?,
             participants: list("orders.participants", from.participants, |from| Ok((from.id, phase(from.phase)?)))?,
             lost: list("orders.lost_tickets", from.lost_tickets, |name| service_name("orders.lost_tickets", &name))?,
@@ -105,19 +117,6 @@ pub(crate) fn service(from: pb::VersionedService) -> Result<Arc<Service>, WireEr
     Ok(Arc::new(service))
 }
 
-/// Reads the name of a service.
-pub(crate) fn service_name(field: &'static str, text: &str) -> Result<ServiceName, WireError> {
-    ServiceName::new(text).map_err(|source| WireError::Name { field, source })
-}
-
-fn slot_out(slot: &Slot) -> pb::Slot {
-    pb::Slot { service: slot.service.to_string(), index: slot.index }
-}
-
-fn slot(from: pb::Slot) -> Result<Slot, WireError> {
-    Ok(Slot { service: service_name("slot.service", &from.service)?, index: from.index })
-}
-
 fn unit_out(unit: &UnitReport) -> pb::UnitReport {
     let state = match unit.state {
         UnitState::Waiting => pb::UnitState::Waiting,
@@ -142,6 +141,7 @@ fn unit_out(unit: &UnitReport) -> pb::UnitReport {
         late: unit.late,
         kept: unit.kept,
         unattended: unit.unattended,
+        safety: Some(safety::unit_out(unit.safety)),
     }
 }
 
@@ -171,6 +171,7 @@ fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
         late: from.late,
         kept: from.kept,
         unattended: from.unattended,
+        safety: safety::unit(from.safety.unwrap_or_default()),
     })
 }
 
@@ -252,6 +253,7 @@ fn orders_out(orders: &Orders) -> pb::Orders {
         units: orders.units.iter().map(order_out).collect(),
         forget: orders.forget.iter().map(slot_out).collect(),
         participants: orders.participants.iter().map(participant).collect(),
+        node: Some(safety::orders_out(&orders.node)),
         lost_tickets: orders.lost.iter().map(ToString::to_string).collect(),
     }
 }
@@ -276,6 +278,7 @@ fn order_out(order: &UnitOrder) -> pb::UnitOrder {
         revision: order.revision,
         keep: order.keep,
         failback: order.failback,
+        guard: Some(safety::guard_out(order.guard)),
     }
 }
 
@@ -289,6 +292,7 @@ fn order(from: pb::UnitOrder) -> Result<UnitOrder, WireError> {
         start: from.start,
         keep: from.keep,
         failback: from.failback,
+        guard: safety::guard(from.guard.unwrap_or_default()),
     })
 }
 
@@ -314,6 +318,7 @@ mod tests {
     fn unit(state: UnitState, token: Option<Token>) -> UnitReport {
         let why = String::from("exited with 3");
         UnitReport {
+            safety: <_>::default(),
             slot: slot(2),
             version: 7,
             generation: 1,
@@ -357,10 +362,20 @@ mod tests {
         let service = v1::Service { name: "web".into(), kind: Some(Kind::Program(program)), ..<_>::default() };
         let services = vec![Arc::new(definition::service(7, &service).unwrap())];
         let (start, keep) = (true, true);
-        let order =
-            UnitOrder { slot: slot(1), level: 3, version: 7, revision: 8, generation: 1, start, keep, failback: true };
+        let order = UnitOrder {
+            guard: <_>::default(),
+            slot: slot(1),
+            level: 3,
+            version: 7,
+            revision: 8,
+            generation: 1,
+            start,
+            keep,
+            failback: true,
+        };
         let orders = |stage| {
             RecoveryTalk::Orders(Orders {
+                node: <_>::default(),
                 epoch,
                 stage,
                 units: vec![order.clone()],
@@ -377,7 +392,14 @@ mod tests {
             RecoveryTalk::TicketRequest { epoch, asked },
             RecoveryTalk::TicketLeases { epoch, asked, leases },
             RecoveryTalk::StatusRequest { epoch, view },
-            RecoveryTalk::StatusReport(StatusReport { epoch, leaving: true, networks, units, participants }),
+            RecoveryTalk::StatusReport(StatusReport {
+                safety: None,
+                epoch,
+                leaving: true,
+                networks,
+                units,
+                participants,
+            }),
             RecoveryTalk::Definitions { epoch, services },
         ];
         all.extend([Stage::Prepare, Stage::Level(4), Stage::Resume, Stage::Recovered].map(orders));

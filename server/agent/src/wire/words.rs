@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_core::{
     types::{
         Address, Boot, Cause, CauseKind, Duration, Identity, Incarnation, Loss, Member, Members, Network, NodeId,
-        Sighting, ViewId, ViewRecord, WallTime,
+        ServiceName, Sighting, Slot, ViewId, ViewRecord, WallTime,
     },
     wire::{Goodbye, Refusal, RejectReason},
 };
@@ -234,4 +234,17 @@ pub(crate) fn view(from: pb::ViewRecord) -> Result<Arc<ViewRecord>, WireError> {
         prepare: Duration::from_nanos(from.prepare_nanos),
         attempts: from.attempts,
     }))
+}
+
+/// Reads the name of a service.
+pub(crate) fn service_name(field: &'static str, text: &str) -> Result<ServiceName, WireError> {
+    ServiceName::new(text).map_err(|source| WireError::Name { field, source })
+}
+
+pub(super) fn slot_out(slot: &Slot) -> pb::Slot {
+    pb::Slot { service: slot.service.to_string(), index: slot.index }
+}
+
+pub(super) fn slot(from: pb::Slot) -> Result<Slot, WireError> {
+    Ok(Slot { service: service_name("slot.service", &from.service)?, index: from.index })
 }

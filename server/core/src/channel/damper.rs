@@ -1,7 +1,7 @@
 //! Flap damping: a channel that keeps failing must stay good for longer and longer before it counts again (V6).
 //!
 //! Damping protects a working cluster from a peer that comes and goes. A node that has been without quorum for a while
-//! has nothing to protect and needs its peers: it is *urgent* (Q5). Until that ends, a channel counts after two seconds
+//! has nothing to protect and needs its peers: it is *urgent* (Q5). Until that ends, a channel counts after 300 ms
 //! at most, and no failures count against any peer, since a single peer is not to blame when most peers are lost at
 //! once.
 //!
@@ -26,7 +26,7 @@ const OUTAGE_CAP: Duration = Duration::from_secs(30);
 const RESET_STEP: Duration = Duration::from_secs(1);
 /// Longest hold after failures that do not count against the peer. All returning peers are connected before the first
 /// of them counts, so nodes that share a view join together (V6).
-const BRIEF: Duration = Duration::from_secs(2);
+const BRIEF: Duration = Duration::from_millis(300);
 /// Least good time after which failures are forgotten.
 const FORGET: Duration = Duration::from_secs(600);
 /// Most remembered pairs of peer and network. The one with the oldest failure is dropped first.
@@ -176,7 +176,7 @@ mod tests {
         };
         assert_eq!([flap(&mut damper), flap(&mut damper), flap(&mut damper)], [S * 5, S * 10, S * 20]);
         assert!(damper.set_urgent(true));
-        assert_eq!([flap(&mut damper), flap(&mut damper)], [S * 2, S * 2]);
+        assert_eq!([flap(&mut damper), flap(&mut damper)], [super::BRIEF; 2]);
         assert!(damper.set_urgent(false));
         assert_eq!([flap(&mut damper), flap(&mut damper)], [S * 5, S * 10], "from then on they count anew");
     }
@@ -189,7 +189,7 @@ mod tests {
         damper.on_down(Instant::ZERO + S, &peer, &network, Loss::Silent(S), Instant::ZERO);
         damper.set_urgent(true);
         damper.set_urgent(false);
-        assert_eq!(damper.on_up(Instant::ZERO + S * 60, &peer, &network, false), S * 2);
+        assert_eq!(damper.on_up(Instant::ZERO + S * 60, &peer, &network, false), super::BRIEF);
     }
 
     #[test]

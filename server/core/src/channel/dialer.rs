@@ -10,7 +10,7 @@ use crate::types::{Address, ConnId, Duration, Instant, NodeName};
 /// First pause after a failed attempt.
 const FIRST: Duration = Duration::from_millis(100);
 /// Longest pause while peers are needed urgently.
-const URGENT: Duration = Duration::from_millis(500);
+const URGENT: Duration = Duration::from_millis(200);
 
 /// The addresses to be connected to.
 #[derive(Clone, Debug)]

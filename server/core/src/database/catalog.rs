@@ -9,10 +9,13 @@ use alloc::{
 };
 use core::fmt;
 
+use super::fencing::FenceState;
 use crate::types::{
     Duration, NodeName, ServiceName, Slot,
+    fencing::FenceConfig,
     service::{
-        Count, Failover, LEVEL, LossTimes, MAX_BODY, MAX_INSTANCES, MAX_LIST, Service, TIMEOUT, Units, WithoutQuorum,
+        Count, Failover, Fencing, LEVEL, LossTimes, MAX_BODY, MAX_INSTANCES, MAX_LIST, MAX_LOSS_TIME, Service, TIMEOUT,
+        Units, WithoutQuorum,
     },
 };
 
@@ -43,6 +46,10 @@ pub struct Catalog {
     /// Instances that run in maintenance, also without their agents. No other node starts such an instance until it is
     /// known to have ended, or an agent checks it again.
     pub kept: Units,
+    /// The definition of each service before its last change. Version 0 means that no instance can have it.
+    pub previous: BTreeMap<ServiceName, Arc<Service>>,
+    /// Fence devices, duties and proofs.
+    pub fencing: FenceState,
 }
 
 /// The scope of maintenance.
@@ -76,6 +83,10 @@ pub enum Edit {
     /// A service is defined otherwise, and its instances go on: [`Service::may_become`] allows it, and so does how it
     /// is run.
     Refine(Arc<Service>),
+    /// A service returns to an earlier definition and its version, so instances that still have it go on.
+    Revert(Arc<Service>),
+    /// Replace the fence devices.
+    Fencing(Arc<FenceConfig>),
     /// Remove a service.
     Remove(ServiceName),
     /// This is to become of a service; it is to run when none.
@@ -167,6 +178,8 @@ impl Edit {
     pub fn summary(&self) -> String {
         match self {
             Self::Put(service) | Self::Refine(service) => alloc::format!("{} defined", service.name),
+            Self::Revert(service) => alloc::format!("{} rolled back", service.name),
+            Self::Fencing(config) => alloc::format!("fence devices set: {}", config.devices.len()),
             Self::Remove(name) => alloc::format!("{name} removed"),
             Self::Intend(name, None) => alloc::format!("{name} set to run"),
             Self::Intend(name, Some(Intent::Stopped)) => alloc::format!("{name} stopped"),
@@ -184,11 +197,13 @@ impl Catalog {
     /// Takes over the catalog of a backup. Instances of unchanged services continue. All other services receive a new
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
-        let Self { revision, mut services, finished, kept, .. } = core::mem::take(self);
+        let Self { revision, mut services, finished, kept, mut fencing, .. } = core::mem::take(self);
+        fencing.configure(backup.fencing.config.clone());
         services.retain(|name, service| backup.services.get(name).is_some_and(|other| service.is_defined_as(other)));
         let changed = backup.services.values().filter(|service| !services.contains_key(&service.name));
         let changed: Vec<Edit> = changed.cloned().map(Edit::Put).collect();
-        *self = Self { revision: revision.max(backup.revision), services, finished, kept, ..backup.clone() };
+        *self = Self { revision: revision.max(backup.revision), services, finished, kept, fencing, ..backup.clone() };
+        self.previous.values_mut().for_each(|service| Arc::make_mut(service).version = 0);
         self.apply(changed);
         // Tasks that had finished by then do not run again.
         for (finished, version) in &backup.finished {
@@ -210,7 +225,10 @@ impl Catalog {
                     let version = self.services.get(&service.name).map_or(self.revision, |known| known.version);
                     self.put(&service, version);
                 }
+                Edit::Revert(service) => self.put(&service, service.version),
+                Edit::Fencing(config) => self.fencing.configure(config),
                 Edit::Remove(name) => {
+                    self.previous.remove(&name);
                     self.services.remove(&name);
                     self.intents.remove(&name);
                     self.maintained.remove(&Scope::Service(name));
@@ -221,8 +239,15 @@ impl Catalog {
                 Edit::Drain(node, None) => drop(self.drained.remove(&node)),
                 Edit::Maintain(scope, Some(why)) => drop(self.maintained.insert(scope, why)),
                 Edit::Maintain(scope, None) => drop(self.maintained.remove(&scope)),
-                Edit::Confirm(node) => self.kept.retain(|(_, at)| *at != node),
+                Edit::Confirm(node) => {
+                    let is_kept = |slot: &Slot| self.kept.contains(&(slot.clone(), node.clone()));
+                    self.fencing.duties.retain(|slot, duty| duty.holder.name != node || !is_kept(slot));
+                    self.kept.retain(|(_, at)| *at != node);
+                }
             }
+        }
+        for (slot, duty) in &mut self.fencing.duties {
+            duty.removal = (!self.services.contains_key(&slot.service)).then(|| duty.removal.unwrap_or(self.revision));
         }
         // A stopped task runs again when it is started.
         let counts = |((slot, _), version): &(Finished, u64)| self.may_finish(&slot.service, *version);
@@ -230,8 +255,27 @@ impl Catalog {
     }
 
     fn put(&mut self, service: &Service, version: u64) {
-        let service = Service { version, revision: self.revision, ..service.clone() };
-        self.services.insert(service.name.clone(), Arc::new(service));
+        let new = Arc::new(Service { version, revision: self.revision, ..service.clone() });
+        if let Some(old) = self.services.insert(service.name.clone(), new).filter(|old| !old.is_defined_as(service)) {
+            self.previous.insert(service.name.clone(), old);
+        }
+    }
+
+    /// Returns the definition that has this version, or else the present one.
+    #[must_use]
+    pub fn definition(&self, name: &ServiceName, version: u64) -> Option<&Arc<Service>> {
+        let present = self.services.get(name)?;
+        self.previous.get(name).filter(|old| old.version == version && present.version != version).or(Some(present))
+    }
+
+    /// Returns whether the failover of a service needs proof from a device, a watchdog, the node or an operator.
+    #[must_use]
+    pub fn requires_fencing(&self, service: &Service) -> bool {
+        match service.safeguards.fencing {
+            Fencing::None => false,
+            Fencing::IfConfigured => !self.fencing.config.devices.is_empty(),
+            Fencing::Required => true,
+        }
     }
 
     /// A task has done its work, as it was defined by then. That is no decision, so the revision stays.
@@ -286,7 +330,7 @@ impl Catalog {
     /// All that is wrong with it in a cluster of machines.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
-        self.faults_within(LossTimes::LOCAL.most)
+        self.faults_within(MAX_LOSS_TIME)
     }
 
     /// The same, where services may run on for this long after their right is over.
@@ -396,7 +440,7 @@ fn impossible(service: &Service, most_loss: Duration) -> Vec<String> {
             whys.push(why.to_string());
         }
     };
-    let Service { placement, grace, loss_timeout, restart, .. } = service;
+    let Service { placement, restart, safeguards, .. } = service;
     let span = |time: Duration| !TIMEOUT.contains(&time);
     say(!LEVEL.contains(&service.level), "level: 0 to 1000 are allowed");
     say(service.body.len() > MAX_BODY, "the definition is too long: 64 KiB are allowed");
@@ -405,9 +449,11 @@ fn impossible(service: &Service, most_loss: Duration) -> Vec<String> {
     say(placement.selector.len() > MAX_LIST, "the selector is too long: 64 labels are allowed");
     say(span(service.start_timeout), "start_timeout: 100 ms to 1 h are allowed");
     say(span(service.stop_timeout), "stop_timeout: 100 ms to 1 h are allowed");
+    // Another site does not see the duties of this one.
+    let most_loss = if service.ticket.is_some() { most_loss.min(LossTimes::LOCAL.most) } else { most_loss };
     let most = most_loss.as_secs();
     say(
-        *grace + *loss_timeout > most_loss,
+        service.loss_time() > most_loss,
         &alloc::format!(
             "grace and loss_timeout: at most {most} s together are allowed, because failover waits that long"
         ),
@@ -425,6 +471,16 @@ fn impossible(service: &Service, most_loss: Duration) -> Vec<String> {
         service.failover == Failover::Manual && !service.is_exclusive(),
         "failover = \"manual\" is allowed for services with a number of instances only",
     );
+    let is_fenced = safeguards.fencing == Fencing::Required;
+    say(
+        is_fenced && !service.is_exclusive(),
+        "fencing = \"required\" is allowed for services with a number of instances only",
+    );
+    say(
+        is_fenced && service.failover == Failover::Manual,
+        "failover = \"manual\" always waits for an operator: leave out fencing",
+    );
+    say(safeguards.fence_on_stop_failure && !is_fenced, "fence_on_stop_failure needs fencing = \"required\"");
     let own = &service.name;
     say(service.needs().any(|on| on == own), "the service depends on itself");
     say(
@@ -478,6 +534,7 @@ pub(crate) mod tests {
             grace: Duration::from_millis(500),
             loss_timeout: Duration::from_millis(500),
             failover: Failover::Auto,
+            safeguards: <_>::default(),
             in_transition: InTransition::Keep,
             start_timeout: Duration::from_secs(30),
             stop_timeout: Duration::from_secs(10),
@@ -525,11 +582,11 @@ pub(crate) mod tests {
         assert_eq!(said(vec![service("a", &["x"])]), ["service a names x, which does not exist"]);
         let mut bad = service("a", &[]);
         bad.without_quorum = WithoutQuorum::CarryOn;
-        bad.grace = Duration::from_secs(5);
-        assert_eq!(catalog(vec![bad.clone()]).faults_within(Duration::from_secs(20)).len(), 1);
+        bad.grace = Duration::from_secs(3600);
+        assert_eq!(catalog(vec![bad.clone()]).faults_within(Duration::from_secs(4000)).len(), 1);
         let whys = said(vec![bad]);
         assert_eq!(whys.len(), 2);
-        assert!(whys[0].ends_with("at most 4 s together are allowed, because failover waits that long"), "{whys:?}");
+        assert!(whys[0].ends_with("at most 3600 s together are allowed, because failover waits that long"), "{whys:?}");
     }
 
     #[test]

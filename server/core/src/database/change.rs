@@ -4,7 +4,10 @@ use alloc::{sync::Arc, vec::Vec};
 
 use crate::{
     access::AccessState,
-    database::catalog::{Edit, Finished},
+    database::{
+        catalog::{Edit, Finished},
+        fencing::FenceChange,
+    },
     types::{Duration, Epoch, Features, Identity, NodeName, Slot, ViewId, ViewRecord, VoterPolicy, WallTime},
     wire::Eviction,
 };
@@ -60,6 +63,13 @@ pub enum ChangeKind {
         unit: (Slot, NodeName),
         /// Whether it does.
         kept: bool,
+    },
+    /// Changes duties and proofs.
+    Fencing {
+        /// The grant under which the changes were decided. They have no effect under another one.
+        epoch: Epoch,
+        /// The changes.
+        changes: Vec<FenceChange>,
     },
     /// No session lasts for longer than this after its last sign of life.
     LongestTtl {

@@ -3,6 +3,7 @@
 
 pub mod catalog;
 mod change;
+pub mod fencing;
 mod record;
 
 use alloc::{format, sync::Arc, vec::Vec};
@@ -153,6 +154,18 @@ impl Database {
                 Arc::make_mut(&mut self.rules.catalog).finish(finished, version);
             }
             ChangeKind::Kept { unit, kept } => Arc::make_mut(&mut self.rules.catalog).keep(unit, kept),
+            // The node of a proof may have returned with a later grant (F3).
+            ChangeKind::Fencing { epoch, .. } if epoch != self.epoch => {
+                return Applied::Stale { revision: self.rules.catalog.revision };
+            }
+            ChangeKind::Fencing { changes, .. } => {
+                for change in changes {
+                    let Catalog { fencing, kept, .. } = Arc::make_mut(&mut self.rules.catalog);
+                    if let Some(line) = fencing.apply(wall, change, kept) {
+                        self.note_by(wall, RecordKind::Action(format!("fencing: {line}")), author.clone());
+                    }
+                }
+            }
             ChangeKind::LongestTtl { ttl, epoch } => {
                 let longest = &mut self.rules.longest_ttl;
                 *longest = if epoch == self.epoch { ttl } else { ttl.max(*longest) };

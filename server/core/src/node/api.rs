@@ -8,7 +8,7 @@ use crate::{
         Lack, NotRefounded, Unanswered,
         consensus::{Fact, Order},
     },
-    recovery::{self, About, Call, Directive, NotDirected, ProcessFact, ProcessOrder, TicketRights},
+    recovery::{self, About, Call, Directive, FenceFact, NotDirected, ProcessFact, ProcessOrder, TicketRights},
     types::{
         Address, ClusterUid, ConnId, Duration, Epoch, Features, Identity, Incarnation, Instant, Loss, Network,
         NodeName, ViewId, ViewRecord,
@@ -166,6 +166,8 @@ pub enum Command {
     },
     /// The seat on this node has these rights from the cluster above, and no others.
     Tickets(TicketRights),
+    /// A result of fencing work.
+    Fencing(FenceFact),
     /// Carry a request to another node; answered by [`Effect::Answered`].
     Ask {
         /// Comes back with the answer.

@@ -10,6 +10,7 @@ mod api;
 mod coordinate;
 mod departure;
 mod features;
+mod fencing;
 mod grant;
 mod networks;
 mod readiness;
@@ -205,6 +206,7 @@ impl Node {
                 self.quorum.note_held(coming.is_some_and(|coming| self.coordination.is_held_by(&coming)));
                 // News about leases are sent as heartbeats, so these need not be sent again.
                 self.told(|quorum, told, out| quorum.on_timer(now, told, out));
+                self.fence(now, out);
                 self.record(now);
                 self.settle(now, out);
                 // The layers above must not act for a grant that has just ended.
@@ -220,7 +222,13 @@ impl Node {
                 self.note_networks(now, out);
                 self.note_reserved();
                 self.note_tickets(now, out);
+                if self.is_idle(now) {
+                    self.recovery(now, out, |recovery, out| recovery.stop_alone(now.at, out));
+                }
                 self.recovery(now, out, |recovery, out| recovery.on_timer(now.at, out));
+                if self.recovery.shutdown_time().is_some_and(|time| time <= now.at) {
+                    self.on_leave(now, out);
+                }
                 self.depart(now);
                 if now.at.since(self.retargeted) >= RETARGET {
                     self.retargeted = now.at;
@@ -282,6 +290,9 @@ impl Node {
             }
             Command::Part { id } => self.recovery(now, out, |recovery, out| recovery.on_part(now.at, id, out)),
             Command::Direct { ticket, directive } => self.direct(now, ticket, directive, out),
+            Command::Fencing(fact) => {
+                self.recovery(now, out, |recovery, out| recovery.on_fence_fact(now.at, fact, out))
+            }
             Command::Tickets(rights) => self.recovery.on_ticket_rights(rights),
             Command::Ask { ticket, to, body } => self.quorum(|quorum, out| quorum.ask(ticket, to, body, out)),
             Command::Answer { to, number, body } => self.quorum(|quorum, out| quorum.answer(to, number, body, out)),

@@ -5,6 +5,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::{Effect, Node, Publication};
 use crate::{
     coordination::Patience,
+    quorum::majority,
     recovery::{self, About, Call, Directive, ENDING_TICKETS, Question, Recovery, Shift, Site, TICKETS, Tickets},
     types::{Candidacy, Epoch, Instant, Member, Networks, Now, Path, ServiceName},
     wire::{Payload, Phase},
@@ -143,7 +144,7 @@ impl Node {
         let present =
             voters.iter().filter(|voter| view.member(&voter.name).is_some_and(|one| one.identity.id == voter.id));
         let left = present.filter(|voter| !question.gone.contains(&voter.name)).count();
-        if question.gone.is_empty() || 2 * left > voters.len() {
+        if question.gone.is_empty() || left >= majority(voters.len()) {
             return self.recovery.what_if(question);
         }
         self.recovery.without_quorum(question, &alloc::format!("no quorum with {left} of {} voters", voters.len()))

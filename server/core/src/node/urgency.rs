@@ -1,7 +1,10 @@
 //! Whether this node needs its peers urgently, because the cluster does not work without them.
 
 use super::Node;
-use crate::types::{Duration, Now};
+use crate::{
+    quorum::Lack,
+    types::{Duration, Now},
+};
 
 /// How long quorum may be away before peers are needed urgently. Where a majority is left, it is back sooner: a peer
 /// that comes and goes does not come in because its own loss cost the others quorum for a moment (V6).
@@ -15,7 +18,9 @@ impl Node {
         let expected = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
         let works = self.quorum.granted(now).is_some() && self.coordination.is_served();
         self.idle = if expected && !works { self.idle.or(Some(now.at)) } else { None };
-        let urgent = self.is_idle(now);
+        // A view without a majority has no quorum to wait for.
+        let is_minority = || matches!(self.quorum.status(now).lack, Some(Lack::Minority { .. }));
+        let urgent = self.is_idle(now) || self.idle.is_some() && is_minority();
         self.channel(|channels, out| channels.set_urgent(now.at, urgent, out));
         self.integration.set_urgent(urgent);
     }

@@ -14,6 +14,7 @@ use super::{
     Quorum,
     consensus::Order,
     effect::{Effect, Out, say},
+    status::Lack,
 };
 use crate::{
     database::{Applied, Change, ChangeKind},
@@ -26,6 +27,8 @@ use crate::{
 const PATIENCE: u32 = 20;
 /// How long a switch may take, in heartbeats, before another grant is asked for.
 const SWITCH: u32 = 20;
+/// Time for the last members to return after an outage. A grant without them would end their sessions, and restart their services.
+const REGROUPING: Duration = Duration::from_millis(600);
 
 /// The grant whose primary this node is.
 #[derive(Clone, Hash, Debug)]
@@ -105,6 +108,16 @@ impl Quorum {
         }
     }
 
+    /// Notes how the present view stands, before another one replaces it.
+    pub(super) fn note_outage(&mut self, now: Now) {
+        let Some(view) = &self.view else { return };
+        if self.right.grant().is_some_and(|grant| grant.view == view.id) {
+            self.regrouping.0 = view.members.len();
+        } else if self.regrouping.0 > 0 && matches!(self.lack_of_voters(view), Lack::Minority { .. }) {
+            self.regrouping.1 = now.at + REGROUPING;
+        }
+    }
+
     /// Strives for a grant of the present view, if that is this node's to do.
     pub(super) fn seek_grant(&mut self, now: Now, out: Out<'_>) {
         let Some(view) = self.stable.and_then(|_| self.view.clone()).filter(|_| !self.leaving) else { return };
@@ -114,6 +127,9 @@ impl Quorum {
         }
         let has = |own: &OwnGrant| own.grant.view == view.id && !own.outbid;
         if self.own_grant.as_ref().is_some_and(has) || self.election.is_handing_over(now, &view, &self.me) {
+            return;
+        }
+        if view.members.len() < self.regrouping.0 && now.at < self.regrouping.1 {
             return;
         }
         match self.bid.take().filter(|bid| bid.view == view.id) {

@@ -44,6 +44,7 @@ pub use explain::{Advice, Explanation, explain};
 pub use founding::NotRefounded;
 pub use ground::Ground;
 pub use status::{Lack, QuorumStatus};
+pub(crate) use tally::majority;
 
 use crate::{
     channel::{Leases, Support},
@@ -111,6 +112,8 @@ pub struct Quorum {
     asked: Epoch,
     own_grant: Option<OwnGrant>,
     bid: Option<Bid>,
+    /// The number of members under the last grant, and until when a smaller view waits for them after an outage.
+    regrouping: (usize, Instant),
     switch: Option<Switch>,
     /// Whether the future voters hold the coordination log.
     held: bool,
@@ -152,6 +155,7 @@ impl Quorum {
             asked: Epoch::default(),
             own_grant: None,
             bid: None,
+            regrouping: (0, Instant::ZERO),
             switch: None,
             held: false,
             election: Election::default(),
@@ -192,6 +196,7 @@ impl Quorum {
         }
         let left = view.causes.iter().filter(|cause| cause.kind == CauseKind::Left);
         self.departed.extend(left.map(|cause| cause.name.clone()));
+        self.note_outage(now);
         self.earlier = self.view.replace(view.clone());
         self.stable = None;
         self.bid = None;

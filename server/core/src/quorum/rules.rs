@@ -33,7 +33,11 @@ impl Quorum {
             out.push(Effect::Features(rules.features));
         }
         let (new, old): (&Catalog, &Catalog) = (&rules.catalog, &self.rules.catalog);
-        if new.revision != old.revision || new.finished.len() != old.finished.len() || new.kept != old.kept {
+        if new.revision != old.revision
+            || new.finished.len() != old.finished.len()
+            || new.kept != old.kept
+            || new.fencing != old.fencing
+        {
             out.push(Effect::Catalog(rules.catalog.clone()));
         }
         self.electorate.set_grace(rules.voter_grace);
@@ -66,9 +70,15 @@ impl Quorum {
         self.write_down(now, kind, out);
     }
 
+    /// Returns whether this node can propose a record now.
+    #[must_use]
+    pub fn can_record(&self) -> bool {
+        self.recording.is_none() && self.state.leading && self.own_grant.is_some()
+    }
+
     /// The leader proposes changes one at a time.
     fn write_down(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
-        if self.recording.is_none() && self.state.leading && self.own_grant.is_some() {
+        if self.can_record() {
             let number = self.next_number();
             self.recording = Some(number);
             let change = Change { wall: now.wall, kind };

@@ -141,7 +141,7 @@ impl Quorum {
         }
     }
 
-    fn lack_of_voters(&self, view: &ViewRecord) -> Lack {
+    pub(super) fn lack_of_voters(&self, view: &ViewRecord) -> Lack {
         let here: BTreeSet<_> = view.members.iter().map(|member| member.identity.id).collect();
         // The voters in force: two sets during a change, as far as this node keeps the log. Voters reported by others
         // may be newer.

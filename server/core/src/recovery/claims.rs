@@ -328,6 +328,7 @@ impl Claims {
 }
 
 /// The name that protects an instance.
+#[must_use]
 pub fn path(slot: &Slot) -> Option<Path> {
     let Slot { service, index } = slot;
     Path::new(&[PREFIX, service.as_str(), &index.to_string()].join("/")).ok()

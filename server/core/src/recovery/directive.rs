@@ -8,6 +8,12 @@ use crate::types::{NodeName, ServiceName, Slot};
 pub enum Directive {
     /// End the instances of a service and start them again; its failures are forgotten.
     Restart(ServiceName),
+    /// Restart one instance. A service on every member needs the node.
+    RestartInstance(Slot, Option<NodeName>),
+    /// Check all fence devices now.
+    CheckDevices,
+    /// Stop all services in order, and then all agents.
+    ShutDown,
     /// Have an instance run on a node.
     Move(Slot, NodeName),
 }

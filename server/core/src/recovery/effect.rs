@@ -59,6 +59,26 @@ pub enum ProcessOrder {
         /// The grant.
         epoch: Epoch,
     },
+    /// Look whether the resource of a service runs on this node. The answer names instance 0.
+    Probe(Arc<Service>),
+    /// Stop a resource that a probe has found.
+    Clean {
+        /// The instance.
+        slot: Slot,
+        /// The run.
+        run: u64,
+        /// The service.
+        service: Arc<Service>,
+    },
+    /// Tell the runner which instances end first if the agent is killed (U7).
+    Dependents {
+        /// The instance.
+        slot: Slot,
+        /// The run.
+        run: u64,
+        /// Its dependents on this node.
+        dependents: Vec<Slot>,
+    },
     /// Stop the instance, and kill its remaining processes after this time.
     Stop {
         /// The instance.
@@ -142,6 +162,15 @@ pub enum ProcessFactKind {
     Stuck(String),
     /// Its runner has the last [`ProcessOrder::Keep`]: whether it runs on without its agent.
     Kept(bool),
+    /// A probe has ended, and has found the resource or not.
+    Probe(bool),
+    /// An earlier start of the agent has left it, and it is being stopped.
+    Leftover {
+        /// The service as it was started.
+        service: Arc<Service>,
+        /// Its level then.
+        level: u32,
+    },
     /// It has been running since before the agent started. A seat is told so directly after its start: it then runs on with
     /// the name that the earlier seat had for it, and with the right that it had, until this seat has its own.
     Adopted {
@@ -195,6 +224,8 @@ pub enum Call {
 pub enum News {
     /// An instance of this node changed.
     Unit(UnitReport),
+    /// An instance of this node has failed, or has failed to stop.
+    Failure(UnitReport),
     /// An instance of this node is gone.
     Over(Slot),
     /// Recovery has come to another stage, as this node was told.

@@ -17,27 +17,45 @@
 //! The primary keeps no plan: after each change it evaluates everything that it knows, and orders what must run *now*.
 //! So failures, moves, new definitions and new members are one case, and a new primary needs only the members' reports.
 
+mod departures;
+mod duties;
 mod failback;
+mod fence_status;
+mod fencing;
 mod forecast;
 mod orders;
+mod probes;
+mod rolling;
 
 use alloc::{
+    boxed::Box,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     vec::Vec,
 };
 
-use super::placement::{Facts, Goal, Obstacle, Site, of_service, place};
+pub use self::{
+    fence_status::{FenceStage, NodeFencing, storage_warning},
+    fencing::{Absences, Conditions, DutySupport},
+    forecast::failover_times,
+};
+use self::{probes::Probes, rolling::Rollouts};
+use super::{
+    directive::NotDirected,
+    fencer::Fencer,
+    placement::{Facts, Goal, Obstacle, Site, of_service, place},
+};
 use crate::{
     database::{
         ChangeKind,
         catalog::{Catalog, Finished},
+        fencing::FenceChange,
     },
     types::{
-        Epoch, Grant, Instant, NodeName, ServiceName, Slot, ViewId,
+        Duration, Epoch, Grant, Identity, Instant, NodeName, ServiceName, Slot, ViewId,
         service::{Failover, Service, Units},
     },
-    wire::{Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, UnitReport, UnitState},
+    wire::{NodeSafety, Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, UnitReport, UnitState},
 };
 
 /// Most rounds of placement before the members receive orders. Two or three are usually enough.
@@ -78,6 +96,24 @@ pub struct Lead {
     pub(super) revision: u64,
     /// This node is a seat. It may continue as the primary of its grant before it has read the whole catalog again.
     is_seat: bool,
+    pub(super) conditions: Conditions,
+    pub(super) fencer: Fencer,
+    /// The changes of duties that follow from the reports.
+    duty_changes: Vec<FenceChange>,
+    /// The duties of removed services, each with the revision of the removal.
+    removals: Vec<(Slot, u64)>,
+    /// Lost holders of duties, each with a time since which it has had no right to act.
+    lost_since: BTreeMap<Identity, Instant>,
+    /// The holders and serial numbers of the duties that were lost in the last grant of this primary.
+    earlier_losses: BTreeSet<(Identity, u64)>,
+    probes: Probes,
+    pub(super) rollouts: Rollouts,
+    /// Single instances that an operator restarts, until they stop.
+    restarts: Units,
+    /// The members that have an instance to stop, unless that has failed.
+    busy: BTreeSet<NodeName>,
+    /// Whether the whole cluster shuts down.
+    pub(super) shuts_down: bool,
 }
 
 /// The tickets of a cluster in the cluster above.
@@ -97,6 +133,11 @@ pub struct Post {
     pub(super) reported: bool,
     pub(super) units: BTreeMap<Slot, UnitReport>,
     pub(super) participants: Vec<ParticipantReport>,
+    safety: Option<Box<NodeSafety>>,
+    /// The time for which each of its services waits for dependents.
+    stop_delays: BTreeMap<ServiceName, Duration>,
+    /// Whether it is leaving, and nothing waits for it.
+    may_go: bool,
     /// The last orders.
     sent: Option<Orders>,
     /// The definitions that it has, by revision.
@@ -118,8 +159,21 @@ impl Lead {
     pub fn new(now: Instant, grant: &Grant, catalog: Arc<Catalog>, sites: Vec<Site>, is_seat: bool) -> Self {
         let post = |site: Site| {
             let name = site.name.clone();
-            let (units, known) = (BTreeMap::new(), BTreeMap::new());
-            (name, Post { site, reported: false, units, participants: Vec::new(), sent: None, known })
+            let (units, known, stop_delays, participants) = <_>::default();
+            (
+                name,
+                Post {
+                    site,
+                    reported: false,
+                    units,
+                    participants,
+                    safety: None,
+                    stop_delays,
+                    may_go: false,
+                    sent: None,
+                    known,
+                },
+            )
         };
         let levels = catalog.levels();
         Self {
@@ -144,6 +198,17 @@ impl Lead {
             recovered: None,
             revision: 1,
             is_seat,
+            conditions: Conditions::default(),
+            fencer: Fencer::new(now),
+            duty_changes: Vec::new(),
+            removals: Vec::new(),
+            lost_since: BTreeMap::new(),
+            earlier_losses: BTreeSet::new(),
+            probes: Probes::default(),
+            rollouts: Rollouts::default(),
+            restarts: Units::new(),
+            busy: BTreeSet::new(),
+            shuts_down: false,
         }
     }
 
@@ -169,6 +234,9 @@ impl Lead {
     }
 
     fn set_catalog(&mut self, catalog: Arc<Catalog>) {
+        if catalog.fencing.config != self.catalog.fencing.config {
+            self.fencer.reset();
+        }
         self.levels = catalog.levels();
         self.order = in_order(&catalog, &self.levels);
         self.catalog = catalog;
@@ -182,7 +250,18 @@ impl Lead {
         (post.site.leaving, post.site.networks) = (report.leaving, report.networks);
         post.participants = report.participants;
         post.units = report.units.into_iter().map(|unit| (unit.slot.clone(), unit)).collect();
-        for unit in post.units.values() {
+        if let Some(safety) = &report.safety {
+            self.shuts_down |= safety.shuts_down;
+            self.fencer.on_report(now, from, &safety.results);
+        }
+        post.safety = report.safety;
+        let is_unchanged =
+            |unit: &UnitReport| matches!(unit.state, UnitState::Starting | UnitState::Ready | UnitState::Failed);
+        self.restarts.retain(|(slot, node)| node != from || post.units.get(slot).is_some_and(is_unchanged));
+        for unit in post.units.values_mut() {
+            if unit.safety.is_stray {
+                unit.level = self.levels.get(&unit.slot.service).copied().unwrap_or(unit.level);
+            }
             let generation = self.generations.entry(unit.slot.service.clone()).or_default();
             *generation = unit.generation.max(*generation);
         }
@@ -239,6 +318,20 @@ impl Lead {
         self.review(now)
     }
 
+    /// Restarts one instance, whether or not it is its turn.
+    pub fn restart_instance(&mut self, now: Instant, slot: &Slot, node: Option<&NodeName>) -> Result<Say, NotDirected> {
+        let posts = self
+            .posts
+            .iter()
+            .filter(|(name, post)| node.is_none_or(|node| node == *name) && post.units.contains_key(slot));
+        let units: Vec<_> = posts.map(|(name, _)| (slot.clone(), name.clone())).collect();
+        if units.is_empty() {
+            return Err(NotDirected::Unknown);
+        }
+        self.restarts.extend(units);
+        Ok(self.review(now))
+    }
+
     /// An operator wants an instance on a node.
     pub fn relocate(&mut self, now: Instant, slot: Slot, node: NodeName) -> Say {
         self.moves.insert(slot, node);
@@ -257,6 +350,8 @@ impl Lead {
         let mut facts = Facts {
             moves: self.moves.clone(),
             tickets: self.tickets.as_ref().map(|tickets| tickets.held.clone()),
+            unfenced: self.unfenced(),
+            quorum_ends: self.conditions.quorum_ends,
             ..Facts::default()
         };
         let runs = |unit: &&UnitReport| unit.state.is_live() && unit.state != UnitState::Stopping;
@@ -267,7 +362,7 @@ impl Lead {
             unit.late && self.is_current(unit) && self.catalog.services.get(&unit.slot.service).is_some_and(too_often)
         };
         for (name, post) in &self.posts {
-            facts.sites.push(post.site.clone());
+            facts.sites.push(Site { leaving: self.is_vacated(post), ..post.site.clone() });
             for unit in post.units.values() {
                 if is_down(unit) {
                     facts.down.insert((unit.slot.clone(), name.clone()));
@@ -291,6 +386,7 @@ impl Lead {
         let decided: BTreeSet<&Slot> = self.goal.units.iter().map(|(slot, _)| slot).collect();
         facts.running.retain(|(slot, _)| !decided.contains(slot));
         facts.running.extend(self.goal.units.iter().cloned());
+        self.prefer_strays(&mut facts);
         // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
         let is_there = |(slot, node): &(Slot, NodeName)| {
             self.unit(slot, node).is_some_and(|unit| unit.state.is_live()) || self.catalog.is_finished(slot, node)
@@ -308,7 +404,10 @@ impl Lead {
             self.stage = Stage::Prepare;
             return Say::new();
         }
+        self.review_duties();
+        self.probes = self.find_probes();
         self.decide();
+        self.rollouts = self.find_rollouts();
         self.failbacks = self.find_failbacks();
         self.admit();
         if self.stage == Stage::Recovered {
@@ -316,8 +415,14 @@ impl Lead {
             // Moved instances are on their nodes, or cannot get there.
             self.moves.clear();
         }
-        let ending = self.ending();
-        let orders: Vec<_> = self.posts.keys().map(|name| (name.clone(), self.orders_for(name, &ending))).collect();
+        let (ending, stop_time) = (self.ending(), self.stop_time());
+        let orders: Vec<_> =
+            self.posts.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();
+        let stops = ending
+            .units
+            .into_iter()
+            .filter(|(slot, node)| self.unit(slot, node).is_some_and(|unit| !unit.safety.is_stuck));
+        self.busy = stops.map(|(_, node)| node).collect();
         orders.into_iter().flat_map(|(name, orders)| self.send(&name, orders)).collect()
     }
 
@@ -366,6 +471,7 @@ impl Lead {
 
     fn is_ready(&self, slot: &Slot, node: &NodeName) -> bool {
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready && self.is_current(unit))
+            && !self.restarts.contains(&(slot.clone(), node.clone()))
     }
 
     /// The next change of services that the cluster database must record.
@@ -438,6 +544,7 @@ impl Lead {
             let is_done = |(slot, node): &(Slot, NodeName)| {
                 self.is_finished(slot, node)
                     || self.unit(slot, node).is_some_and(|unit| unit.late || unit.kept)
+                    || self.rollouts.delays(service, slot, node)
                     || self.lacks(&service.requires, node, &settled)
             };
             if of_service(&self.goal.units, &service.name).all(is_done) {
@@ -462,7 +569,7 @@ impl Lead {
             return Stage::Prepare;
         }
         let open = self.goal.units.iter().map(|(slot, _)| &slot.service).filter(|service| !settled.contains(service));
-        let units = open.map(|service| self.level_of(service));
+        let units = open.chain(self.rollouts.active()).map(|service| self.level_of(service));
         let waits = |(node, program): &(&NodeName, &ParticipantReport), phase: Phase| {
             let has = program.phase > phase || program.phase == phase && program.done;
             !has && !self.lacks(&program.requires, node, settled)
@@ -490,11 +597,12 @@ impl Lead {
     fn serves(&self, on: &ServiceName, node: &NodeName, ending: &Units) -> bool {
         let ready = |(slot, at): &(Slot, NodeName)| {
             self.catalog.is_finished(slot, at)
-                || self.is_ready(slot, at) && !ending.contains(&(slot.clone(), at.clone()))
+                || (self.is_ready(slot, at) || self.rollouts.queued.contains(&(slot.clone(), at.clone())))
+                    && !ending.contains(&(slot.clone(), at.clone()))
         };
         match of_service(&self.goal.units, on).find(|(_, at)| at == node) {
             Some(unit) => ready(unit),
-            None => of_service(&self.goal.units, on).any(ready),
+            None => of_service(&self.goal.units, on).chain(of_service(&self.rollouts.queued, on)).any(ready),
         }
     }
 

@@ -4,9 +4,13 @@
 //! until the orders of the next grant arrive (R1). An instance that needs quorum stops or is paused when the right to
 //! act and the grace period of the service are over.
 
+mod fencing;
 mod instances;
+mod probes;
+mod stops;
 
 use alloc::{
+    boxed::Box,
     collections::{BTreeMap, BTreeSet},
     format,
     string::String,
@@ -14,6 +18,7 @@ use alloc::{
     vec::Vec,
 };
 
+pub use self::fencing::{FenceFact, FenceWork};
 use super::{
     claims::{self, Claims, Outcome},
     effect::{Effect, News, Out, ProcessOrder},
@@ -29,7 +34,9 @@ use crate::{
         Duration, Epoch, Instant, Networks, NodeName, Path, ServiceName, Slot, ViewId,
         service::{Failover, InTransition, LossTimes, Service},
     },
-    wire::{Orders, RecoveryTalk, Request, Stage, StatusReport, TicketLease, UnitOrder, UnitReport},
+    wire::{
+        NodeOrders, NodeSafety, Orders, RecoveryTalk, Request, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
+    },
 };
 
 /// Most definitions on a member (L1): those of the last orders and of the next ones.
@@ -44,12 +51,21 @@ const PAUSE: Duration = Duration::from_micros(200);
 const FEW: usize = 32;
 
 /// What an instance waits for after the loss of its node, with manual failover.
-const AWAITED: &str = "its node was lost, and an operator must confirm that it has ended there";
+pub(super) const AWAITED: &str = "its node was lost, and an operator must confirm that it has ended there";
 
 /// The part of recovery that each member has.
 #[derive(Clone, Hash, Debug)]
 pub struct Member {
-    name: NodeName,
+    /// Details for the primary.
+    safety: NodeSafety,
+    /// The last orders for the node as a whole.
+    orders: NodeOrders,
+    /// The probes under way.
+    probing: BTreeMap<ServiceName, Arc<Service>>,
+    /// The last serial number of an instance.
+    serials: u64,
+    /// In a shutdown of the cluster: the last time at which services were still stopping.
+    shutdown: Option<Instant>,
     /// The view of this node; none from when it leaves one until it has the next.
     view: Option<ViewId>,
     /// The current grant and its primary; none in a transition.
@@ -95,7 +111,18 @@ impl Member {
         let me = &settings.identity;
         let LossTimes { margin, ttl, .. } = settings.loss_times();
         Self {
-            name: me.name.clone(),
+            safety: NodeSafety {
+                identity: me.clone(),
+                machine: 0,
+                probes: BTreeMap::new(),
+                results: BTreeMap::new(),
+                watchdog: None,
+                shuts_down: false,
+            },
+            orders: NodeOrders::default(),
+            probing: BTreeMap::new(),
+            serials: 0,
+            shutdown: None,
             view: None,
             led: None,
             barred: Epoch::default(),
@@ -141,7 +168,7 @@ impl Member {
     pub fn rights(&self) -> impl Iterator<Item = (&Slot, u64, Option<Instant>)> {
         let ends = |slot: &Slot, unit: &Unit| {
             let named = !unit.service.is_exclusive() || self.claims.token(slot).is_some();
-            matches!(unit.state, State::Stopping { .. }) && named
+            matches!(unit.state, State::Stopping { .. }) && named && (unit.is_adoption || !unit.safety.is_stray)
         };
         let on = self.units.iter().filter(move |(slot, unit)| !unit.inherits && (unit.is_up() || ends(slot, unit)));
         on.map(|(slot, unit)| (slot, unit.run, unit.needs_right().then(|| self.deadline(unit))))
@@ -197,7 +224,7 @@ impl Member {
                 }
                 InTransition::Restart => {
                     let within = unit.service.stop_timeout;
-                    self.stop(&slot, within, false, out);
+                    self.stop(now, &slot, within, false, out);
                 }
             }
         }
@@ -206,6 +233,8 @@ impl Member {
     fn bar(&mut self) {
         self.barred = self.epoch();
         self.led = None;
+        self.orders.jobs.clear();
+        self.safety.results.clear();
         self.stage = Stage::Prepare;
         self.units.values_mut().for_each(|unit| (unit.want, unit.may_start) = (Want::Hold, false));
         self.unsaid = true;
@@ -252,7 +281,7 @@ impl Member {
 
     /// Orders came.
     pub fn on_orders(&mut self, now: Instant, from: &NodeName, orders: Orders, out: Out<'_>) {
-        let Orders { epoch, stage, units, forget, participants, lost } = orders;
+        let Orders { epoch, stage, units, forget, participants, lost, node } = orders;
         if self.led != Some((epoch, from.clone())) {
             return;
         }
@@ -275,20 +304,40 @@ impl Member {
             ordered.insert(order.slot.clone());
             self.on_order(order, out);
         }
+        self.on_node_orders(now, *node);
         // The primary sends a definition again with the next orders that need it.
-        let named: BTreeSet<&ServiceName> = ordered.iter().map(|slot| &slot.service).collect();
+        let named: BTreeSet<&ServiceName> =
+            ordered.iter().map(|slot| &slot.service).chain(&self.orders.probes).collect();
         self.definitions.retain(|name, _| named.contains(name));
         for (slot, unit) in &mut self.units {
-            if !ordered.contains(slot) {
+            // The primary decides about a stray instance only when it knows of it.
+            let is_unknown = unit.state == State::Stray && !self.orders.strays.contains(slot);
+            if is_unknown {
+                unit.want = Want::Hold;
+            } else if !ordered.contains(slot) {
                 (unit.want, unit.keep) = (Want::Stop, false);
             }
         }
+        self.probe(out);
         self.advance_all(now, out);
         for (id, phase) in participants {
             self.participants.order(now, id, epoch, phase, out);
         }
         self.note_tickets(now);
         self.unsaid = true;
+    }
+
+    fn on_node_orders(&mut self, now: Instant, orders: NodeOrders) {
+        self.safety.results.retain(|id, _| orders.jobs.iter().any(|job| job.id == *id));
+        if orders.watchdog != self.orders.watchdog {
+            self.safety.watchdog = None;
+        }
+        if orders.shuts_down {
+            self.shutdown.get_or_insert(now);
+            self.leaving = true;
+        }
+        self.safety.shuts_down = orders.shuts_down && !orders.stop_time.is_zero();
+        self.orders = orders;
     }
 
     /// Notes which tickets the instances on this node need.
@@ -314,13 +363,14 @@ impl Member {
     }
 
     fn on_order(&mut self, order: UnitOrder, out: Out<'_>) {
-        let UnitOrder { slot, level, version, revision, generation, start, keep, failback } = order;
+        let UnitOrder { slot, level, version, revision, generation, start, keep, failback, guard } = order;
         let defined = self.definitions.get(&slot.service).filter(|service| service.version == version).cloned();
         let known = self.units.get(&slot).map(|unit| (unit.service.version, unit.generation));
         match (known, defined) {
             (Some(known), defined) if known == (version, generation) => {
                 let Some(unit) = self.units.get_mut(&slot) else { return };
                 (unit.want, unit.level, unit.may_start, unit.keep) = (Want::Run, level, start, keep);
+                unit.guard = guard;
                 if let Some(service) =
                     defined.filter(|new| new.revision == revision && unit.service.revision != revision)
                 {
@@ -344,7 +394,7 @@ impl Member {
                     self.claims.release(&slot, out);
                 }
                 let mut unit = Unit::new(service, generation, level);
-                (unit.want, unit.may_start, unit.failback) = (Want::Run, start, failback);
+                (unit.want, unit.may_start, unit.failback, unit.guard) = (Want::Run, start, failback, guard);
                 self.units.insert(slot.clone(), unit);
                 self.dirty.insert(slot);
             }
@@ -366,7 +416,7 @@ impl Member {
             }
             Outcome::Lost(slots) => {
                 for slot in slots {
-                    self.lose(&slot, "the instance lost its lock: the new primary does not know it", out);
+                    self.lose(now, &slot, "the instance lost its lock: the new primary does not know it", out);
                     self.advance(now, &slot, out);
                 }
             }
@@ -412,6 +462,7 @@ impl Member {
         self.note_tickets(now);
         self.unsaid |= self.participants.on_timer(now, out);
         self.check_rights(now, out);
+        self.check_stops(now, out);
         let slots: Vec<Slot> = self.units.keys().cloned().collect();
         for slot in slots {
             if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.kept)
@@ -419,7 +470,10 @@ impl Member {
                 && due <= now
             {
                 let why = unit.late_start();
-                self.fail_live(&slot, &why, out);
+                self.fail_live(now, &slot, &why, out);
+            }
+            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.probation_end <= now) {
+                self.unsaid |= core::mem::take(&mut unit.safety.is_recent);
             }
             self.advance(now, &slot, out);
         }
@@ -444,7 +498,8 @@ impl Member {
         self.quiet_until = now + PAUSE.saturating_mul(many);
         let (leaving, units, participants) = (self.leaving, self.units(), self.participants.reports());
         let networks = self.networks.clone();
-        let report = StatusReport { epoch, leaving, networks, units, participants };
+        let report =
+            StatusReport { epoch, leaving, networks, units, participants, safety: Some(Box::new(self.safety.clone())) };
         Some((leader, RecoveryTalk::StatusReport(report)))
     }
 
@@ -479,14 +534,13 @@ impl Member {
         news
     }
 
-    /// How long the services on this node may need to stop; none if nothing runs.
-    pub fn patience(&self) -> Option<Duration> {
-        let ends = |unit: &&Unit| unit.is_live() && !unit.kept;
-        self.units.values().filter(ends).map(|unit| unit.service.stop_timeout).max()
+    /// Sets the number that identifies the machine.
+    pub fn set_machine(&mut self, machine: u64) {
+        self.safety.machine = machine;
     }
 
     /// This node's name.
     pub fn name(&self) -> &NodeName {
-        &self.name
+        &self.safety.identity.name
     }
 }

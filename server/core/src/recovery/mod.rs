@@ -18,6 +18,7 @@
 mod claims;
 mod directive;
 mod effect;
+mod fencer;
 mod lead;
 mod member;
 mod participants;
@@ -48,10 +49,13 @@ use crate::{
     types::{Duration, Epoch, Grant, Instant, Networks, NodeName, Path, ServiceName, Slot, ViewId},
     wire::{Phase, RecoveryTalk, Request, Stage, UnitReport},
 };
+pub use claims::path as instance_path;
 use effect::Out;
-pub use lead::Tickets;
+pub use fencer::DeviceCheck;
+pub use lead::{Absences, Conditions, DutySupport, FenceStage, NodeFencing, Tickets, failover_times, storage_warning};
 use lead::{Lead, Say};
 use member::Member;
+pub use member::{FenceFact, FenceWork};
 
 /// The names of the tickets that the cluster has begin so. Its seat in the cluster above holds them.
 pub const TICKETS: &str = "_quorate/tickets/";
@@ -65,6 +69,10 @@ const OWN_MESSAGES: usize = 64;
 pub struct Recovery {
     member: Member,
     lead: Option<Lead>,
+    /// The lead of an earlier grant, until this node leads again.
+    former_lead: Option<Lead>,
+    /// The support for duties at the last heartbeat.
+    duties: DutySupport,
     catalog: Arc<Catalog>,
     grant: Option<Grant>,
     /// Messages that wait for the next event: there were too many at once.
@@ -79,8 +87,8 @@ impl Recovery {
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
         let (member, is_seat) = (Member::new(settings), settings.seat.is_some());
-        let (catalog, unsaid, ticket_rights) = <_>::default();
-        Self { member, lead: None, catalog, grant: None, unsaid, is_seat, ticket_rights }
+        let (catalog, unsaid, ticket_rights, duties) = <_>::default();
+        Self { member, lead: None, former_lead: None, duties, catalog, grant: None, unsaid, is_seat, ticket_rights }
     }
 
     /// The members leave the old view.
@@ -101,9 +109,13 @@ impl Recovery {
         if same {
             return;
         }
-        self.lead = None;
+        self.on_held(None);
         if let (Some(grant), Some(sites)) = (grant, sites) {
-            let lead = Lead::new(now, grant, self.catalog.clone(), sites, self.is_seat);
+            let mut lead = Lead::new(now, grant, self.catalog.clone(), sites, self.is_seat);
+            lead.conditions.duties = self.duties;
+            if let Some(former) = self.former_lead.take() {
+                lead.succeed(&former);
+            }
             let say = lead.request_status();
             self.lead = Some(lead);
             self.speak(now, say, out);
@@ -113,7 +125,7 @@ impl Recovery {
     /// The epoch in which this node is the primary, if any. The lead of any other epoch ends.
     pub fn on_held(&mut self, held: Option<Epoch>) {
         if self.lead.as_ref().is_some_and(|lead| Some(lead.epoch) != held) {
-            self.lead = None;
+            self.former_lead = self.lead.take();
         }
     }
 
@@ -193,13 +205,69 @@ impl Recovery {
         self.speak(now, Say::new(), out);
     }
 
+    /// Returns the nodes about which the primary needs [`Conditions`].
+    #[must_use]
+    pub fn absences(&self) -> Option<Absences> {
+        self.lead.as_ref().map(Lead::absences)
+    }
+
+    /// Takes the conditions, once a heartbeat. With `can_record`, returns the next record of duties and proofs.
+    pub fn on_conditions(
+        &mut self,
+        now: Instant,
+        conditions: Conditions,
+        can_record: bool,
+        out: Out<'_>,
+    ) -> Option<ChangeKind> {
+        self.duties = conditions.duties;
+        let say = self.lead.as_mut()?.on_timer(now, conditions, can_record);
+        if !say.is_empty() {
+            self.speak(now, say, out);
+        }
+        self.lead.as_mut().filter(|_| can_record)?.take_fence_record(now)
+    }
+
+    /// Returns the fencing work that the agent must be doing now.
+    #[must_use]
+    pub fn fence_work(&self, now: Instant) -> FenceWork {
+        self.member.fence_work(now)
+    }
+
+    /// Takes a result of that work.
+    pub fn on_fence_fact(&mut self, now: Instant, fact: FenceFact, out: Out<'_>) {
+        self.member.on_fence_fact(fact);
+        self.speak(now, Say::new(), out);
+    }
+
+    /// Returns the fencing of all nodes; empty if this node is not the primary.
+    #[must_use]
+    pub fn fence_status(&self) -> Vec<NodeFencing> {
+        self.lead.as_ref().map(Lead::fence_status).unwrap_or_default()
+    }
+
+    /// Sets the number that agents share which see the same resources.
+    pub fn set_machine(&mut self, machine: u64) {
+        self.member.set_machine(machine);
+    }
+
+    /// Stops the instances of a leaving node, since the cluster does not work.
+    pub fn stop_alone(&mut self, now: Instant, out: Out<'_>) {
+        self.member.stop_alone(now, out);
+    }
+
+    /// Returns the time at which the agent leaves, if the cluster shuts down.
+    #[must_use]
+    pub fn shutdown_time(&self) -> Option<Instant> {
+        self.member.shutdown_time()
+    }
+
     /// This node is about to leave. Its services must move to other nodes.
     pub fn on_leave(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_leave();
         self.speak(now, Say::new(), out);
     }
 
-    /// How long the services on this node may need to stop; none if nothing runs.
+    /// Returns how long a departure may have to wait for services; none if it need not wait.
     #[must_use]
     pub fn patience(&self) -> Option<Duration> {
         self.member.patience()
@@ -253,6 +321,12 @@ impl Recovery {
         let say = match directive {
             Directive::Restart(service) if lead.catalog.services.contains_key(&service) => lead.restart(now, &service),
             Directive::Restart(_) => return Err(NotDirected::Unknown),
+            Directive::RestartInstance(slot, node) => lead.restart_instance(now, &slot, node.as_ref())?,
+            Directive::CheckDevices => {
+                lead.fencer.check_now();
+                lead.review(now)
+            }
+            Directive::ShutDown => lead.shut_down(now),
             Directive::Move(slot, node) => {
                 lead.check_move(&slot, &node)?;
                 lead.relocate(now, slot, node)

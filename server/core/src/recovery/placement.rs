@@ -17,7 +17,7 @@ use crate::{
     database::catalog::Catalog,
     types::{
         Network, Networks, NodeName, Reach, ServiceName, Slot,
-        service::{Count, Service, Units},
+        service::{Count, Service, Units, WithoutQuorum},
     },
 };
 
@@ -58,6 +58,10 @@ pub struct Facts {
     pub moves: BTreeMap<Slot, NodeName>,
     /// The tickets that this cluster has; none while that is not known. What runs then stays.
     pub tickets: Option<BTreeSet<ServiceName>>,
+    /// Instances that may still run on a lost node.
+    pub unfenced: BTreeMap<Slot, NodeName>,
+    /// Whether quorum ends when the leaving members are gone.
+    pub quorum_ends: bool,
 }
 
 /// Where everything runs.
@@ -82,6 +86,10 @@ pub enum Obstacle {
     Maintenance,
     /// It may still run there: it was in maintenance when the node went, and has not been seen since.
     Kept,
+    /// It may still run there: the node is lost, and there is no proof yet.
+    Unfenced,
+    /// Quorum is about to end.
+    QuorumEnds,
     /// The node has not this label, or another value of it.
     Label(String),
     /// The node has no such network.
@@ -115,6 +123,8 @@ impl fmt::Display for Obstacle {
                 "absent since maintenance, and the instance may still run there \
                  (see `quorate maintenance confirm-stopped`)",
             ),
+            Self::Unfenced => f.write_str("lost, and the instance may still run there (see `quorate fence list`)"),
+            Self::QuorumEnds => f.write_str("quorum ends when the leaving nodes are gone"),
             Self::Label(key) => write!(f, "label {key} does not match"),
             Self::NoNetwork(network) => write!(f, "has no network {network}"),
             Self::NoCarrier(network) => write!(f, "network {network} has no carrier"),
@@ -270,6 +280,12 @@ impl<'a> Places<'a> {
                 None => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Kept)].into())),
             }
         }
+        let slot = |index| Slot { service: service.name.clone(), index };
+        for (slot, node) in facts.unfenced.range(slot(0)..slot(count)) {
+            if slots.insert(slot.clone()) {
+                self.goal.unplaced.insert(slot.clone(), [(node.clone(), Obstacle::Unfenced)].into());
+            }
+        }
         slots
     }
 
@@ -349,6 +365,11 @@ impl<'a> Places<'a> {
             return Some(Obstacle::Leaving);
         }
         let is_finished = |slot: &Slot| self.catalog.is_finished(slot, &site.name);
+        // A long grace may outlast the restart of an agent, and still leaves the time for an orderly stop.
+        let needs_quorum = service.without_quorum == WithoutQuorum::Stop && service.grace < service.stop_timeout;
+        if self.facts.quorum_ends && needs_quorum && !slots.iter().any(is_finished) {
+            return Some(Obstacle::QuorumEnds);
+        }
         if self.catalog.is_maintained(&service.name, &site.name) && !slots.iter().any(is_finished) {
             return Some(Obstacle::Maintenance);
         }

@@ -7,10 +7,16 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Obstacle, directive::NotDirected, lead::Lead, placement::place};
+use super::{
+    Obstacle, claims,
+    directive::NotDirected,
+    lead::{Lead, NodeFencing, storage_warning},
+    member::AWAITED,
+    placement::place,
+};
 use crate::{
-    database::catalog::Catalog,
-    types::{Duration, Epoch, Instant, NodeName, ServiceName, Slot},
+    database::{catalog::Catalog, fencing::DutyKind},
+    types::{Duration, Epoch, Instant, NodeName, ServiceName, Slot, service::Units},
     wire::{ParticipantReport, Phase, Stage, UnitReport, UnitState},
 };
 
@@ -44,6 +50,16 @@ pub struct RecoveryStatus {
     pub blocked: Vec<(ServiceName, ServiceName)>,
     /// What the present stage waits for.
     pub waits: Vec<Wait>,
+    /// Ready instances that wait for their turn in a rolling change.
+    pub queued: Units,
+    /// The instances at which rolling changes have halted.
+    pub halted: Vec<Slot>,
+    /// The fencing of nodes.
+    pub fencing: Vec<NodeFencing>,
+    /// Warnings about storage without fencing.
+    pub warnings: Vec<String>,
+    /// Whether the whole cluster shuts down.
+    pub shuts_down: bool,
 }
 
 /// A member.
@@ -128,6 +144,16 @@ impl Lead {
             standby: self.catalog.services.keys().filter(|name| self.lacks_ticket(name)).cloned().collect(),
             blocked: self.blocked.clone().into_iter().collect(),
             waits: self.waits(),
+            queued: self.rollouts.queued.clone(),
+            halted: self.rollouts.halted.values().cloned().collect(),
+            fencing: self.fence_status(),
+            warnings: self
+                .catalog
+                .services
+                .values()
+                .filter_map(|service| storage_warning(&self.catalog, service))
+                .collect(),
+            shuts_down: self.shuts_down,
         }
     }
 
@@ -157,7 +183,7 @@ impl Lead {
             for report in post.units.values() {
                 let (slot, node) = (report.slot.clone(), name.clone());
                 let new = UnitStatus { slot: slot.clone(), node: node.clone(), wanted: false, report: None };
-                all.entry((slot, node)).or_insert(new).report = Some(report.clone());
+                all.entry((slot, node)).or_insert(new).report = Some(self.explained(report, name));
             }
         }
         let is_over = |unit: &&mut UnitStatus| unit.wanted && self.catalog.is_finished(&unit.slot, &unit.node);
@@ -165,6 +191,35 @@ impl Lead {
             unit.report = Some(self.finished_report(&unit.slot));
         }
         all.into_values().collect()
+    }
+
+    /// Returns a report with the reason that only the primary knows.
+    fn explained(&self, report: &UnitReport, node: &NodeName) -> UnitReport {
+        let slot = &report.slot;
+        let duty = self
+            .catalog
+            .fencing
+            .duties
+            .get(slot)
+            .filter(|duty| report.state == UnitState::Claiming && duty.holder.name != *node);
+        let why = match (duty, duty.and_then(|_| claims::path(slot))) {
+            _ if self.rollouts.queued.contains(&(slot.clone(), node.clone())) => {
+                match self.rollouts.halted.get(&slot.service) {
+                    Some(failed) => alloc::format!("runs on unchanged, since {failed:?} is not ready"),
+                    None => String::from("waits for its turn in a rolling change"),
+                }
+            }
+            (Some(duty), Some(path))
+                if duty.kind == DutyKind::Manual && !self.posts.contains_key(&duty.holder.name) =>
+            {
+                alloc::format!("{AWAITED} (see `quorate free {path}`)")
+            }
+            (Some(duty), _) if duty.kind != DutyKind::Timed => {
+                alloc::format!("it may still run on {}", duty.holder.name)
+            }
+            _ => report.why.clone(),
+        };
+        UnitReport { why, ..report.clone() }
     }
 
     /// The status of a finished task, whether or not its processes have ended.
@@ -182,6 +237,7 @@ impl Lead {
             unattended: true,
             token: None,
             why: String::from("task completed"),
+            safety: <_>::default(),
         }
     }
 
@@ -222,16 +278,20 @@ impl Lead {
             }
         }
         if let Stage::Level(level) = self.stage {
-            let settled = self.settled();
+            let (settled, rolling) = (self.settled(), self.rollouts.active().collect::<BTreeSet<_>>());
             let open = self
                 .goal
                 .units
                 .iter()
-                .filter(|(slot, _)| self.level_of(&slot.service) == level && !settled.contains(&slot.service))
+                .filter(|(slot, _)| {
+                    self.level_of(&slot.service) == level
+                        && (!settled.contains(&slot.service) || rolling.contains(&slot.service))
+                })
                 .filter(|(slot, node)| !self.is_finished(slot, node));
             for (slot, node) in open {
                 let report = self.posts.get(node).and_then(|post| post.units.get(slot));
-                let why = report.map_or(String::from("start requested"), doing);
+                let why = self.start_obstacle(slot, node).or_else(|| Some(doing(&self.explained(report?, node))));
+                let why = why.unwrap_or_else(|| String::from("start requested"));
                 waits.push(Wait { level: Some(level), node: node.clone(), what: slot.to_string(), why });
             }
         }

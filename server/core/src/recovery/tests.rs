@@ -31,6 +31,7 @@ use crate::{
 
 mod failures;
 mod forecasts;
+mod probes;
 mod seats;
 mod services;
 mod tickets;
@@ -54,6 +55,8 @@ struct Cluster {
     fails: BTreeSet<(NodeName, String)>,
     /// What is told to end, and takes its time.
     lingers: BTreeSet<String>,
+    /// The resources that probes find.
+    strays: BTreeSet<(NodeName, Slot)>,
     log: Vec<String>,
     /// What is to be carried out, in order.
     queue: VecDeque<(NodeName, Effect)>,
@@ -95,6 +98,7 @@ impl Cluster {
             hangs: BTreeSet::new(),
             fails: BTreeSet::new(),
             lingers: BTreeSet::new(),
+            strays: BTreeSet::new(),
             log: Vec::new(),
             queue: VecDeque::new(),
             busy: false,
@@ -286,6 +290,17 @@ impl Cluster {
                     self.end(at, &slot, "asked to");
                 }
             }
+            ProcessOrder::Probe(service) => {
+                let slot = slot(service.name.as_str());
+                let kind = ProcessFactKind::Probe(self.strays.contains(&(at.clone(), slot.clone())));
+                self.act(at, |recovery, now, out| recovery.on_fact(now, ProcessFact { slot, run: 0, kind }, out));
+            }
+            ProcessOrder::Clean { slot, run, .. } => {
+                self.log.push(alloc::format!("{at}: clean {slot}"));
+                self.running.insert((at.clone(), slot.clone()), (run, false));
+                self.end(at, &slot, "asked to");
+            }
+            ProcessOrder::Dependents { .. } => {}
             ProcessOrder::Freeze { slot, .. } => self.log.push(alloc::format!("{at}: freeze {slot}")),
             ProcessOrder::Thaw { slot, .. } => self.log.push(alloc::format!("{at}: thaw {slot}")),
             ProcessOrder::Signal { slot, .. } => self.log.push(alloc::format!("{at}: signal {slot}")),

@@ -9,11 +9,11 @@
 //!                                 Ready --right over--> Frozen --right back, ordered--> Ready
 //! ```
 
-use alloc::{format, string::String, sync::Arc};
+use alloc::{format, string::String, sync::Arc, vec::Vec};
 
 use crate::{
     types::{Duration, Instant, Slot, Token, service::Service},
-    wire::{UnitReport, UnitState},
+    wire::{Guard, UnitReport, UnitSafety, UnitState},
 };
 
 /// Most bytes of the reason that is kept for an instance.
@@ -22,6 +22,9 @@ const MAX_WHY: usize = 256;
 const RETRY: Duration = Duration::from_secs(5);
 /// Longest pause: whatever was wrong, it runs again within a minute when that is over (U3).
 const RETRY_MAX: Duration = Duration::from_secs(30);
+
+/// Time for which an instance must stay ready before a rolling change goes on: at its first attempt, and after a failure.
+const PROBATION: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 
 /// One instance at this node.
 #[derive(Clone, Hash, Debug)]
@@ -61,6 +64,20 @@ pub struct Unit {
     /// An earlier seat of this site has started it, and it still has the right to run that it got there. Only its runner
     /// knows how long that lasts.
     pub inherits: bool,
+    /// The conditions of its last order.
+    pub guard: Guard,
+    /// Details for the primary.
+    pub safety: UnitSafety,
+    /// The time at which its readiness stops being recent.
+    pub probation_end: Instant,
+    /// A stop that waits for dependents: until when at most, and the time that the instance has then.
+    pub deferred_stop: Option<(Instant, Duration)>,
+    /// The time after which its stop has failed.
+    pub stop_deadline: Option<Instant>,
+    /// Whether its run began as the adoption of a stray resource.
+    pub is_adoption: bool,
+    /// The dependents that its runner knows.
+    pub dependents: Vec<Slot>,
 }
 
 /// The order for an instance.
@@ -81,6 +98,8 @@ pub enum State {
     Waiting,
     /// It waits for its name.
     Claiming,
+    /// A probe has found it running, and it has no runner.
+    Stray,
     /// It was started, and must be ready by then.
     Starting(Instant),
     /// It is ready.
@@ -102,6 +121,13 @@ impl Unit {
     /// An instance that does not run yet.
     pub fn new(service: Arc<Service>, generation: u64, level: u32) -> Self {
         Self {
+            guard: Guard::default(),
+            safety: UnitSafety { loss_time: service.loss_time(), ..UnitSafety::default() },
+            probation_end: Instant::ZERO,
+            deferred_stop: None,
+            stop_deadline: None,
+            is_adoption: false,
+            dependents: Vec::new(),
             service,
             generation,
             level,
@@ -132,10 +158,23 @@ impl Unit {
         matches!(self.state, State::Starting(_) | State::Ready)
     }
 
+    /// Returns whether the cluster database has its duty.
+    pub fn has_duty(&self) -> bool {
+        self.safety.serial != 0 && self.guard.duty == self.safety.serial
+    }
+
+    /// Returns the time for which it may wait for its dependents. Other nodes must know that time of a single instance.
+    pub fn stop_delay(&self) -> Duration {
+        if self.has_duty() || !self.service.is_exclusive() { self.guard.stop_delay } else { Duration::ZERO }
+    }
+
     /// It is ready.
     pub fn become_ready(&mut self, now: Instant) {
         self.state = State::Ready;
         self.ready_since.get_or_insert(now);
+        self.probation_end = now + if self.late { PROBATION.1.min(self.service.restart.window) } else { PROBATION.0 };
+        (self.safety.is_recent, self.safety.is_stray) = (self.service.rolls(), false);
+        (self.stop_deadline, self.safety.is_stuck) = (None, false);
         (self.late, self.failback) = (false, false);
         self.unready.clear();
         self.say("");
@@ -196,6 +235,7 @@ impl Unit {
             unattended: self.kept && self.unattended,
             token,
             why: self.why.clone(),
+            safety: self.safety,
         }
     }
 }
@@ -206,7 +246,7 @@ impl State {
         match self {
             Self::Waiting => UnitState::Waiting,
             Self::Claiming => UnitState::Claiming,
-            Self::Starting(_) => UnitState::Starting,
+            Self::Starting(_) | Self::Stray => UnitState::Starting,
             Self::Ready => UnitState::Ready,
             Self::Backoff(_) => UnitState::Backoff,
             Self::Stopping { .. } => UnitState::Stopping,

@@ -8,11 +8,12 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never used again.
-const NAMED: [(Features, &str); 4] = [
+const NAMED: [(Features, &str); 5] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
     (Features::DAEMON_OPTIONS, "daemon-options"),
+    (Features::FENCING, "fencing"),
 ];
 
 impl Features {
@@ -24,6 +25,8 @@ impl Features {
     pub const VALUE_HISTORY: Self = Self(1 << 2);
     /// Secrets, `stop_main_only` and the timeout of `monitor`. An agent without it would drop them from definitions.
     pub const DAEMON_OPTIONS: Self = Self(1 << 3);
+    /// Fence devices, duties and rollbacks. An agent without it would start instances that may still run elsewhere.
+    pub const FENCING: Self = Self(1 << 4);
 
     /// All features of this release.
     #[must_use]

@@ -89,6 +89,11 @@ name! {
     ServiceName
 }
 
+name! {
+    /// Name of a fence device; same form as a [`NodeName`].
+    DeviceName
+}
+
 /// One instance of a service: of a service that has a number of them, each has its own index, wherever it runs; of one
 /// that runs on every member, all have 0.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -2,6 +2,7 @@
 
 mod coordination;
 mod features;
+pub mod fencing;
 mod history;
 mod ids;
 mod loss;
@@ -14,7 +15,7 @@ mod view;
 pub use coordination::{MAX_LABEL, MAX_PATH, Path, PathError, Revision, Secret, SessionId, Token};
 pub use features::Features;
 pub use history::{History, Resume};
-pub use ids::{Address, Boot, ConnId, Identity, NameError, Network, NodeId, NodeName, ServiceName, Slot};
+pub use ids::{Address, Boot, ConnId, DeviceName, Identity, NameError, Network, NodeId, NodeName, ServiceName, Slot};
 pub use loss::Loss;
 pub use networks::{Networks, Reach};
 pub use quorum::{Candidacy, ClusterUid, Epoch, Grant, Profile, Suffrage, Voter, VoterPolicy, VoterSets};

@@ -1,7 +1,12 @@
 //! Service definitions, as far as recovery needs them. The core does not decode how a program is run: only the agent
 //! does.
 
-use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+    sync::Arc,
+    vec::Vec,
+};
 use core::ops::RangeInclusive;
 
 use super::{Duration, Network, NodeName, ServiceName, Slot};
@@ -17,6 +22,9 @@ pub const MAX_LIST: usize = 64;
 /// Allowed times for starting and stopping.
 pub const TIMEOUT: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_secs(3600);
 
+/// Longest `grace` and `loss_timeout` together, where a duty covers them.
+pub const MAX_LOSS_TIME: Duration = Duration::from_secs(3600);
+
 /// How long a name stays reserved that only an operator may free: longer than any clock counts.
 pub const UNTIL_FREED: Duration = Duration::from_nanos(u64::MAX);
 
@@ -27,8 +35,7 @@ pub type Units = BTreeSet<(Slot, NodeName)>;
 /// of services in a whole site, which takes longer to stop, so there the times depend on how slowly failures are noticed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct LossTimes {
-    /// Longest `grace` and `loss_timeout` together, for which a service may run on without its right. The next node that
-    /// runs a single instance waits this long.
+    /// Longest `grace` and `loss_timeout` together that the reservation of a name covers. Longer times need a duty.
     pub most: Duration,
     /// How much longer a name stays reserved than its instance may run on. Killing takes this long on a busy machine.
     pub margin: Duration,
@@ -82,6 +89,8 @@ pub struct Service {
     pub loss_timeout: Duration,
     /// What happens to a single instance when its node is lost.
     pub failover: Failover,
+    /// Protection of its resources.
+    pub safeguards: Safeguards,
     /// What it does in a transition.
     pub in_transition: InTransition,
     /// Time to become ready.
@@ -92,6 +101,29 @@ pub struct Service {
     pub restart: Restart,
     /// How it is run. Only the agent decodes this.
     pub body: Arc<[u8]>,
+}
+
+/// Protection against a second copy, beyond the exclusive name.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Safeguards {
+    /// Whether a failover needs proof.
+    pub fencing: Fencing,
+    /// Whether a member is fenced on which the instance fails to stop.
+    pub fence_on_stop_failure: bool,
+    /// Whether all members look for the resource before it starts.
+    pub probe: bool,
+}
+
+/// The need of a service for proof that its lost instance has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub enum Fencing {
+    /// Time is enough.
+    #[default]
+    None,
+    /// The default for storage: required in a cluster that has a fence device.
+    IfConfigured,
+    /// Only proof is enough.
+    Required,
 }
 
 /// Where a service runs.
@@ -205,14 +237,37 @@ impl Service {
         self.requires.iter().chain(&self.after).chain(&self.placement.with)
     }
 
-    /// How long a name stays reserved after its holder is gone. By then the instance has certainly ended.
+    /// Returns the time within which an instance without dependents ends after its right to act.
     #[must_use]
-    pub fn delay(&self, margin: Duration) -> Duration {
+    pub fn loss_time(&self) -> Duration {
+        self.grace.saturating_add(self.loss_timeout)
+    }
+
+    /// Returns whether changes take one instance after the other (U8).
+    #[must_use]
+    pub fn rolls(&self) -> bool {
+        !self.task && self.placement.count != Count::Exactly(1)
+    }
+
+    /// Returns how long a name stays reserved after its holder is gone. By then the instance has ended, or has a duty.
+    #[must_use]
+    pub fn delay(&self, margin: Duration, is_seat: bool) -> Duration {
         match self.failover {
-            Failover::Auto => self.grace + self.loss_timeout + margin,
+            Failover::Auto if is_seat => self.loss_time() + margin,
+            Failover::Auto => self.loss_time().min(LossTimes::LOCAL.most) + margin,
             Failover::Manual => UNTIL_FREED,
         }
     }
+}
+
+/// Returns the longest time that services need to stop, one level after the other; none if there are none.
+pub fn stop_time<'a>(services: impl Iterator<Item = (u32, &'a Service)>) -> Option<Duration> {
+    let mut levels: BTreeMap<u32, Duration> = BTreeMap::new();
+    for (level, service) in services {
+        let longest = levels.entry(level).or_default();
+        *longest = service.stop_timeout.max(*longest);
+    }
+    levels.into_values().reduce(Duration::saturating_add)
 }
 
 impl Placement {

@@ -1,7 +1,8 @@
 //! Messages between the recovery layers of two nodes.
 
-use alloc::{string::String, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 
+use super::safety::{Guard, NodeOrders, NodeSafety, UnitSafety};
 use crate::types::{Duration, Epoch, Instant, Networks, ServiceName, Slot, Token, ViewId, service::Service};
 
 /// A message between the recovery layers of two nodes. Each belongs to one grant.
@@ -67,6 +68,8 @@ pub struct StatusReport {
     pub units: Vec<UnitReport>,
     /// The participants on this node.
     pub participants: Vec<ParticipantReport>,
+    /// Further details; none from an earlier release.
+    pub safety: Option<Box<NodeSafety>>,
 }
 
 /// The status of one instance.
@@ -94,6 +97,8 @@ pub struct UnitReport {
     pub token: Option<Token>,
     /// What the instance waits for, or how it ended last, as text of at most 256 bytes.
     pub why: String,
+    /// Further details.
+    pub safety: UnitSafety,
 }
 
 /// The state of an instance.
@@ -170,6 +175,8 @@ pub struct Orders {
     pub participants: Vec<(u64, Phase)>,
     /// Tickets that the cluster has lost without a time to stop: what needs them ends within its `loss_timeout`.
     pub lost: Vec<ServiceName>,
+    /// Orders for the node as a whole.
+    pub node: Box<NodeOrders>,
 }
 
 /// An instance that must run.
@@ -191,6 +198,8 @@ pub struct UnitOrder {
     pub keep: bool,
     /// Whether the instance has left a working node for this one. It then gets one attempt to become ready (U9).
     pub failback: bool,
+    /// The conditions under which it runs.
+    pub guard: Guard,
 }
 
 /// The stage of recovery. Failed instances count as finished (R1).

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, env, os::unix::process::ExitStatusExt as _, path::Path, process::Stdio};
 
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
 use super::unwell::Unwell;
 use crate::{
     account::Account,
+    call::Group,
     exit::Exit,
     groups::with_groups,
     program::{LANG, PATH},
@@ -38,8 +38,7 @@ pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(),
     let account = run_as.map(|run_as| become_other(&mut command, run_as)).transpose()?.unwrap_or_default();
     let mut child =
         with_groups(&account, || command.spawn()).map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
-    // Declared after the child and so dropped before it: the number is still that of the child, which was not waited for.
-    let mut group = Group(child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?)));
+    let mut group = Group::of(&child);
     let status = child.wait().await.map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
     group.0 = None;
     let exit = match (status.code(), status.signal()) {
@@ -64,15 +63,4 @@ fn become_other(command: &mut Command, run_as: &RunAs) -> Result<Account, Unwell
         command.uid(user);
     }
     Ok(account)
-}
-
-/// A process group that is killed when the probe is given up.
-struct Group(Option<Pid>);
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            let _ = kill_process_group(group, Signal::KILL);
-        }
-    }
 }

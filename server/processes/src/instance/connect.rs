@@ -16,7 +16,7 @@ use super::Instance;
 use crate::{
     event::Event,
     snapshot::Snapshot,
-    wire::{self, KEEPS, MAX_LINE, Order, Report},
+    wire::{self, AWAITS_DEPENDENTS, KEEPS, MAX_LINE, Order, Report},
 };
 
 /// How long a runner may take to say hello.
@@ -52,7 +52,11 @@ async fn hello(reader: &mut BufReader<OwnedReadHalf>) -> io::Result<Snapshot> {
 async fn write(mut to: OwnedWriteHalf, mut orders: mpsc::Receiver<Order>, version: u32, kept: watch::Sender<bool>) {
     while let Some(order) = orders.recv().await {
         let Ok(line) = wire::encode(&order) else { return };
-        let is_known = version >= KEEPS || !matches!(order, Order::Keep(_));
+        let is_known = match order {
+            Order::Keep(_) => version >= KEEPS,
+            Order::Dependents(_) => version >= AWAITS_DEPENDENTS,
+            _ => true,
+        };
         if is_known && to.write_all(&line).await.is_err() {
             return;
         }

@@ -16,6 +16,9 @@ use tokio::sync::{
 
 use crate::{launch::RunId, moment::Right, process::ProcessId, signal::SignalName, snapshot::Snapshot, wire::Order};
 
+/// Most dependents that fit into one line.
+const MAX_DEPENDENTS: usize = 400;
+
 /// One start of a service. When the last clone of it is dropped the connection is closed, and the runner does what the
 /// program's `orphan` says.
 ///
@@ -111,6 +114,14 @@ impl Instance {
     #[must_use]
     pub fn kept(&self) -> watch::Receiver<bool> {
         self.kept.clone()
+    }
+
+    /// Names the neighbouring folders whose instances end before this one when the agent is gone. The first 400 count.
+    ///
+    /// # Errors
+    /// [`InstanceError`].
+    pub fn set_dependents(&self, folders: &[String]) -> Result<(), InstanceError> {
+        self.order(Order::Dependents(folders.iter().take(MAX_DEPENDENTS).cloned().collect()))
     }
 
     /// The runner need not wait for anybody once nothing is left.

@@ -1,14 +1,19 @@
 //! Who is connected, and what happens when nobody is.
 
-use std::os::unix::net::UnixStream;
+use std::{os::unix::net::UnixStream, thread::sleep, time::Duration};
 
 use super::{
     complain::complain,
     connection::Connection,
+    input::Input,
     machine::Machine,
     state::{Agent, Phase},
+    thread::thread,
 };
-use crate::{end::Why, moment::Moment, program::Orphan, wire::Report};
+use crate::{end::Why, folder::Folder, moment::Moment, program::Orphan, wire::Report};
+
+/// Time between two looks at the dependents.
+const POLL: Duration = Duration::from_millis(10);
 
 impl Machine {
     /// The newest takes over: an agent that has started anew need not wait until the old connection is noticed to be gone.
@@ -47,13 +52,30 @@ impl Machine {
         }
     }
 
+    /// Ends the instance when its dependents have ended, or its right is over (U7). Another thread reads their folders.
+    fn end_after_dependents(&mut self) {
+        let (folders, sender) = (self.dependents.clone(), self.sender.clone());
+        let limit = self.right.end().unwrap_or_else(|| Moment::now().after(self.launch.program.stop_timeout));
+        let wait = move || {
+            while Moment::now() < limit && folders.iter().any(Folder::is_in_use) {
+                sleep(POLL);
+            }
+            let _ = sender.send(Input::DependentsEnded);
+        };
+        self.awaits_dependents =
+            !self.dependents.is_empty() && matches!(self.phase, Phase::Up) && thread("dependents", wait).is_ok();
+        if !self.awaits_dependents {
+            self.end(Why::Orphaned, self.launch.program.loss_timeout);
+        }
+    }
+
     fn on_alone(&mut self) {
         if self.kept || matches!(self.phase, Phase::Gone(..) | Phase::Left) {
             return;
         }
         let program = &self.launch.program;
         match program.orphan {
-            Orphan::Stop => self.end(Why::Orphaned, program.loss_timeout),
+            Orphan::Stop => self.end_after_dependents(),
             Orphan::CarryOn if self.right.end().is_none() => {
                 self.agent.missed_at = Some(Moment::now().after(program.orphan_timeout));
             }

@@ -86,7 +86,7 @@ fn read(number: u64, stream: UnixStream, inputs: &SyncSender<Input>) {
     let mut from = BufReader::new(stream);
     while let Ok(Some(line)) = wire::read_line(&mut from, MAX_LINE) {
         match wire::decode::<Order>(&line) {
-            Ok(order) if inputs.send(Input::Order(number, order)).is_err() => return,
+            Ok(order) if inputs.send(Input::Order(number, order.clone())).is_err() => return,
             Ok(_) => {}
             // Of a later agent, perhaps. Closing the connection might end the service.
             Err(why) => complain(format_args!("an order is not understood: {why}")),

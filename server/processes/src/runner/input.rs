@@ -21,6 +21,8 @@ pub(super) enum Input {
     Disconnected(u64),
     /// The service has sent datagrams.
     Notices,
+    /// The dependents have ended after the loss of the agent, or their time is over.
+    DependentsEnded,
     /// Somebody asks the runner itself to end.
     Terminate,
 }

@@ -79,6 +79,10 @@ pub(super) struct Machine {
     /// When the watchdog's silence will have been too long.
     pub(super) silent_at: Option<Moment>,
     status: Option<String>,
+    /// The folders of the instances that end first when the agent is gone.
+    pub(super) dependents: Vec<Folder>,
+    /// Whether the runner waits for that.
+    pub(super) awaits_dependents: bool,
 }
 
 impl Machine {
@@ -111,6 +115,8 @@ impl Machine {
             look_at: None,
             silent_at: None,
             status: None,
+            dependents: Vec::new(),
+            awaits_dependents: false,
         })
     }
 
@@ -179,6 +185,7 @@ impl Machine {
                 self.read_notices();
                 self.notices.watch();
             }
+            Input::DependentsEnded => self.end(Why::Orphaned, self.launch.program.loss_timeout),
             Input::Terminate => self.end(Why::Terminated, self.launch.program.stop_timeout),
         }
     }
@@ -186,6 +193,12 @@ impl Machine {
     fn on_order(&mut self, order: Order) {
         match order {
             Order::Renew(right) => self.on_renewed(right),
+            Order::Dependents(names) => {
+                self.dependents =
+                    names.iter().map(|name| Folder::new(&self.spawner.folder().path().with_file_name(name))).collect();
+            }
+            // The next start of the agent knows no order.
+            Order::Stop { timeout: None } if self.awaits_dependents => {}
             Order::Stop { timeout } => self.end(Why::Stopped, timeout.unwrap_or(self.launch.program.stop_timeout)),
             Order::Freeze => self.on_freeze(),
             Order::Thaw => self.on_thaw(),

@@ -350,6 +350,7 @@ impl Recovered {
     fn is_ready(&self, status: &RecoveryStatus, catalog: &Catalog, unit: &UnitStatus) -> bool {
         let version = catalog.services.get(&unit.slot.service).map_or(0, |service| service.version);
         catalog.is_finished(&unit.slot, &unit.node)
+            || status.queued.iter().any(|(slot, _)| *slot == unit.slot)
             || self.ready.contains(&(status.epoch, unit.slot.clone(), number(&unit.node), version))
     }
 

@@ -14,6 +14,9 @@ use crate::{
     network::Fate,
 };
 
+/// Time between two attempts of the transport to connect.
+const CONNECT_AGAIN: Duration = Duration::from_millis(200);
+
 /// One connection: its dialling end is end 0.
 #[derive(Clone, Debug)]
 pub(super) struct Conn {
@@ -29,22 +32,26 @@ pub(super) struct Conn {
 }
 
 impl World {
-    pub(super) fn dial(&mut self, host: usize, id: ConnId, address: &Address) {
+    pub(super) fn dial(&mut self, host: usize, id: ConnId, address: Address, until: Time) {
         let start = self.hosts[host].starts;
         let fail = |world: &mut Self, after: Duration, loss: Loss| {
             let event = Event::DialFailed { conn: id, loss };
             world.schedule(world.time + after, SimEvent::Core { host, start, event });
         };
-        let Some((to, network)) = host::parse(address).filter(|(to, _)| *to < self.hosts.len()) else {
+        let Some((to, network)) = host::parse(&address).filter(|(to, _)| *to < self.hosts.len()) else {
             return fail(self, Duration::ZERO, Loss::Unreachable);
         };
-        if !self.is_seated(address) {
+        if !self.is_seated(&address) {
             return fail(self, Duration::from_millis(1), Loss::Refused);
         }
         let there = self.network.fate(host, to, network, &mut self.dice);
         let back = self.network.fate(to, host, network, &mut self.dice);
         let (Fate::Arrives(there), Fate::Arrives(_)) = (there, back) else {
-            return fail(self, self.network.connect, Loss::Unreachable);
+            let again = self.time + CONNECT_AGAIN;
+            if again < until {
+                return self.schedule(again, SimEvent::Redial { host, start, id, address, until });
+            }
+            return fail(self, until.since(self.time), Loss::Unreachable);
         };
         if there >= self.network.connect {
             return fail(self, self.network.connect, Loss::Unreachable);

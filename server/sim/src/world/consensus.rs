@@ -418,7 +418,7 @@ impl World {
 
     /// An agent that leads has a change of the catalog taken, if there is one that can and the catalog is sound then.
     pub(super) fn commit_catalog(&mut self, edits: Vec<Edit>) -> Option<Arc<Catalog>> {
-        let most = self.loss_times().most;
+        let most = self.most_loss_time();
         let rules = self.commit_change(|rules| {
             let mut catalog = Catalog::clone(&rules.catalog);
             catalog.apply(edits.clone());

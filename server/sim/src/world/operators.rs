@@ -7,7 +7,7 @@ use quorate_core::{
     database::catalog::{Catalog, Edit, Intent, Scope},
     recovery::{About, Call, Directive},
     types::{
-        Duration, Epoch, NodeName, ServiceName, Slot,
+        Duration, Epoch, Features, NodeName, ServiceName, Slot,
         service::{Count, Failover, InTransition, Placement, Restart, Service, WithoutQuorum},
     },
     wire::Phase,
@@ -140,6 +140,9 @@ impl World {
                 known.push(name(number));
                 edits.push(Edit::Put(service));
             }
+            if !is_above && count.is_multiple_of(2) {
+                self.use_features(Features::FENCING);
+            }
             self.amend(edits);
             return;
         }
@@ -208,6 +211,35 @@ impl World {
         self.amend(group.into_iter().map(Edit::Put).collect())
     }
 
+    /// Returns a single instance with default times that prefers host 0, and follows another service if one is named. From now on
+    /// operators do nothing by themselves, and only a service with the body `broken` fails.
+    pub fn script_service(&mut self, number: usize, follows: Option<usize>) -> Service {
+        self.operators.active = true;
+        self.settle();
+        self.runners.is_scripted = true;
+        let drawn = Service::clone(&draw(&mut self.operators.dice, number, &[], self.hosts.len()));
+        let (with, preferred, half) = (follows.map(name), vec![host::name(0)], Duration::from_millis(500));
+        Service {
+            task: false,
+            level: 0,
+            requires: with.iter().cloned().collect(),
+            placement: Placement {
+                count: Count::Exactly(1),
+                selector: vec![],
+                keep: true,
+                with,
+                preferred,
+                ..drawn.placement.clone()
+            },
+            without_quorum: WithoutQuorum::Stop,
+            in_transition: InTransition::Keep,
+            grace: half,
+            loss_timeout: half,
+            stop_timeout: half * 10,
+            ..drawn
+        }
+    }
+
     /// There is no such service any more.
     pub fn forget_service(&mut self, name: &ServiceName) {
         self.amend(vec![Edit::Remove(name.clone())]);
@@ -218,7 +250,8 @@ impl World {
         self.amend(vec![Edit::Maintain(Scope::Cluster, begins.then(|| "agents are upgraded".to_owned()))])
     }
 
-    fn amend(&mut self, edits: Vec<Edit>) -> bool {
+    /// Changes the catalog. Returns whether a leader has recorded that.
+    pub fn amend(&mut self, edits: Vec<Edit>) -> bool {
         let shown: Vec<String> = edits.iter().map(Edit::summary).collect();
         let Some(catalog) = self.commit_catalog(edits) else { return false };
         self.say(|| format!("CATALOG {}: {}", catalog.revision, shown.join(", ")));
@@ -398,6 +431,7 @@ fn draw(dice: &mut Dice, number: usize, lower: &[ServiceName], hosts: usize) -> 
         placement,
         without_quorum,
         failover: Failover::Auto,
+        safeguards: <_>::default(),
         grace: if dice.chance(0.3) { Duration::ZERO } else { dice.span(ms(1), ms(800)) },
         loss_timeout: dice.span(ms(50), ms(600)),
         in_transition,
@@ -463,6 +497,8 @@ mod tests {
             });
             let down = down.collect();
             let mut facts = Facts {
+                unfenced: BTreeMap::new(),
+                quorum_ends: false,
                 tickets: None,
                 sites: (0..hosts).map(site).collect(),
                 running: BTreeSet::new(),

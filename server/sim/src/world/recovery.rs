@@ -52,6 +52,8 @@ fn unrecovered(time: Time, hosts: &[Host], runners: &Runners, newest: &Catalog) 
     if status.catalog != newest.revision {
         return Some(format!("catalog {} is in force, not {}", status.catalog, newest.revision));
     }
+    // Recovery is complete, so these wait behind an instance that fails (U8).
+    let is_queued = |slot: &Slot| status.queued.iter().any(|(other, _)| other == slot);
     let wanted: BTreeSet<(Slot, usize)> = status
         .units
         .iter()
@@ -61,7 +63,7 @@ fn unrecovered(time: Time, hosts: &[Host], runners: &Runners, newest: &Catalog) 
     for (host, slot) in
         hosts.iter().flat_map(|host| runners.of(host.number).iter().map(move |one| (host.number, &one.slot)))
     {
-        if !wanted.contains(&(slot.clone(), host)) {
+        if !wanted.contains(&(slot.clone(), host)) && !is_queued(slot) {
             return Some(format!("{slot} runs on n{host}, where it is not to"));
         }
     }
@@ -71,7 +73,7 @@ fn unrecovered(time: Time, hosts: &[Host], runners: &Runners, newest: &Catalog) 
             process.slot == *slot && process.ready && !process.frozen && Some(process.service.version) == version
         });
         let is_over = newest.is_finished(slot, &hosts[*host].identity.name);
-        if !runs && !is_over && !is_hopeless((slot, *host), &wanted, hosts, runners, newest) {
+        if !runs && !is_over && !is_queued(slot) && !is_hopeless((slot, *host), &wanted, hosts, runners, newest) {
             let unit = status.units.iter().find(|unit| unit.slot == *slot && number(&unit.node) == *host);
             let service = newest.services.get(&slot.service);
             return Some(format!("{slot} is not ready on n{host}, or of another version: {unit:?}, {service:?}"));

@@ -52,6 +52,10 @@ pub struct Runners {
     next: u64,
     /// Nothing fails any more that can do well.
     tame: bool,
+    /// Whether a scenario defines the services. Then the order of their stops is checked (U7).
+    pub(super) is_scripted: bool,
+    /// Whether every stop must get its `stop_timeout` (U7).
+    pub expects_orderly_stops: bool,
     /// How many were started.
     pub launched: u64,
     ended: u64,
@@ -127,7 +131,17 @@ impl Runners {
     #[must_use]
     pub fn new(seed: u64, hosts: usize) -> Self {
         let dice = Dice::new(seed ^ 0x12_0055);
-        Self { seed, dice, all: vec![Vec::new(); hosts], next: 0, tame: false, launched: 0, ended: 0 }
+        Self {
+            seed,
+            dice,
+            all: vec![Vec::new(); hosts],
+            next: 0,
+            tame: false,
+            is_scripted: false,
+            expects_orderly_stops: false,
+            launched: 0,
+            ended: 0,
+        }
     }
 
     /// The processes of a host.
@@ -154,6 +168,9 @@ impl Runners {
     }
 
     fn nature(&self, service: &Service, host: usize) -> Nature {
+        if self.is_scripted {
+            return if *service.body == *b"broken" { Nature::Exits } else { Nature::Good };
+        }
         let name = service
             .name
             .as_str()
@@ -215,7 +232,10 @@ impl World {
                     self.schedule(self.time + ORDERED, SimEvent::Process { host, number, step });
                 }
             }
-            ProcessOrder::Signal { .. } => {}
+            ProcessOrder::Signal { .. }
+            | ProcessOrder::Probe(_)
+            | ProcessOrder::Clean { .. }
+            | ProcessOrder::Dependents { .. } => {}
         }
     }
 
@@ -322,6 +342,7 @@ impl World {
         // It has a right from the start, also when its agent says nothing more.
         self.renew_rights(host);
         self.check.recovered.launch(self.time, launch);
+        self.check_proof(host, &slot);
         self.check_single(host, &slot);
     }
 
@@ -329,6 +350,7 @@ impl World {
     fn end_process(&mut self, host: usize, at: usize, killed: Instant) {
         let now = self.hosts[host].now(self.time).at;
         let within = killed.since(now);
+        self.check_stop(host, at, within);
         let dice = &mut self.runners.dice;
         let takes = match dice.below(10) {
             0..6 => dice.span(Duration::ZERO, Duration::from_millis(80)),
@@ -349,6 +371,18 @@ impl World {
         }
         let due = self.hosts[host].when(killed);
         self.schedule(due, SimEvent::Process { host, number, step: Step::Look });
+    }
+
+    /// Checks that a process is told to end after its dependents, and with its full time (U7). The model has no order without an agent.
+    fn check_stop(&mut self, host: usize, at: usize, within: Duration) {
+        let (all, is_checked) = (&self.runners.all[host], self.runners.is_scripted && !self.fences.is_active);
+        let Process { slot, service, .. } = &all[at];
+        let dependent = all.iter().find(|other| other.service.requires.contains(&slot.service));
+        if let Some(other) = dependent.filter(|_| is_checked && self.hosts[host].node.is_some()) {
+            self.check.fail(self.time, "U7", format!("n{host} stops {slot} before {}", other.slot));
+        } else if self.runners.expects_orderly_stops && within < service.stop_timeout {
+            self.check.fail(self.time, "U7", format!("n{host} gives {slot} only {within:?} to stop"));
+        }
     }
 
     fn thaw(&mut self, host: usize, at: usize) {
@@ -445,6 +479,15 @@ impl World {
     }
 
     fn gone(&mut self, host: usize, at: usize, why: &str) {
+        let process = &mut self.runners.all[host][at];
+        if self.fences.is_stuck(host, &process.service) {
+            let number = process.number;
+            process.ending = true;
+            return self.schedule(
+                self.time + Duration::from_millis(200),
+                SimEvent::Process { host, number, step: Step::Exit },
+            );
+        }
         let is_void = self.runners.all[host][at].void;
         let kind = if is_void { ProcessFactKind::Lapsed } else { ProcessFactKind::Gone(why.to_owned()) };
         self.tell_process(host, at, kind);

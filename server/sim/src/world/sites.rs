@@ -4,7 +4,10 @@
 use quorate_core::{
     Effect, Event, Timer,
     seat::Step,
-    types::{Address, Duration, service::LossTimes},
+    types::{
+        Address, Duration,
+        service::{LossTimes, MAX_LOSS_TIME},
+    },
     wire::Frame,
 };
 
@@ -31,9 +34,9 @@ impl World {
         self.hosts.iter().any(|host| host.site.is_some())
     }
 
-    /// How long services may run on after their right is over.
-    pub(super) fn loss_times(&self) -> LossTimes {
-        if self.has_sites() { LossTimes::of_sites(SEAT_SILENCE) } else { LossTimes::LOCAL }
+    /// Returns the longest `grace` and `loss_timeout` together.
+    pub(super) fn most_loss_time(&self) -> Duration {
+        if self.has_sites() { LossTimes::of_sites(SEAT_SILENCE).most } else { MAX_LOSS_TIME }
     }
 
     /// The addresses at which the seat of a host may be found.

@@ -37,6 +37,9 @@ pub(super) fn brief(order: &ProcessOrder) -> String {
         }
         ProcessOrder::Keep { slot, run, keep: true } => format!("keeps {slot}, run {run}, in maintenance"),
         ProcessOrder::Keep { slot, run, .. } => format!("attends to {slot}, run {run}, again"),
+        ProcessOrder::Probe(service) => format!("probes {}", service.name),
+        ProcessOrder::Clean { slot, .. } => format!("cleans {slot}"),
+        ProcessOrder::Dependents { slot, dependents, .. } => format!("has {slot} end after {dependents:?}"),
         ProcessOrder::Signal { slot, run } => format!("signals {slot}, run {run}"),
     }
 }

@@ -1,7 +1,12 @@
 //! Clusters to begin with.
 
-use quorate_core::types::Duration;
-use quorate_sim::{network::Network, world::World};
+use std::panic::Location;
+
+use quorate_core::{
+    database::catalog::Edit,
+    types::{Duration, service::Service},
+};
+use quorate_sim::{network::Network, run, world::World};
 
 /// A second.
 pub const S: Duration = Duration::from_secs(1);
@@ -20,4 +25,31 @@ pub fn formed(seed: u64, n: usize, networks: usize) -> World {
 /// Fails when a checker found something.
 pub fn clean(world: &World) {
     assert_eq!(world.check.violation(), None);
+}
+
+/// Returns `n` agents with quorum.
+pub fn quorate(seed: u64, n: usize) -> World {
+    let mut world =
+        World::new(seed, n, Network::new(1, Duration::from_micros(50), Duration::from_millis(1)), run::tune);
+    world.enfranchise();
+    world.start_all();
+    world.run_for(S * 15);
+    world
+}
+
+/// Defines services, and waits until so many instances are ready and recorded.
+pub fn run_services(world: &mut World, services: Vec<Service>, instances: usize) {
+    assert!(world.amend(services.into_iter().map(|service| Edit::Put(service.into())).collect()));
+    expect(world, "recovery", S * 30, |world| world.instances().len() == instances);
+    world.run_for(S * 3);
+}
+
+/// Waits for a condition. An invariant is violated if it does not come true.
+#[track_caller]
+pub fn expect(world: &mut World, invariant: &'static str, limit: Duration, holds: impl Fn(&World) -> bool) {
+    if !world.run_while(limit, holds) {
+        let what = format!("{}: {:?} are ready; {:?}", Location::caller(), world.instances(), world.unrecovered());
+        world.check.fail(world.time, invariant, what);
+    }
+    clean(world);
 }

@@ -1,9 +1,12 @@
 //! Repeats faults that random runs rarely bring at the right moment. The checkers judge, and `server/sim/mutants/run` relies on that.
 
+mod fencing;
+mod services;
+
 use quorate_core::types::Duration;
 use quorate_sim::{network::Network, run, world::World};
 
-use crate::common::{S, clean};
+use crate::common::{S, clean, quorate};
 
 /// The restart loses all sessions, and their clients still rely on their locks.
 #[test]
@@ -25,11 +28,7 @@ fn s1_all_agents_restart_while_clients_hold_locks() {
 #[test]
 fn u6_group_leaves_a_node_where_its_last_member_fails() {
     for seed in 0..12 {
-        let network = Network::new(1, Duration::from_micros(50), Duration::from_millis(1));
-        let (mut world, length) = (World::new(seed, 3, network, run::tune), 2 + seed as usize % 4);
-        world.enfranchise();
-        world.start_all();
-        world.run_for(S * 15);
+        let (mut world, length) = (quorate(seed, 3), 2 + seed as usize % 4);
         assert!(world.define_group(length));
         let is_whole = world.run_while(S * 60, |world| {
             let ready = world.instances();

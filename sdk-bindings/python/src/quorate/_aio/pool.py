@@ -23,6 +23,7 @@ from quorate.v1 import admin_pb2_grpc as admin
 from quorate.v1 import barrier_pb2_grpc as barrier
 from quorate.v1 import election_pb2_grpc as election
 from quorate.v1 import event_pb2_grpc as event
+from quorate.v1 import fencing_pb2_grpc as fencing
 from quorate.v1 import hierarchy_pb2_grpc as hierarchy
 from quorate.v1 import lock_pb2_grpc as lock
 from quorate.v1 import membership_pb2_grpc as membership
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from quorate.v1.barrier_pb2_grpc import BarrierServiceAsyncStub
     from quorate.v1.election_pb2_grpc import ElectionServiceAsyncStub
     from quorate.v1.event_pb2_grpc import EventServiceAsyncStub
+    from quorate.v1.fencing_pb2_grpc import FencingServiceAsyncStub
     from quorate.v1.hierarchy_pb2_grpc import HierarchyServiceAsyncStub
     from quorate.v1.lock_pb2_grpc import LockServiceAsyncStub
     from quorate.v1.membership_pb2_grpc import MembershipServiceAsyncStub
@@ -74,6 +76,7 @@ class Stubs:
         self.barriers: BarrierServiceAsyncStub = barrier.BarrierServiceStub(channel)
         self.elections: ElectionServiceAsyncStub = election.ElectionServiceStub(channel)
         self.events: EventServiceAsyncStub = event.EventServiceStub(channel)
+        self.fencing: FencingServiceAsyncStub = fencing.FencingServiceStub(channel)
         self.hierarchy: HierarchyServiceAsyncStub = hierarchy.HierarchyServiceStub(channel)
         self.locks: LockServiceAsyncStub = lock.LockServiceStub(channel)
         self.membership: MembershipServiceAsyncStub = membership.MembershipServiceStub(channel)

@@ -24,6 +24,7 @@ from quorate.v1 import admin_pb2_grpc as admin
 from quorate.v1 import barrier_pb2_grpc as barrier
 from quorate.v1 import election_pb2_grpc as election
 from quorate.v1 import event_pb2_grpc as event
+from quorate.v1 import fencing_pb2_grpc as fencing
 from quorate.v1 import hierarchy_pb2_grpc as hierarchy
 from quorate.v1 import lock_pb2_grpc as lock
 from quorate.v1 import membership_pb2_grpc as membership
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
     from quorate.v1.barrier_pb2_grpc import BarrierServiceStub
     from quorate.v1.election_pb2_grpc import ElectionServiceStub
     from quorate.v1.event_pb2_grpc import EventServiceStub
+    from quorate.v1.fencing_pb2_grpc import FencingServiceStub
     from quorate.v1.hierarchy_pb2_grpc import HierarchyServiceStub
     from quorate.v1.lock_pb2_grpc import LockServiceStub
     from quorate.v1.membership_pb2_grpc import MembershipServiceStub
@@ -75,6 +77,7 @@ class Stubs:
         self.barriers: BarrierServiceStub = barrier.BarrierServiceStub(channel)
         self.elections: ElectionServiceStub = election.ElectionServiceStub(channel)
         self.events: EventServiceStub = event.EventServiceStub(channel)
+        self.fencing: FencingServiceStub = fencing.FencingServiceStub(channel)
         self.hierarchy: HierarchyServiceStub = hierarchy.HierarchyServiceStub(channel)
         self.locks: LockServiceStub = lock.LockServiceStub(channel)
         self.membership: MembershipServiceStub = membership.MembershipServiceStub(channel)

@@ -12,6 +12,7 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from quorate.v1 import barrier_pb2 as _barrier_pb2
 from quorate.v1 import common_pb2 as _common_pb2
+from quorate.v1 import fencing_pb2 as _fencing_pb2
 from quorate.v1 import membership_pb2 as _membership_pb2
 from quorate.v1 import name_pb2 as _name_pb2
 from quorate.v1 import quorum_pb2 as _quorum_pb2
@@ -423,6 +424,7 @@ class RecoveryChange(_message.Message):
     UNPLACED_FIELD_NUMBER: _builtins.int
     BLOCKED_FIELD_NUMBER: _builtins.int
     NO_RECOVERY_FIELD_NUMBER: _builtins.int
+    FENCING_FIELD_NUMBER: _builtins.int
     epoch: _builtins.int
     """Epoch in which the recovery runs."""
     @_builtins.property
@@ -451,6 +453,10 @@ class RecoveryChange(_message.Message):
         there is one again.
         """
 
+    @_builtins.property
+    def fencing(self) -> _fencing_pb2.NodeFencing:
+        """The stage, the problems or the last proof of a node changed."""
+
     def __init__(
         self,
         *,
@@ -461,12 +467,13 @@ class RecoveryChange(_message.Message):
         unplaced: _recovery_pb2.UnplacedInstance | None = ...,
         blocked: _recovery_pb2.BlockedService | None = ...,
         no_recovery: _recovery_pb2.NoRecovery | None = ...,
+        fencing: _fencing_pb2.NodeFencing | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "change", b"change", "gone", b"gone", "instance", b"instance", "no_recovery", b"no_recovery", "step", b"step", "unplaced", b"unplaced"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "change", b"change", "fencing", b"fencing", "gone", b"gone", "instance", b"instance", "no_recovery", b"no_recovery", "step", b"step", "unplaced", b"unplaced"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "change", b"change", "epoch", b"epoch", "gone", b"gone", "instance", b"instance", "no_recovery", b"no_recovery", "step", b"step", "unplaced", b"unplaced"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "change", b"change", "epoch", b"epoch", "fencing", b"fencing", "gone", b"gone", "instance", b"instance", "no_recovery", b"no_recovery", "step", b"step", "unplaced", b"unplaced"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_change: _TypeAlias = _typing.Literal["step", "instance", "gone", "unplaced", "blocked", "no_recovery"]  # noqa: Y015
+    _WhichOneofReturnType_change: _TypeAlias = _typing.Literal["step", "instance", "gone", "unplaced", "blocked", "no_recovery", "fencing"]  # noqa: Y015
     _WhichOneofArgType_change: _TypeAlias = _typing.Literal["change", b"change"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_change) -> _WhichOneofReturnType_change | None: ...
 

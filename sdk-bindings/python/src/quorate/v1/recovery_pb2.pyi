@@ -11,6 +11,7 @@ from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from quorate.v1 import common_pb2 as _common_pb2
+from quorate.v1 import fencing_pb2 as _fencing_pb2
 from quorate.v1 import membership_pb2 as _membership_pb2
 from quorate.v1 import name_pb2 as _name_pb2
 import builtins as _builtins
@@ -83,6 +84,30 @@ FAILOVER_MANUAL: Failover.ValueType  # 2
 "_quorate/services/NAME/INDEX". An instance that keeps failing stays on its node. Not allowed with `every_member`.
 """
 Global___Failover: _TypeAlias = Failover  # noqa: Y015
+
+class _Fencing:
+    ValueType = _typing.NewType("ValueType", _builtins.int)
+    V: _TypeAlias = ValueType  # noqa: Y015
+
+class _FencingEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Fencing.ValueType], _builtins.type):
+    DESCRIPTOR: _descriptor.EnumDescriptor
+    FENCING_UNSPECIFIED: _Fencing.ValueType  # 0
+    """FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE."""
+    FENCING_NONE: _Fencing.ValueType  # 1
+    """Another node starts the instance after `grace` and `loss_timeout`."""
+    FENCING_REQUIRED: _Fencing.ValueType  # 2
+    """Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL."""
+
+class Fencing(_Fencing, metaclass=_FencingEnumTypeWrapper):
+    """The need of a service for proof that the instance on a lost node has ended."""
+
+FENCING_UNSPECIFIED: Fencing.ValueType  # 0
+"""FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE."""
+FENCING_NONE: Fencing.ValueType  # 1
+"""Another node starts the instance after `grace` and `loss_timeout`."""
+FENCING_REQUIRED: Fencing.ValueType  # 2
+"""Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL."""
+Global___Fencing: _TypeAlias = Fencing  # noqa: Y015
 
 class _InTransition:
     ValueType = _typing.NewType("ValueType", _builtins.int)
@@ -393,6 +418,9 @@ class Service(_message.Message):
     SECRETS_FIELD_NUMBER: _builtins.int
     STOP_MAIN_ONLY_FIELD_NUMBER: _builtins.int
     MONITOR_TIMEOUT_FIELD_NUMBER: _builtins.int
+    FENCING_FIELD_NUMBER: _builtins.int
+    FENCE_ON_STOP_FAILURE_FIELD_NUMBER: _builtins.int
+    PROBE_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """Name of the service: 1 to 63 characters of a-z, 0-9, '-' and '.', beginning and ending with a letter or digit."""
     description: _builtins.str
@@ -419,6 +447,16 @@ class Service(_message.Message):
     stop_main_only: _builtins.bool
     """True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
     process has ended. Needs the feature `daemon-options`.
+    """
+    fencing: Global___Fencing.ValueType
+    """Whether a failover needs proof that the instance has ended. Needs the feature `fencing`."""
+    fence_on_stop_failure: _builtins.bool
+    """True to have a device fence a member on which the instance fails to stop, after all other instances have moved.
+    Needs FENCING_REQUIRED.
+    """
+    probe: _builtins.bool
+    """False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
+    `fencing`.
     """
     @_builtins.property
     def program(self) -> Global___Program:
@@ -459,7 +497,8 @@ class Service(_message.Message):
     @_builtins.property
     def grace(self) -> _duration_pb2.Duration:
         """Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
-        `loss_timeout` together may be at most 4 s, because another node waits that long before it starts the instance.
+        `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
+        instance. More than 4 s needs the feature `fencing`.
         """
 
     @_builtins.property
@@ -543,13 +582,21 @@ class Service(_message.Message):
         secrets: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
         stop_main_only: _builtins.bool = ...,
         monitor_timeout: _duration_pb2.Duration | None = ...,
+        fencing: Global___Fencing.ValueType = ...,
+        fence_on_stop_failure: _builtins.bool = ...,
+        probe: _builtins.bool | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["grace", b"grace", "health", b"health", "kind", b"kind", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "program", b"program", "readiness", b"readiness", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "grace", b"grace", "health", b"health", "kind", b"kind", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "probe", b"probe", "program", b"program", "readiness", b"readiness", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["after", b"after", "description", b"description", "failover", b"failover", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "program", b"program", "readiness", b"readiness", "requires", b"requires", "restart", b"restart", "secrets", b"secrets", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_main_only", b"stop_main_only", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "after", b"after", "description", b"description", "failover", b"failover", "fence_on_stop_failure", b"fence_on_stop_failure", "fencing", b"fencing", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "probe", b"probe", "program", b"program", "readiness", b"readiness", "requires", b"requires", "restart", b"restart", "secrets", b"secrets", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_main_only", b"stop_main_only", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__probe: _TypeAlias = _typing.Literal["probe"]  # noqa: Y015
+    _WhichOneofArgType__probe: _TypeAlias = _typing.Literal["_probe", b"_probe"]  # noqa: Y015
     _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["program", "task", "systemd", "ocf", "site_group"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
+    @_typing.overload
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__probe) -> _WhichOneofReturnType__probe | None: ...
+    @_typing.overload
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
 Global___Service: _TypeAlias = Service  # noqa: Y015
@@ -1183,6 +1230,7 @@ class ApplyServicesResponse(_message.Message):
     SHIFTS_FIELD_NUMBER: _builtins.int
     WARNINGS_FIELD_NUMBER: _builtins.int
     RESTARTS_FIELD_NUMBER: _builtins.int
+    FAILOVER_TIMES_FIELD_NUMBER: _builtins.int
     revision: _builtins.int
     """Revision of the definitions: after the change, or with `dry_run` the current one."""
     @_builtins.property
@@ -1207,6 +1255,10 @@ class ApplyServicesResponse(_message.Message):
     def restarts(self) -> _containers.RepeatedCompositeFieldContainer[Global___Shift]:
         """Instances that will restart on their nodes, because a service that they require restarts or moves."""
 
+    @_builtins.property
+    def failover_times(self) -> _containers.RepeatedCompositeFieldContainer[Global___FailoverTime]:
+        """Failover times that are new or change. Services that wait for a proof or an operator have none."""
+
     def __init__(
         self,
         *,
@@ -1216,14 +1268,43 @@ class ApplyServicesResponse(_message.Message):
         shifts: _abc.Iterable[Global___Shift] | None = ...,
         warnings: _abc.Iterable[_builtins.str] | None = ...,
         restarts: _abc.Iterable[Global___Shift] | None = ...,
+        failover_times: _abc.Iterable[Global___FailoverTime] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["changes", b"changes", "header", b"header", "restarts", b"restarts", "revision", b"revision", "shifts", b"shifts", "warnings", b"warnings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["changes", b"changes", "failover_times", b"failover_times", "header", b"header", "restarts", b"restarts", "revision", b"revision", "shifts", b"shifts", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___ApplyServicesResponse: _TypeAlias = ApplyServicesResponse  # noqa: Y015
+
+@_typing.final
+class FailoverTime(_message.Message):
+    """The time for which a service waits after the loss of its node."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SERVICE_FIELD_NUMBER: _builtins.int
+    TIME_FIELD_NUMBER: _builtins.int
+    service: _builtins.str
+    """Name of the service."""
+    @_builtins.property
+    def time(self) -> _duration_pb2.Duration:
+        """Longest time from the new view to its start, without the start times of its dependencies."""
+
+    def __init__(
+        self,
+        *,
+        service: _builtins.str = ...,
+        time: _duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["time", b"time"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["service", b"service", "time", b"time"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___FailoverTime: _TypeAlias = FailoverTime  # noqa: Y015
 
 @_typing.final
 class ServiceChange(_message.Message):
@@ -1420,12 +1501,15 @@ class ControlServiceRequest(_message.Message):
     MAINTAIN_FIELD_NUMBER: _builtins.int
     END_MAINTENANCE_FIELD_NUMBER: _builtins.int
     CONFIRM_STOPPED_FIELD_NUMBER: _builtins.int
+    RESTART_INSTANCE_FIELD_NUMBER: _builtins.int
+    ROLL_BACK_FIELD_NUMBER: _builtins.int
+    SHUT_DOWN_FIELD_NUMBER: _builtins.int
     start: _builtins.str
     """Name of a stopped service to start."""
     stop: _builtins.str
     """Name of a service to stop. It stays stopped until an operator starts it."""
     restart: _builtins.str
-    """Name of a service to restart. All its instances restart, and its failures are forgotten."""
+    """Name of a service to restart. Its instances restart one after the other, and its failures are forgotten."""
     enable: _builtins.str
     """Name of a disabled service to enable."""
     undrain: _builtins.str
@@ -1458,6 +1542,18 @@ class ControlServiceRequest(_message.Message):
         services that may still run there start nowhere else until it returns.
         """
 
+    @_builtins.property
+    def restart_instance(self) -> Global___RestartInstance:
+        """Restarts one instance at once, also during a rolling change."""
+
+    @_builtins.property
+    def roll_back(self) -> Global___RollBackService:
+        """Returns a service to its previous definition. Also needs the right to define the service."""
+
+    @_builtins.property
+    def shut_down(self) -> Global___ShutDownCluster:
+        """Stops all services in order, and then all agents. The services run again when the agents do."""
+
     def __init__(
         self,
         *,
@@ -1472,12 +1568,15 @@ class ControlServiceRequest(_message.Message):
         maintain: Global___Maintenance | None = ...,
         end_maintenance: Global___Maintenance | None = ...,
         confirm_stopped: _builtins.str = ...,
+        restart_instance: Global___RestartInstance | None = ...,
+        roll_back: Global___RollBackService | None = ...,
+        shut_down: Global___ShutDownCluster | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "confirm_stopped", b"confirm_stopped", "disable", b"disable", "drain", b"drain", "enable", b"enable", "end_maintenance", b"end_maintenance", "maintain", b"maintain", "move", b"move", "restart", b"restart", "start", b"start", "stop", b"stop", "undrain", b"undrain"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "confirm_stopped", b"confirm_stopped", "disable", b"disable", "drain", b"drain", "enable", b"enable", "end_maintenance", b"end_maintenance", "maintain", b"maintain", "move", b"move", "restart", b"restart", "restart_instance", b"restart_instance", "roll_back", b"roll_back", "shut_down", b"shut_down", "start", b"start", "stop", b"stop", "undrain", b"undrain"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "confirm_stopped", b"confirm_stopped", "disable", b"disable", "drain", b"drain", "enable", b"enable", "end_maintenance", b"end_maintenance", "maintain", b"maintain", "move", b"move", "restart", b"restart", "start", b"start", "stop", b"stop", "undrain", b"undrain"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "confirm_stopped", b"confirm_stopped", "disable", b"disable", "drain", b"drain", "enable", b"enable", "end_maintenance", b"end_maintenance", "maintain", b"maintain", "move", b"move", "restart", b"restart", "restart_instance", b"restart_instance", "roll_back", b"roll_back", "shut_down", b"shut_down", "start", b"start", "stop", b"stop", "undrain", b"undrain"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_action: _TypeAlias = _typing.Literal["start", "stop", "restart", "move", "disable", "enable", "drain", "undrain", "maintain", "end_maintenance", "confirm_stopped"]  # noqa: Y015
+    _WhichOneofReturnType_action: _TypeAlias = _typing.Literal["start", "stop", "restart", "move", "disable", "enable", "drain", "undrain", "maintain", "end_maintenance", "confirm_stopped", "restart_instance", "roll_back", "shut_down"]  # noqa: Y015
     _WhichOneofArgType_action: _TypeAlias = _typing.Literal["action", b"action"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_action) -> _WhichOneofReturnType_action | None: ...
 
@@ -1542,6 +1641,79 @@ class MoveService(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___MoveService: _TypeAlias = MoveService  # noqa: Y015
+
+@_typing.final
+class RestartInstance(_message.Message):
+    """Restarts one instance."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SERVICE_FIELD_NUMBER: _builtins.int
+    INSTANCE_FIELD_NUMBER: _builtins.int
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    service: _builtins.str
+    """Name of the service, which must not be a task."""
+    instance: _builtins.int
+    """Number of the instance, from 0."""
+    node_name: _builtins.str
+    """Name of its node; required for a service with `every_member`."""
+    def __init__(
+        self,
+        *,
+        service: _builtins.str = ...,
+        instance: _builtins.int = ...,
+        node_name: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["instance", b"instance", "node_name", b"node_name", "service", b"service"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RestartInstance: _TypeAlias = RestartInstance  # noqa: Y015
+
+@_typing.final
+class RollBackService(_message.Message):
+    """Returns a service to its previous definition. A second rollback undoes the first."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SERVICE_FIELD_NUMBER: _builtins.int
+    EXPECTED_REVISION_FIELD_NUMBER: _builtins.int
+    service: _builtins.str
+    """Name of the service."""
+    expected_revision: _builtins.int
+    """Revision of the definitions, from ListServices; required. With another one, the call fails with CONFLICT."""
+    def __init__(
+        self,
+        *,
+        service: _builtins.str = ...,
+        expected_revision: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["expected_revision", b"expected_revision", "service", b"service"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RollBackService: _TypeAlias = RollBackService  # noqa: Y015
+
+@_typing.final
+class ShutDownCluster(_message.Message):
+    """Shuts the whole cluster down. Fails with CLUSTER_STATE during maintenance."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ShutDownCluster: _TypeAlias = ShutDownCluster  # noqa: Y015
 
 @_typing.final
 class DisableService(_message.Message):
@@ -1642,6 +1814,11 @@ class Recovery(_message.Message):
     BLOCKED_FIELD_NUMBER: _builtins.int
     WAITS_FIELD_NUMBER: _builtins.int
     STANDBY_FIELD_NUMBER: _builtins.int
+    FENCING_FIELD_NUMBER: _builtins.int
+    WARNINGS_FIELD_NUMBER: _builtins.int
+    ROLLOUTS_FIELD_NUMBER: _builtins.int
+    SHUTTING_DOWN_FIELD_NUMBER: _builtins.int
+    FAILED_STOPS_FIELD_NUMBER: _builtins.int
     epoch: _builtins.int
     """Epoch in which the recovery runs."""
     stage: Global___RecoveryStage.ValueType
@@ -1652,6 +1829,8 @@ class Recovery(_message.Message):
     """Name of the primary, which leads the recovery."""
     revision: _builtins.int
     """Revision of the definitions."""
+    shutting_down: _builtins.bool
+    """True while the whole cluster shuts down."""
     @_builtins.property
     def since(self) -> _duration_pb2.Duration:
         """Time since the recovery in this epoch started."""
@@ -1684,6 +1863,22 @@ class Recovery(_message.Message):
     def standby(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Names of the services that do not run here because another site has their ticket, or none."""
 
+    @_builtins.property
+    def fencing(self) -> _containers.RepeatedCompositeFieldContainer[_fencing_pb2.NodeFencing]:
+        """Nodes that have a fence device, a proof, or instances that need one; sorted by name."""
+
+    @_builtins.property
+    def warnings(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Human-readable warnings about storage without fencing."""
+
+    @_builtins.property
+    def rollouts(self) -> _containers.RepeatedCompositeFieldContainer[Global___Rollout]:
+        """Rolling changes in which instances wait for their turn."""
+
+    @_builtins.property
+    def failed_stops(self) -> _containers.RepeatedCompositeFieldContainer[Global___ServiceInstance]:
+        """Instances that have failed to stop. They start nowhere else."""
+
     def __init__(
         self,
         *,
@@ -1700,14 +1895,51 @@ class Recovery(_message.Message):
         blocked: _abc.Iterable[Global___BlockedService] | None = ...,
         waits: _abc.Iterable[Global___RecoveryWait] | None = ...,
         standby: _abc.Iterable[_builtins.str] | None = ...,
+        fencing: _abc.Iterable[_fencing_pb2.NodeFencing] | None = ...,
+        warnings: _abc.Iterable[_builtins.str] | None = ...,
+        rollouts: _abc.Iterable[Global___Rollout] | None = ...,
+        shutting_down: _builtins.bool = ...,
+        failed_stops: _abc.Iterable[Global___ServiceInstance] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["since", b"since", "took", b"took"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "epoch", b"epoch", "instances", b"instances", "leader", b"leader", "level", b"level", "nodes", b"nodes", "revision", b"revision", "since", b"since", "stage", b"stage", "standby", b"standby", "took", b"took", "unplaced", b"unplaced", "waits", b"waits"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "epoch", b"epoch", "failed_stops", b"failed_stops", "fencing", b"fencing", "instances", b"instances", "leader", b"leader", "level", b"level", "nodes", b"nodes", "revision", b"revision", "rollouts", b"rollouts", "shutting_down", b"shutting_down", "since", b"since", "stage", b"stage", "standby", b"standby", "took", b"took", "unplaced", b"unplaced", "waits", b"waits", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___Recovery: _TypeAlias = Recovery  # noqa: Y015
+
+@_typing.final
+class Rollout(_message.Message):
+    """A rolling change."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SERVICE_FIELD_NUMBER: _builtins.int
+    QUEUED_NODES_FIELD_NUMBER: _builtins.int
+    HALTED_FIELD_NUMBER: _builtins.int
+    service: _builtins.str
+    """Name of the service."""
+    halted: _builtins.bool
+    """True if the change does not go on, because an instance has not become ready."""
+    @_builtins.property
+    def queued_nodes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Names of the nodes whose instances run on until it is their turn."""
+
+    def __init__(
+        self,
+        *,
+        service: _builtins.str = ...,
+        queued_nodes: _abc.Iterable[_builtins.str] | None = ...,
+        halted: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["halted", b"halted", "queued_nodes", b"queued_nodes", "service", b"service"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Rollout: _TypeAlias = Rollout  # noqa: Y015
 
 @_typing.final
 class RecoveryNode(_message.Message):

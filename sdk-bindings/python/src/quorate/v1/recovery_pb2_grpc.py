@@ -127,7 +127,8 @@ class RecoveryServiceServicer(object):
         """Starts, stops, restarts, moves, disables or enables services, drains nodes, and begins or ends maintenance.
 
         Blocks until a majority of the voters has stored the decision on disk, and not until it is carried out: use
-        WatchRecovery to follow that. Safe to retry, except for `restart`: a second call is another restart.
+        WatchRecovery to follow that. Safe to retry, except for `restart` and `restart_instance`: a second call is another
+        restart.
 
         Errors: BAD_REQUEST, SERVICE_NOT_FOUND, NODE_NOT_FOUND, CANNOT_MOVE, CLUSTER_STATE, CONFLICT, QUORUM_LOST,
         OUTCOME_UNKNOWN, STOPPING.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_proto::v1::{
-    BlockedService, NoRecovery, Recovery, RecoveryChange, RecoverySnapshot, RecoveryStep, ServiceInstance,
+    BlockedService, NoRecovery, NodeFencing, Recovery, RecoveryChange, RecoverySnapshot, RecoveryStep, ServiceInstance,
     UnplacedInstance, recovery_change::Change,
 };
 use tokio::sync::watch;
@@ -101,6 +101,12 @@ fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange
     changes.extend(nowhere.into_iter().cloned().map(Change::Unplaced));
     let blocked: Vec<&BlockedService> = fresh(&before.blocked, &now.blocked);
     changes.extend(blocked.into_iter().cloned().map(Change::Blocked));
+    let summary = |node: &NodeFencing| {
+        (node.stage, node.reason.clone(), node.problems.clone(), node.last_proof.as_ref().map(|proof| proof.time))
+    };
+    let known: BTreeMap<_, _> = before.fencing.iter().map(|node| (&node.node_name, summary(node))).collect();
+    let fencing = now.fencing.iter().filter(|node| known.get(&node.node_name) != Some(&summary(node)));
+    changes.extend(fencing.cloned().map(Change::Fencing));
     // What it comes from is told first.
     let step = |of: &Recovery| (of.epoch, of.stage, of.level, of.leader.clone());
     if first || step(before) != step(now) {

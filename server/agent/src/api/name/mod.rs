@@ -137,7 +137,8 @@ impl NameService for Names {
             let rules = self.0.gate.rules.get();
             rules.rules.spaces.keys().try_for_each(|space| require(Need::Path(space.clone(), Reach::Use)))?;
         }
-        let (_, at) = self.0.coordinate(None, None, Act::EndReservation { path }).await?;
+        let (_, at) = self.0.coordinate(None, None, Act::EndReservation { path: path.clone() }).await?;
+        self.0.free_duties(path.as_ref()).await?;
         self.0.audit(format!("reservation of {} ended", if text.is_empty() { "all names" } else { &text }));
         Ok(Response::new(EndReservationResponse { header: self.0.header_when(at) }))
     }

@@ -10,7 +10,11 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, Edit, Fault, MAX_SERVICES},
     },
-    types::{Duration, Features, ServiceName, service::Service},
+    recovery::{failover_times, storage_warning},
+    types::{
+        Duration, Features, ServiceName,
+        service::{LossTimes, MAX_LOSS_TIME, Service},
+    },
 };
 use quorate_proto::{
     store::v1::{CatalogChange, recovery_request::Kind as Asked},
@@ -25,9 +29,12 @@ impl Recoveries {
     pub(super) async fn apply(&self, request: ApplyServicesRequest) -> Result<ApplyServicesResponse, ApiError> {
         let services = read(&request.services)?;
         suit_level(services.values(), self.0.about.level)?;
-        let most = self.0.handle.look(|access| access.loss_times().most).await?;
-        let features =
-            request.services.iter().fold(Features::default(), |all, service| all | definition::features(service));
+        let has_duties = self.0.about.level == 0;
+        let most =
+            if has_duties { MAX_LOSS_TIME } else { self.0.handle.look(|access| access.loss_times().most).await? };
+        let is_slow = has_duties && services.values().any(|service| service.loss_time() > LossTimes::LOCAL.most);
+        let features = if is_slow { Features::FENCING } else { Features::default() };
+        let features = request.services.iter().fold(features, |all, service| all | definition::features(service));
         self.0.check_features(features).await?;
         let mut described = BTreeMap::new();
         for _ in 0..TRIES {
@@ -38,9 +45,9 @@ impl Recoveries {
             if expected != 0 && expected != catalog.revision {
                 return Err(ApiError::Conflict("the service definitions have changed since that revision"));
             }
-            let (edits, changes) = plan(catalog, &services, request.prune);
+            let (mut edits, changes) = plan(catalog, &services, request.prune);
             rights::check_edits(catalog, &edits)?;
-            check(catalog, &edits, most)?;
+            let changed = check(catalog, &edits, most)?;
             let mut response = ApplyServicesResponse {
                 header: self.0.header_of(&database),
                 revision: catalog.revision,
@@ -49,6 +56,14 @@ impl Recoveries {
             };
             if edits.is_empty() {
                 return Ok(response);
+            }
+            response.warnings = doubts(&edits, &mut described).await;
+            response.warnings.extend(services.values().filter_map(|service| fencing_warning(&changed, service)));
+            if has_duties {
+                response.failover_times = new_failover_times(catalog, &changed);
+            }
+            if database.rules.features.contains(Features::FENCING) {
+                edits.iter_mut().for_each(|edit| reuse_version(catalog, edit));
             }
             let change = CatalogChange {
                 expected_revision: catalog.revision,
@@ -60,11 +75,17 @@ impl Recoveries {
                 forecast => forecast?,
             };
             (response.shifts, response.restarts) = (forecast.shifts, forecast.restarts);
-            response.warnings = doubts(&edits, &mut described).await;
             if request.dry_run {
                 return Ok(response);
             }
             self.0.use_features(features).await?;
+            if has_duties
+                && services
+                    .values()
+                    .any(|service| service.rolls() || service.needs().next().is_some() || service.safeguards.probe)
+            {
+                self.0.start_feature(Features::FENCING, false).await?;
+            }
             let expected = catalog.revision;
             match self.0.change(ChangeKind::Catalog { edits, expected }).await? {
                 Applied::Done => {
@@ -78,6 +99,55 @@ impl Recoveries {
         }
         Err(ApiError::Conflict("other clients are changing the services at the same time"))
     }
+
+    /// Applies the previous definition of a service, and returns the new revision.
+    pub(super) async fn roll_back(&self, name: &ServiceName, expected_revision: u64) -> Result<u64, ApiError> {
+        let catalog = self.catalog().await?;
+        if !catalog.services.contains_key(name) {
+            return Err(ApiError::ServiceNotFound { name: name.to_string() });
+        } else if expected_revision != catalog.revision {
+            return Err(ApiError::Conflict("the service definitions are not at that revision"));
+        }
+        let previous = catalog
+            .previous
+            .get(name)
+            .ok_or(ApiError::ClusterState { state: "unchanged", text: "the service has no previous definition" })?;
+        let services = vec![definition::message(previous)];
+        Ok(self.apply(ApplyServicesRequest { services, expected_revision, ..<_>::default() }).await?.revision)
+    }
+}
+
+/// Makes the return to the previous definition keep the instances that still have it (U8).
+fn reuse_version(catalog: &Catalog, edit: &mut Edit) {
+    if let Edit::Put(service) = edit
+        && let Some(previous) = catalog.previous.get(&service.name)
+        && previous.version != 0
+        && !previous.task
+        && definition::message(previous) == definition::message(service)
+    {
+        *edit = Edit::Revert(previous.clone());
+    }
+}
+
+fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<String> {
+    let (name, devices) = (&service.name, &catalog.fencing.config.devices);
+    if catalog.requires_fencing(service) && devices.is_empty() {
+        Some(format!(
+            "service {name}: the cluster has no fence device, so its failover waits for the node or for `quorate fence confirm`"
+        ))
+    } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
+        Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))
+    } else if catalog.requires_fencing(service) && service.ticket.is_some() {
+        Some(format!("service {name}: fencing holds within this site; another site waits only for the ticket"))
+    } else {
+        storage_warning(catalog, service)
+    }
+}
+
+fn new_failover_times(before: &Catalog, after: &Catalog) -> Vec<v1::FailoverTime> {
+    let known = failover_times(before);
+    let times = failover_times(after).into_iter().filter(|(name, time)| known.get(name) != Some(time));
+    times.map(|(name, time)| v1::FailoverTime { service: name.to_string(), time: time.try_into().ok() }).collect()
 }
 
 /// Reads the definitions; all that is wrong with them is told at once.
@@ -146,8 +216,8 @@ fn plan(catalog: &Catalog, services: &BTreeMap<ServiceName, Service>, prune: boo
     (edits, changes)
 }
 
-/// The catalog with the changes must be sound.
-fn check(catalog: &Catalog, edits: &[Edit], most: Duration) -> Result<(), ApiError> {
+/// Returns the catalog with the changes, if it is sound.
+fn check(catalog: &Catalog, edits: &[Edit], most: Duration) -> Result<Catalog, ApiError> {
     let mut changed = catalog.clone();
     changed.apply(edits.iter().cloned());
     let vain = edits.iter().flat_map(|edit| match edit {
@@ -157,7 +227,7 @@ fn check(catalog: &Catalog, edits: &[Edit], most: Duration) -> Result<(), ApiErr
     let mut faults: Vec<String> = changed.faults_within(most).iter().map(Fault::to_string).collect();
     faults.extend(shared_units(&changed));
     faults.extend(vain.map(|fault| fault.to_string()));
-    if faults.is_empty() { Ok(()) } else { Err(ApiError::ServiceInvalid(faults.join("; "))) }
+    if faults.is_empty() { Ok(changed) } else { Err(ApiError::ServiceInvalid(faults.join("; "))) }
 }
 
 /// Returns warnings about keys without effect, and about parameters of the resource agents that this node has.
@@ -231,6 +301,9 @@ fn fields(a: &Service, b: &Service) -> Vec<String> {
         ("outlive_agent", a.outlive_agent != b.outlive_agent),
         ("ticket", a.ticket != b.ticket),
         ("monitor_timeout", a.monitor_timeout != b.monitor_timeout),
+        ("fencing", a.fencing != b.fencing),
+        ("fence_on_stop_failure", a.fence_on_stop_failure != b.fence_on_stop_failure),
+        ("probe", a.probe != b.probe),
         ("secrets", a.secrets != b.secrets),
         ("stop_main_only", a.stop_main_only != b.stop_main_only),
     ];
@@ -241,7 +314,6 @@ fn fields(a: &Service, b: &Service) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::types::service::LossTimes;
 
     use super::*;
 

@@ -2,11 +2,11 @@
 
 use quorate_core::{
     database::catalog::{Catalog, Edit, Intent, Scope},
-    types::{NodeName, ServiceName},
+    types::{Features, NodeName, ServiceName},
 };
 use quorate_proto::{
     store::v1::{MoveUnit, RecoveryRefusalKind, recovery_answer::Kind as Answered, recovery_request::Kind as Asked},
-    v1::{ControlServiceRequest, Maintenance, control_service_request::Action},
+    v1::{ControlServiceRequest, Maintenance, RestartInstance, control_service_request::Action},
 };
 
 use super::{ApiError, Recoveries, rights};
@@ -56,7 +56,49 @@ impl Recoveries {
             }
             Action::EndMaintenance(asked) => self.maintain(&scope(&asked)?, None).await,
             Action::ConfirmStopped(name) => self.confirm(&name).await,
+            Action::RestartInstance(asked) => self.restart_instance(asked).await,
+            Action::RollBack(asked) => {
+                self.roll_back(&service("action.roll_back.service", &asked.service)?, asked.expected_revision).await
+            }
+            Action::ShutDown(_) => self.shut_down().await,
         }
+    }
+
+    async fn restart_instance(
+        &self,
+        RestartInstance { service: name, instance, node_name }: RestartInstance,
+    ) -> Result<u64, ApiError> {
+        let field = "action.restart_instance";
+        self.0.check_features(Features::FENCING).await?;
+        match self.catalog().await?.services.get(&service(field, &name)?) {
+            None => return Err(ApiError::ServiceNotFound { name }),
+            Some(one) if one.task => return Err(ApiError::bad_request(field, "a task restarts as a whole")),
+            Some(_) if !node_name.is_empty() => self.check_members(field, std::slice::from_ref(&node_name))?,
+            Some(one) if !one.is_exclusive() => {
+                return Err(ApiError::bad_request(field, "the service runs on every member: name the node"));
+            }
+            Some(_) => {}
+        }
+        let shown = format!("{name}/{instance}");
+        self.direct(Asked::RestartInstance(MoveUnit { service: name, index: instance, node: node_name }), &shown, "")
+            .await
+    }
+
+    async fn shut_down(&self) -> Result<u64, ApiError> {
+        if self.0.about.level > 0 {
+            return Err(ApiError::bad_request("action.shut_down", "shut each site down by itself"));
+        }
+        self.0.check_features(Features::FENCING).await?;
+        let catalog = self.catalog().await?;
+        if !catalog.maintained.is_empty() {
+            return Err(ApiError::ClusterState {
+                state: "maintenance",
+                text: "services in maintenance would not stop: end the maintenance first",
+            });
+        }
+        self.0.ask_leader(Asked::ShutDown(true)).await?;
+        self.0.audit("shutdown of the cluster requested");
+        Ok(catalog.revision)
     }
 
     async fn intend(&self, field: &'static str, name: &str, wish: Wish) -> Result<u64, ApiError> {

@@ -19,7 +19,7 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
     let mut users = BTreeSet::new();
     for edit in edits {
         let (name, new) = match edit {
-            Edit::Put(service) | Edit::Refine(service) => (&service.name, Some(service)),
+            Edit::Put(service) | Edit::Refine(service) | Edit::Revert(service) => (&service.name, Some(service)),
             Edit::Remove(name) => (name, None),
             _ => continue,
         };
@@ -47,9 +47,11 @@ pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
     let service = match action {
         Action::Start(name) | Action::Stop(name) | Action::Restart(name) | Action::Enable(name) => name,
         Action::Move(asked) => &asked.service,
+        Action::RestartInstance(asked) => &asked.service,
+        Action::RollBack(asked) => &asked.service,
         Action::Disable(asked) => &asked.service,
         Action::Maintain(asked) | Action::EndMaintenance(asked) => &asked.service,
-        Action::Drain(_) | Action::Undrain(_) | Action::ConfirmStopped(_) => "",
+        Action::Drain(_) | Action::Undrain(_) | Action::ConfirmStopped(_) | Action::ShutDown(_) => "",
     };
     require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
 }

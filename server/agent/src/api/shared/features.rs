@@ -23,9 +23,17 @@ impl Context {
     /// # Errors
     /// Those of [`Self::use_features`].
     pub async fn start_value_history(&self, is_required: bool) -> Result<(), ApiError> {
-        let is_possible = self.check_features(Features::VALUE_HISTORY).await.is_ok_and(|new| !new.is_empty());
-        if is_required || is_possible && !self.may_exclude_a_node(Features::VALUE_HISTORY).await? {
-            self.use_features(Features::VALUE_HISTORY).await?;
+        self.start_feature(Features::VALUE_HISTORY, is_required).await
+    }
+
+    /// Starts any feature under the same conditions.
+    ///
+    /// # Errors
+    /// Those of [`Self::use_features`].
+    pub async fn start_feature(&self, feature: Features, is_required: bool) -> Result<(), ApiError> {
+        let is_possible = self.check_features(feature).await.is_ok_and(|new| !new.is_empty());
+        if is_required || is_possible && !self.may_exclude_a_node(feature).await? {
+            self.use_features(feature).await?;
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ pub mod cursor;
 pub mod database;
 pub mod deadline;
 pub mod departure;
+mod duties;
 pub mod error;
 pub mod events;
 mod features;

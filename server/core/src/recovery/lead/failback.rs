@@ -29,6 +29,7 @@ impl Lead {
         let mut usable =
             self.posts.iter().filter(|(node, post)| !post.site.leaving && !self.catalog.drained.contains_key(*node));
         !self.is_finished(slot, target)
+            && !self.moves.contains_key(slot)
             && (self.failbacks.contains(unit) || usable.any(|(node, _)| self.is_ready(slot, node)))
     }
 }

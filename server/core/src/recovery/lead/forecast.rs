@@ -1,34 +1,62 @@
 //! Forecasts of a failure, a drain or a change of definitions. They use the same decisions as recovery itself (U9).
 
 use alloc::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     string::{String, ToString},
     sync::Arc,
     vec::Vec,
 };
 
-use super::Lead;
+use super::{Lead, duties::stop_delays, fencing::with_margin, in_order};
 use crate::{
-    database::catalog::{Catalog, Intent},
+    database::{
+        catalog::{Catalog, Intent},
+        fencing::DutyKind,
+    },
     recovery::{
         placement::{Goal, Obstacle, place},
         status::{Question, Shift},
     },
     types::{
-        NodeName, Slot,
-        service::{Failover, InTransition, WithoutQuorum},
+        Duration, NodeName, ServiceName, Slot,
+        service::{Failover, InTransition, LossTimes, WithoutQuorum},
     },
 };
 
 /// Nodes of which a sentence says why something does not run there.
 const NAMED: usize = 16;
 
+/// Returns the longest time from the exclusion of a lost node to the start of each single instance elsewhere, if time decides that.
+#[must_use]
+pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
+    let order = in_order(catalog, &catalog.levels());
+    let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
+    let (mut times, mut unbounded) = (BTreeMap::new(), BTreeSet::new());
+    for service in order.iter().filter(|service| service.is_exclusive()) {
+        if service.failover == Failover::Manual
+            || catalog.requires_fencing(service)
+            || service.needs().any(|on| unbounded.contains(on))
+        {
+            unbounded.insert(&service.name);
+            continue;
+        }
+        let own = match delays.get(&service.name) {
+            None if service.loss_time() <= LossTimes::LOCAL.most => service.loss_time() + LossTimes::LOCAL.margin,
+            delay => with_margin(service.loss_time() + delay.copied().unwrap_or_default()),
+        };
+        let time = service.needs().filter_map(|on| times.get(on).copied()).fold(own, Duration::max);
+        times.insert(service.name.clone(), time);
+    }
+    times
+}
+
 impl Lead {
     /// Returns the instances that would move or restart, if the cluster keeps quorum.
     pub(in crate::recovery) fn what_if(&self, question: &Question) -> Vec<Shift> {
         let mut catalog = question.catalog.clone().unwrap_or_else(|| Catalog::clone(&self.catalog));
         catalog.drained.extend(question.drained.iter().map(|node| (node.clone(), String::new())));
-        let mut then = self.clone();
+        catalog.fencing.duties.retain(|_, duty| !question.gone.contains(&duty.holder.name));
+        let mut then = Self { rollouts: <_>::default(), ..self.clone() };
         then.set_catalog(Arc::new(catalog));
         then.posts.retain(|node, _| !question.gone.contains(node));
         then.goal.units.retain(|(_, node)| !question.gone.contains(node));
@@ -36,14 +64,26 @@ impl Lead {
         let goal = |lead: &Self| place(&lead.catalog, &lead.levels, &lead.facts());
         let mut shifts = shifts(&goal(self), &goal(&then), &then.catalog);
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
-            let is_manual =
-                self.catalog.services.get(&shift.slot.service).is_some_and(|one| one.failover == Failover::Manual);
-            if is_manual && shift.from.as_ref().is_some_and(|node| question.gone.contains(node)) {
-                shift.why = String::from("only after an operator has confirmed that it has ended");
+            if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
+                shift.why = self.failover_condition(&shift.slot, node);
             }
         }
         shifts.extend(then.restarts(!question.gone.is_empty()));
         shifts
+    }
+
+    /// Returns the proof that an instance needs after the loss of its node; empty if it needs none.
+    fn failover_condition(&self, slot: &Slot, node: &NodeName) -> String {
+        let is_manual = self.catalog.services.get(&slot.service).is_some_and(|one| one.failover == Failover::Manual);
+        match self.catalog.fencing.duties.get(slot).filter(|duty| duty.kind != DutyKind::Timed) {
+            Some(duty)
+                if duty.kind == DutyKind::Fencing && (self.may_fence(node) || self.expiry(slot, duty).is_some()) =>
+            {
+                alloc::format!("after {node} is fenced")
+            }
+            None if !is_manual => String::new(),
+            _ => String::from("only after an operator has confirmed that it has ended"),
+        }
     }
 
     /// Returns the instances that restart on their nodes although their definitions stay.

@@ -1,6 +1,7 @@
 //! The orders of the primary: what each member must run, start and stop now.
 
 use alloc::{
+    boxed::Box,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     vec::Vec,
@@ -9,10 +10,10 @@ use alloc::{
 use super::{Lead, Say};
 use crate::{
     types::{
-        NodeName, ServiceName, Slot,
+        Duration, NodeName, ServiceName, Slot,
         service::{Service, Units},
     },
-    wire::{Orders, ParticipantReport, Phase, RecoveryTalk, Stage, UnitOrder, UnitReport, UnitState},
+    wire::{NodeOrders, Orders, ParticipantReport, Phase, RecoveryTalk, Stage, UnitOrder, UnitReport, UnitState},
 };
 
 /// Most bytes of definitions in one message.
@@ -42,14 +43,33 @@ impl Lead {
         let mut ending = BTreeSet::new();
         for (unit, node) in live {
             let unit_at = (unit.slot.clone(), node.clone());
-            let service = self.catalog.services.get(&unit.slot.service);
+            let service = self.catalog.definition(&unit.slot.service, unit.version);
             let mut required = service.into_iter().flat_map(|service| &service.requires);
+            let runs_here = |on: &ServiceName| {
+                let mut units = self.posts[node].units.values();
+                units.any(|other| {
+                    other.slot.service == *on
+                        && other.state.is_live()
+                        && !ending.contains(&(other.slot.clone(), node.clone()))
+                })
+            };
+            let is_wanted = match self.goal.units.contains(&unit_at) {
+                true => self.is_current(unit) || self.rollouts.queued.contains(&unit_at),
+                false => {
+                    self.rollouts.queued.contains(&unit_at)
+                        && service.and_then(|one| one.placement.with.as_ref()).is_none_or(runs_here)
+                }
+            };
+            // A stray group is adopted as a whole, so all probes come first.
+            let is_stray = unit.safety.is_stray && unit.state == UnitState::Starting;
             // Finished tasks are not needed any more.
             let stays = self.catalog.is_maintained(&unit.slot.service, node)
-                || self.goal.units.contains(&unit_at)
-                    && self.is_current(unit)
+                || is_stray && self.probes.is_under_way(node)
+                || is_wanted
+                    && !self.restarts.contains(&unit_at)
                     && !self.catalog.is_finished(&unit.slot, node)
-                    && required.all(|on| self.serves(on, node, &ending) || self.may_run(on));
+                    && required
+                        .all(|on| self.serves(on, node, &ending) || self.may_run(on) || is_stray && runs_here(on));
             if !stays {
                 ending.insert(unit_at);
             }
@@ -92,27 +112,33 @@ impl Lead {
     }
 
     /// Whether an instance may start on a node: its service is admitted, and everything that it requires is ready.
-    fn may_start(&self, service: &Service, node: &NodeName, ending: &Ending<'_>) -> bool {
+    fn may_start(&self, service: &Service, slot: &Slot, node: &NodeName, ending: &Ending<'_>) -> bool {
         let (name, now) = self.present(service);
-        self.admitted.get(&name) == Some(&now) && service.requires.iter().all(|on| self.serves(on, node, &ending.units))
+        self.admitted.get(&name) == Some(&now)
+            && self.start_obstacle(slot, node).is_none()
+            && !self.rollouts.delays(service, slot, node)
+            && service.requires.iter().all(|on| self.serves(on, node, &ending.units))
     }
 
     /// The present orders for a member.
-    pub(super) fn orders_for(&self, node: &NodeName, ending: &Ending<'_>) -> Orders {
+    pub(super) fn orders_for(&self, node: &NodeName, ending: &Ending<'_>, stop_time: Duration) -> Orders {
         let post = &self.posts[node];
         let mut units = Vec::new();
+        let is_restarted = |slot: &Slot| self.restarts.contains(&(slot.clone(), node.clone()));
         let is_failback = |slot: &Slot| self.failbacks.contains(&(slot.clone(), node.clone()));
         for unit in post.units.values().filter(|unit| unit.state.is_live()) {
             let keeps = !ending.units.contains(&(unit.slot.clone(), node.clone())) || self.is_held(unit, ending);
             if keeps && unit.state != UnitState::Stopping {
                 let UnitReport { slot, level, version, generation, .. } = unit.clone();
                 let service = self.catalog.services.get(&slot.service).filter(|_| self.is_current(unit));
-                let start = service.is_some_and(|service| self.may_start(service, node, ending));
+                let start = service.is_some_and(|service| self.may_start(service, &slot, node, ending));
+                let start = start && (!unit.safety.is_stray || self.goal.units.contains(&(slot.clone(), node.clone())));
                 let revision = service.map_or(version, |service| service.revision);
                 let is_maintained = self.catalog.is_maintained(&slot.service, node);
                 let keep = is_maintained && self.catalog.kept.contains(&(slot.clone(), node.clone()));
                 units.push(UnitOrder {
-                    failback: is_failback(&slot),
+                    failback: false,
+                    guard: self.guard(&slot, post),
                     slot,
                     level,
                     version,
@@ -135,7 +161,7 @@ impl Lead {
             // Failures are remembered while the instance waits.
             let known = post.units.get(slot).is_some_and(|unit| unit.tries > 0 && self.is_current(unit));
             let is_maintained = self.catalog.is_maintained(&slot.service, node);
-            let start = !waits && !is_maintained && self.may_start(service, node, ending);
+            let start = !waits && !is_maintained && self.may_start(service, slot, node, ending) && !is_restarted(slot);
             if start || known {
                 let (level, (_, (version, generation))) = (self.level_of(&slot.service), self.present(service));
                 let revision = service.revision;
@@ -148,11 +174,12 @@ impl Lead {
                     start,
                     keep: false,
                     failback: is_failback(slot),
+                    guard: self.guard(slot, post),
                 });
             }
         }
         units.sort_by(|a, b| a.slot.cmp(&b.slot));
-        let moved = |unit: &UnitReport| self.moves.get(&unit.slot) == Some(node);
+        let moved = |unit: &UnitReport| self.moves.get(&unit.slot) == Some(node) || is_restarted(&unit.slot);
         let is_over = |unit: &&UnitReport| unit.state == UnitState::Failed && (moved(unit) || !self.is_current(unit));
         let failed = post.units.values().filter(is_over);
         let forget = failed.map(|unit| unit.slot.clone()).collect();
@@ -167,7 +194,15 @@ impl Lead {
         let needed = live.filter_map(|unit| self.catalog.services.get(&unit.slot.service)?.ticket.clone());
         let lost: BTreeSet<ServiceName> = needed.filter(|ticket| self.has_lost(ticket)).collect();
         let lost = lost.into_iter().collect();
-        Orders { epoch: self.epoch, stage: self.stage, units, forget, participants, lost }
+        let node = Box::new(NodeOrders {
+            probes: self.probes.orders.get(node).cloned().unwrap_or_default(),
+            strays: post.units.values().filter(|unit| unit.safety.is_stray).map(|unit| unit.slot.clone()).collect(),
+            jobs: self.fencer.jobs_of(node),
+            watchdog: self.catalog.fencing.config.watchdog(node).cloned(),
+            stop_time: if post.may_go { Duration::ZERO } else { stop_time },
+            shuts_down: self.shuts_down,
+        });
+        Orders { epoch: self.epoch, stage: self.stage, units, forget, participants, lost, node }
     }
 
     /// The present phase of a participant. `told` is its last order. It may not have arrived yet, so an acknowledgement
@@ -195,10 +230,12 @@ impl Lead {
         }
         let mut say = Say::new();
         let (mut batch, mut bytes) = (Vec::new(), 0);
-        for order in &orders.units {
-            let Some(service) = self.catalog.services.get(&order.slot.service) else { continue };
-            let version = order.version;
-            if service.version != version || post.known.get(&service.name) == Some(&service.revision) {
+        let of_units = orders.units.iter().map(|order| (&order.slot.service, Some(order.version)));
+        for (name, version) in of_units.chain(orders.node.probes.iter().map(|name| (name, None))) {
+            let Some(service) = self.catalog.services.get(name) else { continue };
+            if version.is_some_and(|version| version != service.version)
+                || post.known.get(&service.name) == Some(&service.revision)
+            {
                 continue;
             }
             post.known.insert(service.name.clone(), service.revision);
@@ -214,7 +251,8 @@ impl Lead {
             say.push((node.clone(), RecoveryTalk::Definitions { epoch: self.epoch, services: batch }));
         }
         // The member keeps the definitions that its orders refer to, and no others.
-        let ordered: BTreeSet<&ServiceName> = orders.units.iter().map(|order| &order.slot.service).collect();
+        let ordered: BTreeSet<&ServiceName> =
+            orders.units.iter().map(|order| &order.slot.service).chain(&orders.node.probes).collect();
         post.known.retain(|name, _| ordered.contains(name));
         post.sent = Some(orders.clone());
         say.push((node.clone(), RecoveryTalk::Orders(orders)));

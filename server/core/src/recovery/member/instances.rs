@@ -2,16 +2,13 @@
 
 use alloc::vec::Vec;
 
-use super::Member;
+use super::{Member, stops::STOP_SLACK};
 use crate::{
     recovery::{
-        effect::{Effect, Out, ProcessFact, ProcessFactKind, ProcessOrder},
+        effect::{Effect, News, Out, ProcessFact, ProcessFactKind, ProcessOrder},
         unit::{State, Unit, Want},
     },
-    types::{
-        Duration, Instant, ServiceName, Slot,
-        service::{Service, WithoutQuorum},
-    },
+    types::{Duration, Instant, Slot, service::WithoutQuorum},
     wire::Stage,
 };
 
@@ -34,7 +31,7 @@ impl Member {
 
     /// When an instance must begin to stop, unless its right to act and its ticket are renewed.
     pub(super) fn deadline(&self, unit: &Unit) -> Instant {
-        let by_quorum = self.right_of(unit) + unit.service.grace;
+        let by_quorum = self.right_of(unit) + unit.service.grace + unit.stop_delay();
         self.leases.deadline(&unit.service).map_or(by_quorum, |by_ticket| by_ticket.min(by_quorum))
     }
 
@@ -43,49 +40,33 @@ impl Member {
         self.right_of(unit) > now && self.leases.last_start(&unit.service).is_none_or(|last| last > now)
     }
 
-    fn right_of(&self, unit: &Unit) -> Instant {
+    pub(super) fn right_of(&self, unit: &Unit) -> Instant {
         if unit.service.is_exclusive() { self.named_right } else { self.right }
-    }
-
-    /// An instance has lost its right to run. It must stop within its `loss_timeout`.
-    pub(super) fn lose(&mut self, slot: &Slot, why: &str, out: Out<'_>) {
-        let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.kept) else { return };
-        self.dirty.insert(slot.clone());
-        if unit.is_live() {
-            unit.say(why);
-            let within = unit.service.loss_timeout;
-            self.stop(slot, within, false, out);
-        } else if matches!(unit.state, State::Claiming | State::Backoff(_)) {
-            unit.state = State::Waiting;
-        }
-    }
-
-    /// Stops or pauses instances that need quorum, when the right to act has expired.
-    pub fn check_rights(&mut self, now: Instant, out: Out<'_>) {
-        let slots = self.units.iter().filter(|(_, unit)| unit.is_up() && self.is_over(unit, now));
-        let slots: Vec<Slot> = slots.map(|(slot, _)| slot.clone()).collect();
-        for slot in slots {
-            let Some(unit) = self.units.get_mut(&slot) else { continue };
-            let has_ticket = self.leases.deadline(&unit.service).is_none_or(|deadline| deadline > now);
-            let why = if has_ticket { "there is no quorum" } else { "its ticket was not renewed" };
-            if unit.service.without_quorum == WithoutQuorum::Freeze && unit.state == State::Ready {
-                unit.state = State::Frozen;
-                unit.say(why);
-                out.push(Effect::Order(ProcessOrder::Freeze { slot: slot.clone(), run: unit.run }));
-                self.dirty.insert(slot);
-            } else {
-                self.lose(&slot, why, out);
-            }
-        }
     }
 
     /// Handles an event of an instance's processes. Events of earlier runs are ignored.
     pub fn on_fact(&mut self, now: Instant, fact: ProcessFact, out: Out<'_>) {
         let ProcessFact { slot, run, kind } = fact;
-        if let ProcessFactKind::Adopted { service, generation, level, ready, kept } = kind {
-            let unit = Unit { keep: kept, kept, unattended: kept, ..Unit::new(service, generation, level) };
-            return self.on_adopted(now, slot, run, unit, ready, out);
+        match kind {
+            ProcessFactKind::Adopted { service, generation, level, ready, kept } => {
+                let unit = Unit { keep: kept, kept, unattended: kept, ..Unit::new(service, generation, level) };
+                self.on_adopted(now, slot, run, unit, ready, out);
+            }
+            ProcessFactKind::Leftover { service, level } => {
+                self.on_leftover(now, slot, Unit { run, ..Unit::new(service, 0, level) })
+            }
+            ProcessFactKind::Probe(is_running) => self.on_probe(slot, is_running, out),
+            kind => {
+                let has_ended = matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed);
+                self.on_run_fact(now, ProcessFact { slot, run, kind }, out);
+                if has_ended {
+                    self.check_rights(now, out);
+                }
+            }
         }
+    }
+
+    fn on_run_fact(&mut self, now: Instant, ProcessFact { slot, run, kind }: ProcessFact, out: Out<'_>) {
         let lapsed = self.units.get(&slot).is_some_and(|unit| unit.inherits || self.is_over(unit, now));
         let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.run == run) else { return };
         self.dirty.insert(slot.clone());
@@ -94,8 +75,16 @@ impl Member {
             kind => (kind, false),
         };
         if matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed) {
-            (unit.unattended, unit.inherits) = (false, false);
+            (unit.unattended, unit.inherits, unit.safety.is_stuck) = (false, false, false);
+            (unit.deferred_stop, unit.stop_deadline) = (None, None);
+            // An adoption can end before its runner starts. The resource is then still there.
+            if unit.safety.is_stray && unit.is_adoption {
+                unit.state = State::Stray;
+                return self.stop(now, &slot, Duration::ZERO, false, out);
+            }
+            unit.safety.is_stray = false;
         }
+        let was_live = unit.is_live();
         match kind {
             ProcessFactKind::Gone(why) if unit.kept => {
                 (unit.kept, unit.state) = (false, State::Waiting);
@@ -116,15 +105,18 @@ impl Member {
                 if let State::Starting(due) = &mut unit.state {
                     *due = (*due).max(now + more);
                 }
+                unit.stop_deadline = unit.stop_deadline.map(|deadline| deadline.max(now + more + STOP_SLACK));
             }
             ProcessFactKind::Unwell(why) => {
                 if unit.is_up() && !unit.kept {
-                    self.fail_live(&slot, &why, out);
+                    self.fail_live(now, &slot, &why, out);
                 }
             }
             ProcessFactKind::Stuck(why) => {
                 unit.say(&why);
                 unit.late = true;
+                // A runner also stops by itself: after a failed start, or when its right is over.
+                unit.stop_deadline = Some(now);
             }
             ProcessFactKind::Kept(kept) => unit.unattended = kept,
             ProcessFactKind::Lapsed => {
@@ -143,7 +135,14 @@ impl Member {
                 _ if is_unfit => unit.fail_after(0, now, &why),
                 _ => unit.fail(now, &why),
             },
-            ProcessFactKind::Adopted { .. } | ProcessFactKind::Unfit(_) => {}
+            ProcessFactKind::Adopted { .. }
+            | ProcessFactKind::Leftover { .. }
+            | ProcessFactKind::Probe(_)
+            | ProcessFactKind::Unfit(_) => {}
+        }
+        let has_failed = |unit: &&Unit| was_live && matches!(unit.state, State::Backoff(_) | State::Failed(_));
+        if let Some(unit) = self.units.get(&slot).filter(has_failed) {
+            out.push(Effect::Publish(News::Failure(unit.report(&slot, None))));
         }
         self.advance(now, &slot, out);
     }
@@ -158,12 +157,13 @@ impl Member {
         }
         if self.is_seat && unit.needs_right() {
             if unit.service.is_exclusive() {
-                self.claims.take_over(&slot, unit.service.delay(self.margin), out);
+                self.claims.take_over(&slot, unit.service.delay(self.margin, self.is_seat), out);
             }
             unit.inherits = !unit.service.is_exclusive() || self.claims.token(&slot).is_some();
         }
         self.dirty.insert(slot.clone());
-        self.units.insert(slot, unit);
+        self.units.insert(slot.clone(), unit);
+        self.update_serial(&slot);
     }
 
     /// Gives back the names that an earlier seat has left, and that no instance here needs by the orders of the primary.
@@ -172,34 +172,6 @@ impl Member {
             let unused: Vec<Slot> =
                 self.claims.left().filter(|slot| !self.units.contains_key(*slot)).cloned().collect();
             unused.iter().for_each(|slot| self.claims.release(slot, out));
-        }
-    }
-
-    /// A live instance failed. All its processes must end before it starts again.
-    pub(super) fn fail_live(&mut self, slot: &Slot, why: &str, out: Out<'_>) {
-        if let Some(unit) = self.units.get_mut(slot) {
-            unit.say(why);
-            let within = unit.service.stop_timeout;
-            self.stop(slot, within, true, out);
-        }
-    }
-
-    pub(super) fn stop(&mut self, slot: &Slot, within: Duration, failed: bool, out: Out<'_>) {
-        if let Some(unit) = self.units.get_mut(slot) {
-            let within =
-                if is_lost(&unit.service, &self.lost) { unit.service.loss_timeout.min(within) } else { within };
-            unit.state = State::Stopping { failed };
-            self.dirty.insert(slot.clone());
-            out.push(Effect::Order(ProcessOrder::Stop { slot: slot.clone(), run: unit.run, within }));
-        }
-    }
-
-    /// Instances that are stopping have less time when their ticket is lost meanwhile.
-    pub(super) fn hurry(&self, out: Out<'_>) {
-        let ends = |unit: &Unit| matches!(unit.state, State::Stopping { .. }) && is_lost(&unit.service, &self.lost);
-        for (slot, unit) in self.units.iter().filter(|(_, unit)| ends(unit)) {
-            let (slot, within) = (slot.clone(), unit.service.loss_timeout);
-            out.push(Effect::Order(ProcessOrder::Stop { slot, run: unit.run, within }));
         }
     }
 
@@ -212,6 +184,7 @@ impl Member {
 
     /// Takes an instance one step towards its order.
     pub(super) fn advance(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
+        self.update_serial(slot);
         let Some(unit) = self.units.get(slot) else { return };
         // Starting and paused instances must be ready first.
         if unit.kept && !unit.keep || unit.keep && !unit.kept && unit.state == State::Ready {
@@ -219,7 +192,7 @@ impl Member {
         }
         let Some(unit) = self.units.get(slot).filter(|unit| !unit.kept) else { return };
         let (want, state, exclusive) = (unit.want, unit.state, unit.service.is_exclusive());
-        let idle = matches!(state, State::Waiting | State::Claiming | State::Backoff(_));
+        let idle = matches!(state, State::Stray | State::Waiting | State::Claiming | State::Backoff(_));
         if want == Want::Run && idle && !unit.may_start {
             // The order was to keep it running, but the instance is gone. It starts again when its dependencies are
             // ready.
@@ -229,9 +202,9 @@ impl Member {
         let has_name = !exclusive || self.claims.token(slot).is_some() && known;
         let may_begin = self.may_begin(unit, now);
         match (want, state) {
-            (Want::Stop, State::Starting(_) | State::Ready | State::Frozen) => {
+            (Want::Stop, State::Stray | State::Starting(_) | State::Ready | State::Frozen) => {
                 let within = unit.service.stop_timeout;
-                self.stop(slot, within, false, out);
+                self.stop(now, slot, within, false, out);
             }
             (Want::Stop, State::Waiting | State::Claiming | State::Backoff(_)) => {
                 self.claims.release(slot, out);
@@ -245,11 +218,14 @@ impl Member {
             }
             (_, State::Failed(_)) => self.claims.release(slot, out),
             (Want::Run, State::Waiting | State::Claiming) if !has_name => {
-                let delay = unit.service.delay(self.margin);
+                let delay = unit.service.delay(self.margin, self.is_seat);
                 self.claims.claim(slot, delay, out);
                 self.become_(slot, State::Claiming);
             }
-            (Want::Run, State::Waiting | State::Claiming) => self.start(now, slot, out),
+            (Want::Run, State::Stray) if !has_name => {
+                self.claims.claim(slot, unit.service.delay(self.margin, self.is_seat), out)
+            }
+            (Want::Run, State::Stray | State::Waiting | State::Claiming) => self.start(now, slot, out),
             (Want::Run, State::Backoff(due)) if due <= now && has_name => self.start(now, slot, out),
             (Want::Run, State::Backoff(due)) if due <= now => self.become_(slot, State::Waiting),
             (Want::Run, State::Frozen) if has_name && may_begin => {
@@ -271,7 +247,7 @@ impl Member {
             out.push(Effect::Order(ProcessOrder::Keep { slot: slot.clone(), run: unit.run, keep: unit.keep }));
             self.dirty.insert(slot.clone());
         } else {
-            let delay = unit.service.delay(self.margin);
+            let delay = unit.service.delay(self.margin, self.is_seat);
             self.claims.claim(slot, delay, out);
         }
     }
@@ -289,8 +265,13 @@ impl Member {
             // It starts with the next heartbeat that brings the right.
             return;
         }
+        if unit.guard.needs_duty && !unit.has_duty() || self.probing.contains_key(&slot.service) {
+            return;
+        }
         let Some(unit) = self.units.get_mut(slot) else { return };
         self.runs += 1;
+        unit.is_adoption = unit.state == State::Stray;
+        unit.dependents.clear();
         unit.inherits = false;
         unit.run = self.runs;
         unit.state = State::Starting(now + unit.service.start_timeout);
@@ -305,9 +286,4 @@ impl Member {
             epoch: self.led.as_ref().map_or(self.barred, |(epoch, _)| *epoch),
         }));
     }
-}
-
-/// Whether the cluster has lost the ticket of a service, so that another site may run it soon.
-fn is_lost(service: &Service, lost: &[ServiceName]) -> bool {
-    service.ticket.as_ref().is_some_and(|ticket| lost.contains(ticket))
 }

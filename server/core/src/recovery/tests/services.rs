@@ -424,7 +424,7 @@ fn r1_a_program_recovers_only_when_it_has_stopped() {
     assert_eq!(cluster.stage(), Stage::Recovered);
     let member = &cluster.nodes[&at].member;
     let (units, participants) = (member.units(), member.participants.reports());
-    let before = StatusReport { epoch, leaving: false, networks: Networks::new(), units, participants };
+    let before = StatusReport { safety: None, epoch, leaving: false, networks: Networks::new(), units, participants };
     cluster.take_log();
     cluster.end(&node("n1"), &slot("db"), "killed");
     assert_eq!(cluster.take_log(), ["n2: program 1 Prepare"]);

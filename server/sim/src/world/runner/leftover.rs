@@ -29,13 +29,15 @@ impl World {
     /// A machine loses power.
     pub(in crate::world) fn kill_all(&mut self, host: usize) {
         self.runners.all[host].clear();
+        self.fences.on_power_loss(host);
     }
 
     /// All that is left of an earlier agent's is killed before the next one starts, but for what is in maintenance, and for
     /// what a site runs: it takes that over.
     pub(in crate::world) fn kill_rest(&mut self, host: usize) {
         let is_site = self.hosts[host].site.is_some();
-        self.runners.all[host].retain(|process| process.kept || is_site);
+        self.runners.all[host]
+            .retain(|process| process.kept || is_site || self.fences.is_stuck(host, &process.service));
     }
 
     /// A new agent hears of what runs on in maintenance, or in its site.
@@ -50,7 +52,11 @@ impl World {
             }
             let (service, generation, level) = (process.service.clone(), process.generation, process.level);
             let (ready, kept) = (process.ready, process.kept);
-            let kind = ProcessFactKind::Adopted { service, generation, level, ready, kept };
+            let kind = if self.fences.is_stuck(host, &service) {
+                ProcessFactKind::Leftover { service, level }
+            } else {
+                ProcessFactKind::Adopted { service, generation, level, ready, kept }
+            };
             facts.push(ProcessFact { slot: process.slot.clone(), run: process.run, kind });
         }
         for fact in facts {

@@ -18,6 +18,8 @@ import io.quorate.v1.ElectionServiceGrpc;
 import io.quorate.v1.ElectionServiceGrpc.ElectionServiceFutureStub;
 import io.quorate.v1.EventServiceGrpc;
 import io.quorate.v1.EventServiceGrpc.EventServiceFutureStub;
+import io.quorate.v1.FencingServiceGrpc;
+import io.quorate.v1.FencingServiceGrpc.FencingServiceFutureStub;
 import io.quorate.v1.HierarchyServiceGrpc;
 import io.quorate.v1.HierarchyServiceGrpc.HierarchyServiceFutureStub;
 import io.quorate.v1.LockServiceGrpc;
@@ -101,6 +103,11 @@ public final class Stubs {
     /** {@return levels and sites} */
     public HierarchyServiceFutureStub hierarchy() {
         return HierarchyServiceGrpc.newFutureStub(channel);
+    }
+
+    /** {@return fence devices and confirmations} */
+    public FencingServiceFutureStub fencing() {
+        return FencingServiceGrpc.newFutureStub(channel);
     }
 
     /** {@return locks} */

@@ -1,0 +1,208 @@
+//! `quorate fence`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate::Reason;
+use quorate::v1::{self, FenceCheckResult, FenceStage};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::recovered::timed;
+use crate::app::App;
+use crate::args::FenceAction;
+use crate::confirm::confirm;
+use crate::definition::{self, devices};
+use crate::failure::Failure;
+use crate::json::{Fencing, Shifts};
+use crate::text::{fencing as text, recovery::shifts};
+use crate::words::clean;
+
+/// Time between two looks at a test.
+const POLL: Duration = Duration::from_millis(200);
+/// Time for which a test may find no primary.
+const LEADERLESS: Duration = Duration::from_secs(30);
+
+pub async fn run(mut app: App, action: FenceAction) -> Result<(), Failure> {
+    match action {
+        FenceAction::Apply { files, dry_run, yes } => apply(app, &files, dry_run, yes).await,
+        FenceAction::Show => {
+            let file = devices::to_file(app.client.fencing_config().await?.config.unwrap_or_default())
+                .map_err(Failure::Usage)?;
+            let toml = toml::to_string(&file).map_err(|why| Failure::Usage(why.to_string()))?;
+            Ok(app.out.show(&file, |_| toml)?)
+        }
+        FenceAction::List => {
+            let now = status(&app).await?;
+            Ok(app.out.show(&Fencing::from(&now), |paint| text::list(&now, paint))?)
+        }
+        FenceAction::Plan { node } => plan(app, &node).await,
+        FenceAction::Test { node: Some(node), power_off: true, yes } => power_off(app, &node, yes).await,
+        FenceAction::Test { node, .. } => check(app, node.as_deref()).await,
+        FenceAction::Confirm { node, yes } => confirm_off(app, &node, yes).await,
+    }
+}
+
+async fn status(app: &App) -> Result<v1::Recovery, quorate::Error> {
+    Ok(app.client.recovery().await?.recovery.unwrap_or_default())
+}
+
+fn find(now: &v1::Recovery, name: &str) -> Result<v1::NodeFencing, Failure> {
+    let plain = v1::NodeFencing { node_name: name.into(), stage: FenceStage::Member.into(), ..<_>::default() };
+    let found =
+        now.fencing.iter().find(|node| node.node_name == name).cloned().or(is_member(now, name).then_some(plain));
+    found.ok_or_else(|| {
+        Failure::NotFound(format!("{name:?} is no member, has no fence device, and nothing waits for it"))
+    })
+}
+
+fn is_member(now: &v1::Recovery, name: &str) -> bool {
+    now.nodes.iter().any(|node| node.node_name == name)
+}
+
+fn dry_run(config: v1::FencingConfig) -> v1::ConfigureFencingRequest {
+    v1::ConfigureFencingRequest { config: Some(config), dry_run: true, expected_revision: None }
+}
+
+/// Fails unless the cluster has the fence devices that files with services also define.
+pub async fn require_applied(app: &App, config: v1::FencingConfig) -> Result<(), Failure> {
+    if app.client.configure_fencing(dry_run(config)).await?.changes.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::Usage(
+        "the fence devices in these files differ from the cluster's: run `quorate fence apply` with them first".into(),
+    ))
+}
+
+async fn apply(mut app: App, files: &[PathBuf], is_dry_run: bool, yes: bool) -> Result<(), Failure> {
+    let config = definition::read(files).map_err(Failure::Usage)?.fencing;
+    let request = dry_run(config.ok_or_else(|| Failure::Usage("the files have no table [fencing.NAME]".into()))?);
+    let v1::ConfigureFencingResponse { mut revision, changes, warnings, .. } =
+        app.client.configure_fencing(request.clone()).await?;
+    let lines = changes.iter().cloned().chain(warnings.iter().map(|warning| format!("! {warning}")));
+    let plan: String = lines.map(|line| clean(&line) + "\n").collect();
+    let applied = !is_dry_run && !changes.is_empty();
+    if !app.out.is_json() {
+        app.out.text(&plan)?;
+    } else if applied && !yes {
+        eprint!("{plan}");
+    }
+    if applied {
+        confirm("The fence devices will be changed according to this plan.", yes)?;
+        let request = v1::ConfigureFencingRequest { dry_run: false, expected_revision: Some(revision), ..request };
+        revision = app.client.configure_fencing(request).await?.revision;
+    }
+    let text = if applied { "applied; check the devices with `quorate fence test`" } else { "nothing was changed" };
+    app.report(&json!({ "applied": applied, "revision": revision, "changes": changes, "warnings": warnings }), text)
+}
+
+async fn plan(mut app: App, name: &str) -> Result<(), Failure> {
+    let now = status(&app).await?;
+    let node = find(&now, name)?;
+    let failed_nodes = is_member(&now, name).then(|| name.to_owned()).into_iter().collect();
+    let forecast =
+        app.client.explain_recovery(v1::ExplainRecoveryRequest { failed_nodes, drained_nodes: Vec::new() }).await?;
+    let moves = [forecast.shifts.as_slice(), &forecast.restarts].concat();
+    let json = json!({ "node": crate::json::NodeFencing::from(&node), "forecast": Shifts::from(&forecast) });
+    Ok(app.out.show(&json, |paint| {
+        text::plan(&node) + &if is_member(&now, name) { shifts(&moves, paint) } else { String::new() }
+    })?)
+}
+
+/// Returns the first status for which `is_done` holds.
+async fn await_status(app: &App, mut is_done: impl FnMut(&v1::Recovery) -> bool) -> Result<v1::Recovery, Failure> {
+    let mut heard = Instant::now();
+    loop {
+        sleep(POLL).await;
+        match status(app).await {
+            Ok(now) if is_done(&now) => return Ok(now),
+            Ok(_) => heard = Instant::now(),
+            Err(error)
+                if error.reason().is_none_or(|reason| *reason == Reason::QuorumLost)
+                    && heard.elapsed() < LEADERLESS => {}
+            Err(error) => {
+                return Err(Failure::Partial { done: "the test has begun, but its result is unknown".into(), error });
+            }
+        }
+    }
+}
+
+async fn check(mut app: App, name: Option<&str>) -> Result<(), Failure> {
+    if let Some(name) = name {
+        find(&status(&app).await?, name)?;
+    }
+    app.client.test_fencing(None).await?;
+    let is_named = |node: &v1::NodeFencing| name.is_none_or(|name| node.node_name == name);
+    let is_pending = |now: &v1::Recovery, node: &v1::NodeFencing| {
+        let is_arming = node.watchdog.as_ref().is_some_and(|one| one.timeout.is_none()) && node.problems.is_empty();
+        is_arming && is_member(now, &node.node_name)
+            || node.checks.is_empty() && !node.executor.is_empty()
+            || node.checks.iter().any(|check| check.result() == FenceCheckResult::Pending)
+    };
+    // The second look sees the trust that the checks have restored.
+    await_status(&app, |now| !now.fencing.iter().any(|node| is_named(node) && is_pending(now, node))).await?;
+    let mut now = await_status(&app, |_| true).await?;
+    now.fencing.retain(is_named);
+    app.out.show(&Fencing::from(&now), |paint| text::checks(&now.fencing, paint))?;
+    let fault = |node: &v1::NodeFencing| {
+        let is_bare = node.stage() == FenceStage::Member && node.checks.is_empty() && node.watchdog.is_none();
+        let fault = node
+            .problems
+            .first()
+            .map(String::as_str)
+            .or(is_bare.then_some("no other member and no watchdog can fence it"));
+        fault.map(|fault| clean(&format!("{}: {fault}", node.node_name)))
+    };
+    let has_none = now.fencing.iter().all(|node| node.levels.is_empty() && node.watchdog.is_none());
+    let fault =
+        has_none.then(|| "there is no fence device to test".into()).or_else(|| now.fencing.iter().find_map(fault));
+    fault.map_or(Ok(()), |fault| Err(Failure::Unsound(fault)))
+}
+
+async fn power_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
+    let (shown, mut node) = (clean(name), find(&status(&app).await?, name)?);
+    confirm(&format!("The services of {shown} will move away. Then its power will be cut, without a shutdown."), yes)?;
+    app.client.test_fencing(Some(name)).await?;
+    let earlier = node.last_proof.as_ref().and_then(|proof| proof.time);
+    let is_done = |now: &v1::Recovery| {
+        let before = std::mem::replace(&mut node, find(now, name).unwrap_or_default());
+        if !app.out.is_json() && node.reason != before.reason && !node.reason.is_empty() {
+            eprintln!("{}", timed(&text::line(&node)));
+        }
+        node.stage() != FenceStage::Pending && node.last_proof.as_ref().is_none_or(|proof| !proof.powering_on)
+    };
+    await_status(&app, is_done).await?;
+    let Some(proof) =
+        node.last_proof.as_ref().filter(|proof| proof.time != earlier && proof.kind() == v1::FenceProofKind::Device)
+    else {
+        let why = [&node.reason].into_iter().chain(&node.problems).find(|why| !why.is_empty());
+        return Err(Failure::Unsound(format!(
+            "{shown} was not fenced: {}",
+            why.map_or("see `quorate history`".into(), |why| clean(why))
+        )));
+    };
+    if !node.reason.is_empty() {
+        app.out.warn("power_on", &clean(&format!("{name} was not switched on again: {}", node.reason)));
+    }
+    app.report(&crate::json::NodeFencing::from(&node), &format!("{shown} was {}", clean(&proof.text)))
+}
+
+async fn confirm_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
+    let now = status(&app).await?;
+    let (shown, node) = (clean(name), find(&now, name)?);
+    if node.stage() != FenceStage::Member && !node.instances.is_empty() {
+        let instances = clean(&node.instances.join(", "));
+        confirm(
+            &format!(
+                "{instances} will start elsewhere. If {shown} is not really off, two nodes may write the same data."
+            ),
+            yes,
+        )?;
+    }
+    let instances = app.client.confirm_fenced(name, now.epoch).await?.instances;
+    let text = match instances.as_slice() {
+        [] => format!("nothing waits for {shown}"),
+        _ => format!("{shown} is confirmed as off; {} may start elsewhere", clean(&instances.join(", "))),
+    };
+    app.report(&json!({ "node_name": name, "instances": instances }), &text)
+}

@@ -1,0 +1,64 @@
+//! `quorate shutdown`.
+
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use quorate::v1::{self, InstanceState, watch_recovery_response::Message};
+use tokio::time::{Instant, timeout_at};
+
+use super::recovered::timed;
+use crate::app::App;
+use crate::confirm::confirm;
+use crate::failure::Failure;
+use crate::json::Decision;
+use crate::standing::failed_stop;
+use crate::text::recovery::changes;
+use crate::words::{clean, count};
+
+/// Time without news of the shutdown after which its result is unknown. It is longer than the time between two bookmarks.
+const SILENCE: Duration = Duration::from_secs(30);
+
+pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
+    let before = app.client.recovery().await?.recovery.unwrap_or_default();
+    let agents = count(before.nodes.len(), "agent");
+    confirm(&format!("All services will stop, and then {agents}."), yes)?;
+    let answer = app.client.shut_down_cluster().await?;
+    let unknown = "the shutdown was requested, but its end was not seen: check the logs of the agents";
+    let end = follow(&app, before).await.ok_or_else(|| Failure::NotRecovered(unknown.into()))?;
+    if let Some(stuck) = end.failed_stops.first() {
+        return Err(Failure::Unsound(clean(&format!("{}; its agent stays until it has ended", failed_stop(stuck)))));
+    }
+    for node in end.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member && !node.instances.is_empty()) {
+        app.out.warn("unfenced", &clean(&format!("{} may still run on {}", node.instances.join(", "), node.node_name)));
+    }
+    let decision = Decision { action: "shutdown", ..Decision::default() }.answered(&answer, None);
+    app.report(&decision, &format!("all services have stopped; {agents} will exit"))
+}
+
+/// Returns the first status in which all instances have ended or have failed to stop.
+async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
+    let (mut watch, mut heard, mut is_under_way) = (app.client.watch_recovery(), Instant::now(), false);
+    loop {
+        match timeout_at(heard + SILENCE, watch.next()).await.ok()??.ok()?.message {
+            Some(Message::Recovery(now)) => {
+                if !app.out.is_json() {
+                    let lines =
+                        changes(Some(&last), &v1::Recovery { instances: now.instances.clone(), ..last.clone() });
+                    lines.iter().for_each(|line| eprintln!("{}", timed(line)));
+                }
+                let has_ended =
+                    |one: &v1::ServiceInstance| one.state() == InstanceState::Failed || now.failed_stops.contains(one);
+                let has_all_reports = now.waits.iter().all(|wait| !wait.what.is_empty());
+                if now.shutting_down && has_all_reports && now.instances.iter().all(has_ended) {
+                    return Some(now);
+                }
+                (is_under_way, last) = (now.shutting_down, now);
+            }
+            Some(Message::NoRecovery(_)) => is_under_way = false,
+            Some(Message::Bookmark(_)) | None => {}
+        }
+        if is_under_way {
+            heard = Instant::now();
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Fence devices, their tests, and confirmations. [`Client::recovery`] returns the status of fencing.
+
+use quorate_proto::v1;
+
+use crate::attempt::Attempt;
+use crate::client::Client;
+use crate::error::Error;
+use crate::retry::Safety;
+
+impl Client {
+    /// Replaces all fence devices and levels. With `dry_run` it only returns what would change.
+    ///
+    /// Blocks until the change is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `CONFLICT`, `CLUSTER_STATE`, `QUORUM_LOST`,
+    /// `OUTCOME_UNKNOWN`.
+    pub async fn configure_fencing(
+        &self,
+        request: v1::ConfigureFencingRequest,
+    ) -> Result<v1::ConfigureFencingResponse, Error> {
+        let configure = |a: Attempt, r| async move { a.fencing().configure_fencing(r).await };
+        self.ask_within(self.limits(request.dry_run), request, configure).await.result
+    }
+
+    /// Returns all fence devices and levels.
+    ///
+    /// Does not block. Repeated when needed. Reasons: `QUORUM_LOST`.
+    pub async fn fencing_config(&self) -> Result<v1::GetFencingConfigResponse, Error> {
+        self.ask(v1::GetFencingConfigRequest {}, |a, r| async move { a.fencing().get_fencing_config(r).await }).await
+    }
+
+    /// Begins a check of all devices, or switches one member off and on after its services have moved.
+    ///
+    /// Does not wait for the result. A power-off is not repeated once it was sent. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`,
+    /// `CLUSTER_STATE`, `CONFLICT`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    pub async fn test_fencing(&self, power_off_node: Option<&str>) -> Result<v1::TestFencingResponse, Error> {
+        let test = |a: Attempt, r| async move { a.fencing().test_fencing(r).await };
+        let Some(node) = power_off_node else { return self.ask(v1::TestFencingRequest::default(), test).await };
+        self.call(Safety::AtMostOnce, |a| {
+            let request = a.request(v1::TestFencingRequest { power_off_node: node.to_owned() });
+            test(a, request)
+        })
+        .await
+    }
+
+    /// Confirms that a lost node is off, so that its instances start elsewhere. If that is wrong, they run twice.
+    ///
+    /// `epoch` is that of the recovery status in which the node was seen lost. Blocks until the record is durable. Repeated when needed.
+    /// Reasons: `BAD_REQUEST`, `CLUSTER_STATE` for a member, `CONFLICT` under another epoch, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    pub async fn confirm_fenced(&self, node_name: &str, epoch: u64) -> Result<v1::ConfirmFencedResponse, Error> {
+        let request = v1::ConfirmFencedRequest { node_name: node_name.to_owned(), epoch };
+        self.ask(request, |a, r| async move { a.fencing().confirm_fenced(r).await }).await
+    }
+}

@@ -1,0 +1,123 @@
+//! `FencingService`: fence devices, their tests, and the confirmations of operators.
+
+mod configure;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use quorate_core::{
+    DepartureKind, DepartureVerdict,
+    access::{Need, Right},
+    database::fencing::FenceChange,
+    recovery::instance_path,
+    types::{Features, NodeName},
+    wire::Act,
+};
+use quorate_proto::{
+    store::v1::recovery_request::Kind as RecoveryRequest,
+    v1::{
+        ConfigureFencingRequest, ConfigureFencingResponse, ConfirmFencedRequest, ConfirmFencedResponse,
+        GetFencingConfigRequest, GetFencingConfigResponse, TestFencingRequest, TestFencingResponse,
+        fencing_service_server::FencingService,
+    },
+};
+use tonic::{Request, Response, Status};
+
+use super::shared::{
+    context::Context,
+    error::ApiError,
+    request::{node_name, require},
+};
+use crate::definition::device;
+
+/// The service.
+#[derive(Clone, Debug)]
+pub struct Fencing(pub Arc<Context>);
+
+impl Fencing {
+    async fn power_off(&self, node: NodeName) -> Result<(), ApiError> {
+        require(Need::Right(Right::Root))?;
+        let database = self.0.latest_database().await?;
+        let member = self.0.handle.view().view.and_then(|view| Some(view.member(&node)?.identity.clone()));
+        let target = member.ok_or_else(|| ApiError::NodeNotFound { name: node.to_string() })?;
+        let verdict = self
+            .0
+            .handle
+            .look(move |access| access.judge_departure(&node, DepartureKind::Eviction, &BTreeSet::new()))
+            .await?;
+        let catalog = &database.rules.catalog;
+        let (state, text) = match verdict {
+            _ if catalog.fencing.trusted_levels(&target.name).is_empty() => {
+                ("no_device", "the node has no trusted fence agent")
+            }
+            _ if !catalog.maintained.is_empty() => ("maintenance", "end the maintenance first"),
+            _ if !catalog.fencing.tests.is_empty() => ("testing", "another test is under way"),
+            DepartureVerdict::KeepsQuorum(_) => {
+                return self.0.change_fencing(database.epoch, vec![FenceChange::Test(target, true)]).await;
+            }
+            DepartureVerdict::Undecided | DepartureVerdict::Unknown => {
+                ("changing", "the cluster is changing: try again")
+            }
+            DepartureVerdict::EndsQuorum(_) | DepartureVerdict::Harmless => {
+                ("needed", "the cluster would have no quorum without the node")
+            }
+        };
+        Err(ApiError::ClusterState { state, text })
+    }
+
+    async fn confirm(&self, request: ConfirmFencedRequest) -> Result<Vec<String>, ApiError> {
+        let node = node_name("node_name", &request.node_name)?;
+        let database = self.0.latest_database().await?;
+        if request.epoch != 0 && request.epoch != database.epoch.0 {
+            return Err(ApiError::Conflict(
+                "the members of the cluster have changed since that epoch: check the node again",
+            ));
+        }
+        let slots = self.0.confirm_duties(&database, |_, duty| duty.holder.name == node).await?;
+        if slots.is_empty() && self.0.handle.view().view.is_some_and(|view| view.member(&node).is_some()) {
+            return Err(ApiError::ClusterState { state: "member", text: "the node is a member, so it is not off" });
+        }
+        for path in slots.iter().filter_map(instance_path) {
+            self.0.coordinate(None, None, Act::EndReservation { path: Some(path) }).await?;
+        }
+        Ok(slots.iter().map(|slot| format!("{slot:?}")).collect())
+    }
+}
+
+#[tonic::async_trait]
+impl FencingService for Fencing {
+    async fn configure_fencing(
+        &self,
+        request: Request<ConfigureFencingRequest>,
+    ) -> Result<Response<ConfigureFencingResponse>, Status> {
+        Ok(Response::new(configure::configure(&self.0, request.into_inner()).await?))
+    }
+
+    async fn get_fencing_config(
+        &self,
+        _: Request<GetFencingConfigRequest>,
+    ) -> Result<Response<GetFencingConfigResponse>, Status> {
+        let database = self.0.database().await?;
+        let config = Some(device::config_message(&database.rules.catalog.fencing.config));
+        Ok(Response::new(GetFencingConfigResponse { header: self.0.header_of(&database), config }))
+    }
+
+    async fn test_fencing(
+        &self,
+        request: Request<TestFencingRequest>,
+    ) -> Result<Response<TestFencingResponse>, Status> {
+        self.0.check_features(Features::FENCING).await?;
+        match request.into_inner().power_off_node.as_str() {
+            "" => drop(self.0.ask_leader(RecoveryRequest::CheckDevices(true)).await?),
+            node => self.power_off(node_name("power_off_node", node)?).await?,
+        }
+        Ok(Response::new(TestFencingResponse { header: self.0.header() }))
+    }
+
+    async fn confirm_fenced(
+        &self,
+        request: Request<ConfirmFencedRequest>,
+    ) -> Result<Response<ConfirmFencedResponse>, Status> {
+        let instances = self.confirm(request.into_inner()).await?;
+        Ok(Response::new(ConfirmFencedResponse { header: self.0.header(), instances }))
+    }
+}

@@ -1,0 +1,94 @@
+//! Proofs that do not come from the primary: the word of an operator, and that of a runner whose agent was killed.
+
+use quorate_core::{
+    database::{
+        Applied, ChangeKind, Database,
+        fencing::{Duty, DutyKind, FenceChange, Proof},
+    },
+    recovery::instance_path,
+    types::{Epoch, Path, Slot, Token},
+};
+
+use super::{context::Context, error::ApiError};
+
+/// The error when the grant has changed, so that the node may have returned.
+const CHANGED: ApiError = ApiError::Conflict("the members of the cluster have changed: check the node again");
+/// Attempts to record the word of a runner.
+const TRIES: usize = 3;
+
+impl Context {
+    /// Records changes that hold only under this grant.
+    ///
+    /// # Errors
+    /// [`ApiError::Conflict`], and those of [`Self::change`].
+    pub async fn change_fencing(&self, epoch: Epoch, changes: Vec<FenceChange>) -> Result<(), ApiError> {
+        if changes.is_empty() || self.change(ChangeKind::Fencing { epoch, changes }).await? == Applied::Done {
+            Ok(())
+        } else {
+            Err(CHANGED)
+        }
+    }
+
+    /// Ends the selected duties of lost nodes on an operator's word, and returns their instances.
+    ///
+    /// # Errors
+    /// Those of [`Self::change_fencing`].
+    pub async fn confirm_duties(
+        &self,
+        database: &Database,
+        selects: impl Fn(&Slot, &Duty) -> bool,
+    ) -> Result<Vec<Slot>, ApiError> {
+        let state = &database.rules.catalog.fencing;
+        if !state.duties.iter().any(|(slot, duty)| selects(slot, duty)) {
+            return Ok(Vec::new());
+        }
+        let view = self
+            .handle
+            .view()
+            .view
+            .filter(|view| database.grant.as_ref().is_some_and(|grant| grant.view == view.id))
+            .ok_or(CHANGED)?;
+        let ends = |slot: &Slot, duty: &Duty| {
+            selects(slot, duty) && view.member(&duty.holder.name).is_none_or(|one| one.identity.id != duty.holder.id)
+        };
+        self.change_fencing(database.epoch, state.releases(Some(&Proof::Operator), ends)).await?;
+        Ok(state.duties.iter().filter(|(slot, duty)| ends(slot, duty)).map(|(slot, _)| slot.clone()).collect())
+    }
+
+    /// Ends the duties that stand for the reservation of a name, or of all names.
+    ///
+    /// # Errors
+    /// [`ApiError::ClusterState`] if the instance of this name needs more than that, and those of [`Self::confirm_duties`].
+    pub async fn free_duties(&self, path: Option<&Path>) -> Result<(), ApiError> {
+        if path.is_some_and(|path| !path.as_str().starts_with("_quorate/services/")) {
+            return Ok(());
+        }
+        let database = self.latest_database().await?;
+        let is_named = |slot: &Slot| path.is_none() || instance_path(slot).as_ref() == path;
+        let needs_proof = |duty: &Duty| matches!(duty.kind, DutyKind::Fencing | DutyKind::FailedStop);
+        if path.is_some()
+            && database.rules.catalog.fencing.duties.iter().any(|(slot, duty)| needs_proof(duty) && is_named(slot))
+        {
+            let text = "the instance starts elsewhere only after its node is fenced: see `quorate fence list`";
+            return Err(ApiError::ClusterState { state: "unfenced", text });
+        }
+        self.confirm_duties(&database, |slot, duty| !needs_proof(duty) && is_named(slot)).await.map(drop)
+    }
+
+    /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.
+    pub async fn end_duty(&self, path: &Path, token: Token) {
+        let is_it = |slot: &Slot, duty: &Duty| duty.token == Some(token) && instance_path(slot).as_ref() == Some(path);
+        for _ in 0..TRIES {
+            let Ok(database) = self.latest_database().await else { continue };
+            let state = &database.rules.catalog.fencing;
+            let is_notable = state.duties.iter().any(|(slot, duty)| duty.kind != DutyKind::Timed && is_it(slot, duty));
+            if self
+                .change_fencing(database.epoch, state.releases(is_notable.then_some(&Proof::Node), is_it))
+                .await
+                .is_ok()
+            {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Calls of fence agents. An agent reads `key=value` lines. Exit code 0 is success; for `status`, 0 is on and 2 is off.
+
+use std::{collections::BTreeMap, io, time::Duration};
+
+use quorate_core::wire::{FenceAction, FenceJob, FenceResult};
+use quorate_processes::{CallOutput, Moment, call};
+use quorate_proto::v1;
+use tokio::task::spawn_blocking;
+
+use super::metadata;
+use crate::definition::{device, secrets};
+
+/// Time for an agent to describe itself.
+const DESCRIBE: Duration = Duration::from_secs(10);
+/// Most characters of an agent's complaint.
+const MAX_COMPLAINT: usize = 200;
+
+/// Returns the metadata of a fence agent on this node; none if they cannot be read.
+///
+/// # Errors
+/// The agent cannot be started.
+pub async fn describe(definition: &v1::FenceDevice) -> Result<Option<v1::ServiceAgent>, String> {
+    let output = execute(definition, "action=metadata\n", DESCRIBE).await?;
+    Ok(metadata::read(&definition.agent, &output.stdout))
+}
+
+/// Runs a job. `right` returns the present end of the right to act (F2).
+pub(super) async fn run(job: &FenceJob, right: impl Fn() -> Moment) -> Result<FenceResult, String> {
+    let (definition, target) = (device::message(&job.device), job.target.as_str());
+    let action = match job.action {
+        FenceAction::Off => "off",
+        FenceAction::Status => "status",
+        // Only agents that switch power offer `reboot`. Any other would give a running node its storage back.
+        FenceAction::On
+            if describe(&definition)
+                .await?
+                .is_some_and(|agent| agent.actions.iter().any(|one| one.name == "reboot")) =>
+        {
+            "on"
+        }
+        FenceAction::On => {
+            return Err(
+                "its metadata list no `reboot`, so it may cut access instead of power: the node stays off".into()
+            );
+        }
+    };
+    let files = definition.secrets.clone();
+    let secrets = spawn_blocking(move || secrets::read_files(&files, "")).await.map_err(|why| why.to_string())??;
+    if let Some((name, _)) = secrets.iter().find(|(_, value)| !device::is_one_line(value)) {
+        return Err(format!("the secret {name} has several lines"));
+    }
+    let parameters = BTreeMap::from_iter(definition.parameters.iter().chain(&secrets));
+    let mut lines: Vec<_> = parameters.iter().map(|(key, value)| format!("{key}={value}\n")).collect();
+    lines.extend(definition.plugs.get(target).map(|plug| format!("plug={plug}\n")));
+    lines.push(format!("nodename={target}\naction={action}\n"));
+    if right() <= Moment::now() {
+        return Err("the member has no quorum".into());
+    }
+    let output =
+        execute(&definition, &lines.concat(), job.device.timeout).await.map_err(|why| format!("`{action}`: {why}"))?;
+    match (job.action, output.code) {
+        (FenceAction::Off, Some(0)) | (FenceAction::Status, Some(2)) => Ok(FenceResult::Off),
+        (_, Some(0)) => Ok(FenceResult::On),
+        _ => {
+            let passwords =
+                parameters.into_iter().filter(|(key, _)| secrets.contains_key(*key) || key.contains("pass"));
+            Err(format!("`{action}` {}", complaint(&output, passwords.map(|(_, value)| value))))
+        }
+    }
+}
+
+async fn execute(definition: &v1::FenceDevice, input: &str, limit: Duration) -> Result<CallOutput, String> {
+    let (program, variables) = ([device::program(definition)], [("PYTHONWARNINGS".into(), "ignore".into())].into());
+    call(&program, &variables, input, limit).await.map_err(|why| match why.kind() {
+        io::ErrorKind::TimedOut => format!("no answer within {}", humantime::format_duration(limit)),
+        _ => format!("cannot run {}: {why}", program[0]),
+    })
+}
+
+/// Returns the exit of an agent with its last message, without passwords: every reader of the status sees it.
+fn complaint<'a>(output: &CallOutput, passwords: impl Iterator<Item = &'a String>) -> String {
+    let exit = output.code.map_or("was killed".into(), |code| format!("exited with {code}"));
+    let mut lines = output.stdout.lines().chain(output.stderr.lines()).map(str::trim);
+    let Some(last) = lines.rfind(|line| !line.is_empty() && !line.contains("Please use '-h'")) else { return exit };
+    let last = passwords
+        .filter(|password| !password.is_empty())
+        .fold(last.to_owned(), |line, password| line.replace(password, "***"));
+    // The time before the level would make each repetition look like news.
+    let last = last.split_once("ERROR: ").map_or(last.as_str(), |(_, message)| message);
+    format!("{exit}: {}", last.chars().take(MAX_COMPLAINT).collect::<String>())
+}

@@ -1,0 +1,76 @@
+//! Resources that run without an order of this agent: probes find them, and a runner stops them.
+
+use std::{
+    fs,
+    hash::{DefaultHasher, Hash, Hasher},
+};
+
+use quorate_core::{
+    recovery::ProcessFactKind,
+    types::service::{Fencing, Service},
+};
+use quorate_processes::{Instance, Kind, Launch, Right, RunId, call};
+use quorate_proto::v1::service::Kind as ServiceKind;
+use tokio::time::sleep;
+
+use super::unit::{LOOK_AGAIN, Start, Unit, prepare};
+use crate::definition::{self, circumstances::Circumstances, program};
+
+/// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
+const PRESENT: [i32; 5] = [0, 8, 9, 190, 191];
+
+/// Returns a number that agents share which see the same mounts and addresses; 0 if it is unknown.
+#[must_use]
+pub fn machine() -> u64 {
+    let Ok(boot) = fs::read("/proc/sys/kernel/random/boot_id") else { return 0 };
+    let mut hasher = DefaultHasher::new();
+    (boot, ["/proc/self/ns/net", "/proc/self/ns/mnt"].map(|path| fs::read_link(path).ok())).hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Returns whether the resource of a service is on this node. In doubt, storage and resources with fencing are.
+pub(super) async fn probe(service: &Service, about: &Circumstances, users: Option<&[String]>) -> bool {
+    let message = definition::message(service);
+    let Ok(program) = prepare(service, about, users).await else { return false };
+    let Some((argv, limit)) = program::probe(&message, &program) else { return false };
+    let code = call(&argv, &program.environment.variables, "", limit).await.ok().and_then(|output| output.code);
+    let is_doubtful = matches!(code, None | Some(1)) && matches!(message.kind, Some(ServiceKind::Ocf(_)));
+    if is_doubtful {
+        tracing::warn!(service = %service.name, "the probe has failed");
+    }
+    code.is_some_and(|code| PRESENT.contains(&code)) || is_doubtful && service.safeguards.fencing != Fencing::None
+}
+
+impl Unit {
+    /// Ends the instance in the folder, and tells the core when nothing is left. The connection to its runner stays until then.
+    pub(super) async fn end_leftover(self, _connection: Option<Instance>) {
+        self.make_room().await;
+        self.tell(ProcessFactKind::Gone("stopped on request".into())).await;
+    }
+
+    /// Stops a resource that a probe has found.
+    pub(super) async fn clean(self, start: Start) {
+        loop {
+            self.make_room().await;
+            match self.launch_without_start(&start).await {
+                Ok(instance) => return self.end_leftover(Some(instance)).await,
+                Err(why) => self.tell(ProcessFactKind::Stuck(format!("it cannot be stopped: {why}"))).await,
+            }
+            sleep(LOOK_AGAIN).await;
+        }
+    }
+
+    async fn launch_without_start(&self, start: &Start) -> Result<Instance, String> {
+        let mut program =
+            prepare(&self.service, &start.about, start.users.as_deref()).await.map_err(|fact| match fact {
+                ProcessFactKind::Unfit(why) | ProcessFactKind::Gone(why) => why,
+                _ => String::new(),
+            })?;
+        if let Kind::Commands { start, says_begun, .. } = &mut program.kind {
+            (*start, *says_begun) = (vec!["true".into()], false);
+        }
+        start.record.write(&self.folder).map_err(|why| why.to_string())?;
+        let launch = Launch { run: RunId::new(), program, right: Right::Forever, hook: None };
+        Ok(Instance::launch(&self.folder, &start.runner, launch).await.map_err(|why| why.to_string())?.0)
+    }
+}

@@ -1,0 +1,188 @@
+//! The durable state of fencing and its changes, as the cluster database stores them.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_core::{
+    database::fencing::{Duty, DutyKind, FenceChange, FenceState, Proof, ProofRecord},
+    types::{
+        DeviceName, Epoch, NodeName, Slot, Token, WallTime,
+        fencing::{FenceConfig, Level},
+    },
+};
+use quorate_proto::{
+    peer::v1 as peer,
+    store::v1::{self as pb, fence_change::Kind},
+};
+
+use super::{
+    bounds::{WireError, name, required},
+    safety::{device, device_out, term, term_out},
+    words::{identity, identity_out, nanos, slot, slot_out},
+};
+
+fn all<T, U, C: FromIterator<U>>(items: Vec<T>, read: impl Fn(T) -> Result<U, WireError>) -> Result<C, WireError> {
+    items.into_iter().map(read).collect()
+}
+
+fn device_name(text: String) -> Result<DeviceName, WireError> {
+    DeviceName::new(&text).map_err(|source| WireError::Name { field: "fencing.device", source })
+}
+
+fn level_out(level: &Level) -> Vec<String> {
+    level.iter().map(ToString::to_string).collect()
+}
+
+pub(crate) fn config_out(config: &FenceConfig) -> pb::FenceConfig {
+    let levels = config.levels.iter().flat_map(|(node, levels)| {
+        levels.iter().map(|level| pb::FenceLevel { node: node.to_string(), devices: level_out(level) })
+    });
+    pb::FenceConfig {
+        devices: config.devices.values().map(device_out).collect(),
+        levels: levels.collect(),
+        delay_nanos: nanos(config.delay),
+    }
+}
+
+pub(crate) fn config(from: pb::FenceConfig) -> Result<Arc<FenceConfig>, WireError> {
+    let devices = all(from.devices, |from| device(from).map(|device| (device.name.clone(), device)))?;
+    let mut config = FenceConfig { devices, delay: Duration::from_nanos(from.delay_nanos), ..FenceConfig::default() };
+    for level in from.levels {
+        config.levels.entry(name("level.node", &level.node)?).or_default().push(all(level.devices, device_name)?);
+    }
+    Ok(Arc::new(config))
+}
+
+pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
+    let record = |record: &ProofRecord| pb::ProofRecord {
+        holder: Some(identity_out(&record.holder)),
+        proof: Some(proof_out(&record.proof)),
+        unix_millis: record.time.0,
+        last_off_unix_millis: record.last_off.map(|time| time.0),
+        power_on: record.power_on,
+    };
+    pb::FenceState {
+        config: Some(config_out(&state.config)),
+        duties: state.duties.iter().map(|(slot, duty)| duty_out(slot, duty)).collect(),
+        proofs: state.proofs.values().map(record).collect(),
+        distrusted: state.distrusted.iter().map(|(device, node)| pair_out(device, node)).collect(),
+        tests: state.tests.iter().map(identity_out).collect(),
+    }
+}
+
+pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
+    let record = |from: pb::ProofRecord| {
+        let (holder, proof) = (identity("proof.holder", from.holder)?, proof(required("proof", from.proof)?)?);
+        let (time, last_off) = (WallTime(from.unix_millis), from.last_off_unix_millis.map(WallTime));
+        Ok((holder.name.clone(), ProofRecord { holder, proof, time, last_off, power_on: from.power_on }))
+    };
+    Ok(FenceState {
+        config: config(from.config.unwrap_or_default())?,
+        duties: all(from.duties, duty)?,
+        proofs: all(from.proofs, record)?,
+        distrusted: all(from.distrusted, pair)?,
+        tests: all(from.tests, |from| identity("fencing.tests", Some(from)))?,
+    })
+}
+
+pub(crate) fn change_out(change: &FenceChange) -> pb::FenceChange {
+    let kind = match change {
+        FenceChange::Begin(slot, duty) => Kind::Begin(duty_out(slot, duty)),
+        FenceChange::Release { holder, slots, proof } => Kind::Release(pb::DutyRelease {
+            holder: Some(identity_out(holder)),
+            duties: slots.iter().map(|(slot, serial)| id_out(slot, *serial)).collect(),
+            proof: proof.as_ref().map(proof_out),
+        }),
+        FenceChange::Trust(device, node, true) => Kind::Trust(pair_out(device, node)),
+        FenceChange::Trust(device, node, false) => Kind::Distrust(pair_out(device, node)),
+        FenceChange::Test(target, true) => Kind::BeginTest(identity_out(target)),
+        FenceChange::Test(target, false) => Kind::AbandonTest(identity_out(target)),
+        FenceChange::EndPowerOn(node) => Kind::EndPowerOn(node.to_string()),
+        FenceChange::Note(line) => Kind::Note(line.clone()),
+    };
+    pb::FenceChange { kind: Some(kind) }
+}
+
+pub(crate) fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
+    match required("fencing.kind", from.kind)? {
+        Kind::Begin(from) => duty(from).map(|(slot, duty)| FenceChange::Begin(slot, duty)),
+        Kind::Release(from) => Ok(FenceChange::Release {
+            holder: identity("release.holder", from.holder)?,
+            slots: all(from.duties, id)?,
+            proof: from.proof.map(proof).transpose()?,
+        }),
+        Kind::Trust(from) => pair(from).map(|(device, node)| FenceChange::Trust(device, node, true)),
+        Kind::Distrust(from) => pair(from).map(|(device, node)| FenceChange::Trust(device, node, false)),
+        Kind::BeginTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, true)),
+        Kind::AbandonTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, false)),
+        Kind::EndPowerOn(node) => name("fencing.end_power_on", &node).map(FenceChange::EndPowerOn),
+        Kind::Note(line) => Ok(FenceChange::Note(line)),
+    }
+}
+
+fn pair_out(device: &DeviceName, node: &NodeName) -> pb::DeviceNode {
+    pb::DeviceNode { device: device.to_string(), node: node.to_string() }
+}
+
+fn pair(from: pb::DeviceNode) -> Result<(DeviceName, NodeName), WireError> {
+    Ok((device_name(from.device)?, name("fencing.node", &from.node)?))
+}
+
+fn id_out(slot: &Slot, serial: u64) -> pb::DutyId {
+    pb::DutyId { slot: Some(slot_out(slot)), serial }
+}
+
+fn id(from: pb::DutyId) -> Result<(Slot, u64), WireError> {
+    Ok((slot(required("duty.slot", from.slot)?)?, from.serial))
+}
+
+fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
+    let kind = match duty.kind {
+        DutyKind::Timed => pb::DutyKind::Timed,
+        DutyKind::Manual => pb::DutyKind::Manual,
+        DutyKind::FailedStop => pb::DutyKind::FailedStop,
+        DutyKind::Fencing => pb::DutyKind::Fencing,
+    };
+    pb::Duty {
+        id: Some(id_out(slot, duty.serial)),
+        holder: Some(identity_out(&duty.holder)),
+        token: duty.token.map(|Token { epoch, counter }| peer::Token { epoch: epoch.0, counter }),
+        kind: kind.into(),
+        loss_nanos: nanos(duty.loss_time),
+        watchdog: duty.watchdog.map(term_out),
+        removal: duty.removal,
+    }
+}
+
+fn duty(from: pb::Duty) -> Result<(Slot, Duty), WireError> {
+    let kind = match from.kind() {
+        pb::DutyKind::Timed => DutyKind::Timed,
+        pb::DutyKind::Manual => DutyKind::Manual,
+        pb::DutyKind::FailedStop => DutyKind::FailedStop,
+        pb::DutyKind::Fencing => DutyKind::Fencing,
+        pb::DutyKind::Unspecified => return Err(WireError::Unknown { field: "duty.kind", value: from.kind.into() }),
+    };
+    let ((slot, serial), holder) = (id(required("duty.id", from.id)?)?, identity("duty.holder", from.holder)?);
+    let token = from.token.map(|peer::Token { epoch, counter }| Token { epoch: Epoch(epoch), counter });
+    let (loss_time, watchdog) = (Duration::from_nanos(from.loss_nanos), from.watchdog.map(term));
+    Ok((slot, Duty { holder, serial, token, kind, loss_time, watchdog, removal: from.removal }))
+}
+
+fn proof_out(proof: &Proof) -> pb::Proof {
+    let (kind, devices) = match proof {
+        Proof::Devices(level) => (pb::ProofKind::Devices, level_out(level)),
+        Proof::Watchdog => (pb::ProofKind::Watchdog, Vec::new()),
+        Proof::Node => (pb::ProofKind::Node, Vec::new()),
+        Proof::Operator => (pb::ProofKind::Operator, Vec::new()),
+    };
+    pb::Proof { kind: kind.into(), devices }
+}
+
+fn proof(from: pb::Proof) -> Result<Proof, WireError> {
+    match from.kind() {
+        pb::ProofKind::Devices => all(from.devices, device_name).map(Proof::Devices),
+        pb::ProofKind::Watchdog => Ok(Proof::Watchdog),
+        pb::ProofKind::Node => Ok(Proof::Node),
+        pb::ProofKind::Operator => Ok(Proof::Operator),
+        pb::ProofKind::Unspecified => Err(WireError::Unknown { field: "proof.kind", value: from.kind.into() }),
+    }
+}

@@ -1,0 +1,159 @@
+//! The parts of reports and orders that serve fencing, probes and ordered stops.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_core::{
+    types::fencing::{Device, WatchdogTerm},
+    wire::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafety, UnitSafety, Watchdog},
+};
+use quorate_proto::peer::v1 as pb;
+
+use super::{
+    bounds::{WireError, clip, list, name, required, text},
+    words::{identity, identity_out, nanos, service_name, slot, slot_out},
+};
+use crate::definition;
+
+pub(super) fn term_out(term: WatchdogTerm) -> pb::WatchdogTerm {
+    pb::WatchdogTerm { revision: term.revision, timeout_nanos: nanos(term.timeout) }
+}
+
+pub(super) fn term(from: pb::WatchdogTerm) -> WatchdogTerm {
+    WatchdogTerm { revision: from.revision, timeout: Duration::from_nanos(from.timeout_nanos) }
+}
+
+pub(super) fn device_out(device: &Arc<Device>) -> pb::VersionedDevice {
+    pb::VersionedDevice { revision: device.revision, definition: device.body.to_vec() }
+}
+
+pub(super) fn device(from: pb::VersionedDevice) -> Result<Arc<Device>, WireError> {
+    definition::device::stored(from.revision, &from.definition).map_err(WireError::Service)
+}
+
+pub(super) fn unit_out(
+    UnitSafety { serial, loss_time, is_stuck, is_stray, is_recent, watchdog }: UnitSafety,
+) -> pb::UnitSafety {
+    pb::UnitSafety {
+        serial,
+        loss_nanos: nanos(loss_time),
+        is_stuck,
+        is_stray,
+        is_recent,
+        watchdog: watchdog.map(term_out),
+    }
+}
+
+pub(super) fn unit(
+    pb::UnitSafety { serial, loss_nanos, is_stuck, is_stray, is_recent, watchdog }: pb::UnitSafety,
+) -> UnitSafety {
+    UnitSafety {
+        serial,
+        loss_time: Duration::from_nanos(loss_nanos),
+        is_stuck,
+        is_stray,
+        is_recent,
+        watchdog: watchdog.map(term),
+    }
+}
+
+pub(super) fn guard_out(Guard { needs_duty, duty, stop_delay, watchdog }: Guard) -> pb::Guard {
+    pb::Guard { needs_duty, duty, stop_delay_nanos: nanos(stop_delay), watchdog }
+}
+
+pub(super) fn guard(pb::Guard { needs_duty, duty, stop_delay_nanos, watchdog }: pb::Guard) -> Guard {
+    Guard { needs_duty, duty, stop_delay: Duration::from_nanos(stop_delay_nanos), watchdog }
+}
+
+pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
+    let result = |(id, result): (&u64, &FenceResult)| pb::FenceResult {
+        id: *id,
+        is_off: *result == FenceResult::Off,
+        failure: if let FenceResult::Failed(why) = result { Some(clip(why)) } else { None },
+    };
+    let armed = from.watchdog.clone().and_then(Result::ok);
+    pb::NodeSafety {
+        identity: Some(identity_out(&from.identity)),
+        machine: from.machine,
+        probes: from
+            .probes
+            .iter()
+            .map(|(name, version)| pb::ProbeResult { service: name.to_string(), version: *version })
+            .collect(),
+        results: from.results.iter().map(result).collect(),
+        watchdog: armed.map(|watchdog| term_out(watchdog.term)),
+        watchdog_is_weak: armed.is_some_and(|watchdog| watchdog.is_weak),
+        watchdog_failure: from.watchdog.clone().and_then(Result::err).as_deref().map(clip),
+        shuts_down: from.shuts_down,
+    }
+}
+
+pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
+    let result = |from: pb::FenceResult| match from.failure {
+        Some(why) => Ok((from.id, FenceResult::Failed(text("result.failure", why)?))),
+        None => Ok((from.id, if from.is_off { FenceResult::Off } else { FenceResult::On })),
+    };
+    let probe = |from: pb::ProbeResult| Ok((service_name("probe.service", &from.service)?, from.version));
+    let failure = from.watchdog_failure.map(|why| text("safety.watchdog_failure", why)).transpose()?;
+    Ok(NodeSafety {
+        identity: identity("safety.identity", from.identity)?,
+        machine: from.machine,
+        probes: list("safety.probes", from.probes, probe)?.into_iter().collect(),
+        results: list("safety.results", from.results, result)?.into_iter().collect(),
+        watchdog: from
+            .watchdog
+            .map(|one| Ok(Watchdog { term: term(one), is_weak: from.watchdog_is_weak }))
+            .or(failure.map(Err)),
+        shuts_down: from.shuts_down,
+    })
+}
+
+pub(super) fn orders_out(from: &NodeOrders) -> pb::NodeOrders {
+    let job = |job: &FenceJob| {
+        let action = match job.action {
+            FenceAction::Off => pb::FenceAction::Off,
+            FenceAction::Status => pb::FenceAction::Status,
+            FenceAction::On => pb::FenceAction::On,
+        };
+        pb::FenceJob {
+            id: job.id,
+            device: Some(device_out(&job.device)),
+            target: job.target.to_string(),
+            action: action.into(),
+        }
+    };
+    pb::NodeOrders {
+        probes: from.probes.iter().map(ToString::to_string).collect(),
+        strays: from.strays.iter().map(slot_out).collect(),
+        jobs: from.jobs.iter().map(job).collect(),
+        watchdog: from.watchdog.as_ref().map(device_out),
+        stop_nanos: nanos(from.stop_time),
+        shuts_down: from.shuts_down,
+    }
+}
+
+pub(super) fn orders(from: pb::NodeOrders) -> Result<NodeOrders, WireError> {
+    let job = |from: pb::FenceJob| {
+        let action = match from.action() {
+            pb::FenceAction::Off => FenceAction::Off,
+            pb::FenceAction::Status => FenceAction::Status,
+            pb::FenceAction::On => FenceAction::On,
+            pb::FenceAction::Unspecified => {
+                return Err(WireError::Unknown { field: "job.action", value: from.action.into() });
+            }
+        };
+        Ok(FenceJob {
+            id: from.id,
+            device: device(required("job.device", from.device)?)?,
+            target: name("job.target", &from.target)?,
+            action,
+        })
+    };
+    Ok(NodeOrders {
+        probes: list("orders.probes", from.probes, |name| service_name("orders.probes", &name))?,
+        strays: list("orders.strays", from.strays, slot)?,
+        jobs: list("orders.jobs", from.jobs, job)?,
+        watchdog: from.watchdog.map(device).transpose()?,
+        stop_time: Duration::from_nanos(from.stop_nanos),
+        shuts_down: from.shuts_down,
+    })
+}

@@ -1,0 +1,248 @@
+//! The durable state of fencing. A *duty* records that an instance may run on a node, and outlasts all agents (F6).
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::{String, ToString},
+    sync::Arc,
+    vec::Vec,
+};
+use core::fmt;
+
+use crate::types::{
+    DeviceName, Duration, Identity, NodeName, Slot, Token, WallTime,
+    fencing::{FenceConfig, Level, WatchdogTerm},
+    service::Units,
+};
+
+/// A node that is fenced twice within this time stays off.
+const REPEAT_MILLIS: u64 = 600_000;
+/// Most nodes whose last proof is kept (L1).
+const MAX_PROOFS: usize = 1000;
+/// Most names that a sentence lists.
+const MAX_LISTED: usize = 8;
+
+/// Devices, duties and proofs.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct FenceState {
+    /// The devices.
+    pub config: Arc<FenceConfig>,
+    /// The instances that start nowhere else.
+    pub duties: BTreeMap<Slot, Duty>,
+    /// The last proof for each node.
+    pub proofs: BTreeMap<NodeName, ProofRecord>,
+    /// Devices that have called a running node off. They give no proof for it.
+    pub distrusted: BTreeSet<(DeviceName, NodeName)>,
+    /// The agents whose nodes an operator wants switched off as a test.
+    pub tests: BTreeSet<Identity>,
+}
+
+/// The record that an instance may run on a node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Duty {
+    /// The start of the agent that runs the instance.
+    pub holder: Identity,
+    /// The number under which that agent asked. It never uses a number again that it has given up.
+    pub serial: u64,
+    /// The token of the instance.
+    pub token: Option<Token>,
+    /// The reason for the duty.
+    pub kind: DutyKind,
+    /// Time within which the instance should end after its right to act, its dependents included.
+    pub loss_time: Duration,
+    /// The watchdog that guards the instance.
+    pub watchdog: Option<WatchdogTerm>,
+    /// Catalog revision at which the service was removed.
+    pub removal: Option<u64>,
+}
+
+/// The reason for a duty. The holder's node and an operator can end a duty of any kind.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum DutyKind {
+    /// The instance may run for longer than its name is reserved. Time ends the duty.
+    Timed,
+    /// The service has manual failover.
+    Manual,
+    /// The instance has failed to stop.
+    FailedStop,
+    /// The service requires fencing. A device or a watchdog ends the duty.
+    Fencing,
+}
+
+/// Evidence that instances have ended on a node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum Proof {
+    /// These devices have switched the node off, and say that it is off.
+    Devices(Level),
+    /// The time of the watchdog is over.
+    Watchdog,
+    /// The node says so.
+    Node,
+    /// An operator says so.
+    Operator,
+}
+
+/// The last proof for a node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct ProofRecord {
+    /// The start of the agent that it is about.
+    pub holder: Identity,
+    /// The evidence.
+    pub proof: Proof,
+    /// The time of the proof.
+    pub time: WallTime,
+    /// The time at which a device last fenced the node, apart from tests.
+    pub last_off: Option<WallTime>,
+    /// Whether the node is still to be switched on.
+    pub power_on: bool,
+}
+
+/// A change of the state.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum FenceChange {
+    /// Records or updates a duty, unless another node has it.
+    Begin(Slot, Duty),
+    /// Ends duties.
+    Release {
+        /// The holder of the duties.
+        holder: Identity,
+        /// The instances, with the serial numbers of their duties.
+        slots: Vec<(Slot, u64)>,
+        /// The evidence; none for an ordinary stop or the end of a time.
+        proof: Option<Proof>,
+    },
+    /// Sets whether a device gives proof for a node.
+    Trust(DeviceName, NodeName, bool),
+    /// Begins or abandons a test.
+    Test(Identity, bool),
+    /// Ends the attempts to switch a node on.
+    EndPowerOn(NodeName),
+    /// Adds a line to the history.
+    Note(String),
+}
+
+/// Returns the first few names, with commas.
+pub fn listed<T: fmt::Display>(names: impl IntoIterator<Item = T>) -> String {
+    let mut names = names.into_iter();
+    let first = names.by_ref().take(MAX_LISTED).map(|name| name.to_string()).collect::<Vec<_>>().join(", ");
+    match names.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+impl fmt::Display for Proof {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Devices(level) => write!(f, "switched off by {}", listed(level)),
+            Self::Watchdog => f.write_str("the time of its watchdog is over"),
+            Self::Node => f.write_str("the node reports that nothing is left"),
+            Self::Operator => f.write_str("confirmed by an operator"),
+        }
+    }
+}
+
+impl FenceState {
+    /// Replaces the devices. A changed device is trusted again.
+    pub(super) fn configure(&mut self, config: Arc<FenceConfig>) {
+        self.distrusted.retain(|(name, _)| config.devices.get(name) == self.config.devices.get(name));
+        self.config = config;
+    }
+
+    /// Returns the levels of a node whose devices are all trusted.
+    #[must_use]
+    pub fn trusted_levels(&self, node: &NodeName) -> Vec<Level> {
+        let mut levels = self.config.levels_of(node);
+        levels.retain(|level| level.iter().all(|name| !self.distrusted.contains(&(name.clone(), node.clone()))));
+        levels
+    }
+
+    /// Returns the changes that end the selected duties, one for each holder.
+    pub fn releases(&self, proof: Option<&Proof>, selects: impl Fn(&Slot, &Duty) -> bool) -> Vec<FenceChange> {
+        let mut holders: BTreeMap<&Identity, Vec<(Slot, u64)>> = BTreeMap::new();
+        for (slot, duty) in self.duties.iter().filter(|(slot, duty)| selects(slot, duty)) {
+            holders.entry(&duty.holder).or_default().push((slot.clone(), duty.serial));
+        }
+        let release = |(holder, slots): (&Identity, _)| FenceChange::Release {
+            holder: holder.clone(),
+            slots,
+            proof: proof.cloned(),
+        };
+        holders.into_iter().map(release).collect()
+    }
+
+    /// Applies a change, and returns its line for the history. A proof also holds for instances in maintenance (`kept`).
+    pub fn apply(&mut self, now: WallTime, change: FenceChange, kept: &mut Units) -> Option<String> {
+        match change {
+            FenceChange::Begin(slot, duty) => {
+                if self.duties.get(&slot).is_none_or(|known| known.holder.name == duty.holder.name) {
+                    self.duties.insert(slot, duty);
+                }
+                None
+            }
+            FenceChange::Release { holder, mut slots, proof } => {
+                slots.retain(|(slot, serial)| {
+                    self.duties.get(slot).is_some_and(|duty| duty.holder == holder && duty.serial == *serial)
+                });
+                for (slot, _) in &slots {
+                    self.duties.remove(slot);
+                    if proof.is_some() {
+                        kept.remove(&(slot.clone(), holder.name.clone()));
+                    }
+                }
+                self.record_proof(now, &holder, &slots, proof?)
+            }
+            FenceChange::Trust(device, node, true) => {
+                let line = format!("{device} reports {node} as on, and is trusted again");
+                self.distrusted.remove(&(device, node)).then_some(line)
+            }
+            FenceChange::Trust(device, node, false) => {
+                let line = format!("{device} reported {node} as off while it ran, and gives no proof any more");
+                self.proofs.remove(&node);
+                self.distrusted.insert((device, node)).then_some(line)
+            }
+            FenceChange::Test(target, true) => {
+                self.tests.insert(target.clone()).then(|| format!("power-off test of {} requested", target.name))
+            }
+            FenceChange::Test(target, false) => {
+                self.tests.remove(&target).then(|| format!("power-off test of {} failed", target.name))
+            }
+            FenceChange::EndPowerOn(node) => {
+                self.proofs.get_mut(&node)?.power_on = false;
+                None
+            }
+            FenceChange::Note(line) => Some(line),
+        }
+    }
+
+    fn record_proof(
+        &mut self,
+        time: WallTime,
+        holder: &Identity,
+        slots: &[(Slot, u64)],
+        proof: Proof,
+    ) -> Option<String> {
+        let (node, is_off) = (&holder.name, matches!(proof, Proof::Devices(_)));
+        let is_test = is_off && self.tests.remove(holder);
+        if slots.is_empty() && !is_test {
+            return None;
+        }
+        let before = self.proofs.get(node).and_then(|record| record.last_off);
+        let counts = is_off && !is_test;
+        let stays_off = counts && before.is_some_and(|before| time.0.abs_diff(before.0) < REPEAT_MILLIS);
+        let mut line = format!("{node}: {proof}");
+        if !slots.is_empty() {
+            line += &format!("; {} may start elsewhere", listed(slots.iter().map(|(slot, _)| slot)));
+        }
+        if stays_off {
+            line += "; it stays off, since it was fenced twice in 10 minutes";
+        }
+        let (last_off, power_on) = (counts.then_some(time).or(before), is_off && !stays_off);
+        self.proofs.insert(node.clone(), ProofRecord { holder: holder.clone(), proof, time, last_off, power_on });
+        if self.proofs.len() > MAX_PROOFS {
+            let oldest = self.proofs.iter().min_by_key(|(_, record)| record.time)?.0.clone();
+            self.proofs.remove(&oldest);
+        }
+        Some(line)
+    }
+}

@@ -1,0 +1,65 @@
+//! Gives recovery the facts of quorum that fencing and ordered stops need, and records its duties.
+
+use alloc::{collections::BTreeSet, vec::Vec};
+
+use super::{Effect, Node};
+use crate::{
+    database::ChangeKind,
+    recovery::{Absences, Conditions, DutySupport},
+    types::{Features, NodeName, Now},
+};
+
+impl Node {
+    /// Sets the number that agents share which see the same resources. Call it before the first event.
+    pub fn set_machine(&mut self, machine: u64) {
+        self.recovery.set_machine(machine);
+    }
+
+    /// Does the work of one heartbeat.
+    pub(super) fn fence(&mut self, now: Now, out: &mut Vec<Effect>) {
+        let (conditions, can_record, mut record) = (self.conditions(now), self.quorum.can_record(), None);
+        let duties = conditions.duties;
+        self.recovery(now, out, |recovery, out| record = recovery.on_conditions(now.at, conditions, can_record, out));
+        let record = match (record, duties) {
+            (None, _) | (_, DutySupport::None) => return,
+            (Some(_), DutySupport::OnDemand) => ChangeKind::Features(Features::FENCING),
+            (Some(record), DutySupport::InUse) => record,
+        };
+        self.quorum(|quorum, out| quorum.record_services(now, record, out));
+    }
+
+    fn conditions(&self, now: Now) -> Conditions {
+        let duties = self.duty_support(now);
+        let Some(Absences { leaving, targets, mut lost }) =
+            self.recovery.absences().filter(|_| self.settings.seat.is_none())
+        else {
+            return Conditions { duties, ..Conditions::default() };
+        };
+        let lasts_without = |failing: &BTreeSet<NodeName>| self.explain_quorum(now, failing, &leaving).kept;
+        lost.retain(|node| self.integration.report(node).is_none());
+        let epoch = self.quorum.granted(now).map(|(epoch, ..)| epoch);
+        Conditions {
+            has_quorum: self.is_settled() && epoch == self.recovery.revision().map(|(epoch, _)| epoch),
+            duties,
+            quorum_ends: !leaving.is_empty() && !lasts_without(&BTreeSet::new()),
+            expendable: if targets.is_empty() || lasts_without(&targets) { targets } else { BTreeSet::new() },
+            strangers: lost,
+        }
+    }
+
+    fn duty_support(&self, now: Now) -> DutySupport {
+        if self.settings.seat.is_some() {
+            return DutySupport::None;
+        } else if self.features_used().contains(Features::FENCING) {
+            return DutySupport::InUse;
+        } else if !self.quorum.is_primary() || self.recovery.catalog().services.is_empty() {
+            return DutySupport::None;
+        }
+        // A voter that is away with an earlier release could not return.
+        let members = self.member_features();
+        let has_voters =
+            self.quorum_status(now).voters.iter().all(|voter| members.iter().any(|(name, _)| *name == voter.name));
+        let is_possible = has_voters && members.iter().all(|(_, features)| features.contains(Features::FENCING));
+        if is_possible { DutySupport::OnDemand } else { DutySupport::None }
+    }
+}

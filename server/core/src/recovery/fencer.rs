@@ -1,0 +1,275 @@
+//! The use of fence devices by the primary of one grant: attempts to switch nodes off and on, and periodic checks.
+//!
+//! ```text
+//!   level: off, each device --> status, each device --all off--> proof --recorded--> on, each device
+//!   any failure --> the same level by a second member --> the next level --> a pause, and the first level again
+//! ```
+
+mod checks;
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    format,
+    string::String,
+    vec::Vec,
+};
+
+use self::checks::Checks;
+pub use self::checks::DeviceCheck;
+use crate::{
+    database::fencing::{FenceChange, FenceState, Proof, listed},
+    types::{DeviceName, Duration, Instant, NodeName, fencing::Level},
+    wire::{FenceAction, FenceJob, FenceResult},
+};
+
+/// Members that try each level, and that check each device.
+const EXECUTORS: usize = 2;
+/// Pause after all levels have failed: the first, and the longest.
+const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
+/// Time beyond the timeout of a device after which its executor counts as silent.
+const SLACK: Duration = Duration::from_secs(5);
+/// Most changes that wait for the cluster database (L1).
+const MAX_CHANGES: usize = 256;
+
+/// The state of all attempts and checks.
+#[derive(Clone, Hash, Debug, Default)]
+pub struct Fencer {
+    jobs: Jobs,
+    attempts: BTreeMap<NodeName, Attempt>,
+    checks: Checks,
+    /// The last failure for each target.
+    pub failures: BTreeMap<NodeName, String>,
+    /// Changes for the cluster database.
+    pub changes: Vec<FenceChange>,
+}
+
+/// The facts for one step.
+pub struct Input<'a> {
+    pub now: Instant,
+    pub state: &'a FenceState,
+    /// The members, the best executor first.
+    pub members: Vec<&'a NodeName>,
+}
+
+/// The jobs under way, each with its executor and its deadline, and the results that have arrived.
+#[derive(Clone, Hash, Debug, Default)]
+struct Jobs {
+    last_id: u64,
+    open: BTreeMap<u64, (NodeName, FenceJob, Instant)>,
+    results: BTreeMap<u64, FenceResult>,
+}
+
+/// The attempts to bring one node into one state.
+#[derive(Clone, Hash, Debug, Default)]
+struct Attempt {
+    switches_on: bool,
+    levels: Vec<Level>,
+    /// The members in the order in which they try.
+    executors: Vec<NodeName>,
+    /// Failures in this round, and rounds in which all levels have failed.
+    failures: usize,
+    rounds: usize,
+    /// The remaining actions of the present level.
+    steps: VecDeque<(DeviceName, FenceAction)>,
+    job: Option<u64>,
+    not_before: Instant,
+    is_done: bool,
+}
+
+impl Jobs {
+    fn start(
+        &mut self,
+        input: &Input<'_>,
+        executor: &NodeName,
+        target: &NodeName,
+        (device, action): &(DeviceName, FenceAction),
+    ) -> Option<u64> {
+        let device = input.state.config.devices.get(device)?.clone();
+        self.last_id += 1;
+        let (id, deadline) = (self.last_id, input.now + device.timeout + SLACK);
+        self.open
+            .insert(id, (executor.clone(), FenceJob { id, device, target: target.clone(), action: *action }, deadline));
+        Some(id)
+    }
+
+    /// Returns the result of a job that has ended or is overdue.
+    fn finish(&mut self, now: Instant, id: u64) -> Option<FenceResult> {
+        let is_overdue = self.open.get(&id).is_none_or(|(.., deadline)| *deadline <= now);
+        let result =
+            self.results.remove(&id).or(is_overdue.then(|| FenceResult::Failed("the member did not answer".into())))?;
+        self.cancel(Some(id));
+        Some(result)
+    }
+
+    fn cancel(&mut self, id: Option<u64>) {
+        if let Some(id) = id {
+            self.open.remove(&id);
+            self.results.remove(&id);
+        }
+    }
+}
+
+impl Attempt {
+    fn tries_per_level(&self) -> usize {
+        self.executors.len().clamp(1, EXECUTORS)
+    }
+
+    /// Returns the present level and its executor. Later rounds reach all members.
+    fn current(&self) -> Option<(&Level, &NodeName)> {
+        let tries = self.tries_per_level();
+        let turn = (self.rounds * tries + self.failures % tries).checked_rem(self.executors.len())?;
+        Some((self.levels.get(self.failures / tries)?, &self.executors[turn]))
+    }
+
+    fn fail(&mut self, now: Instant) {
+        self.steps.clear();
+        self.failures += 1;
+        if self.current().is_none() {
+            self.not_before = now + (PAUSE.0 * (1 << self.rounds.min(8))).min(PAUSE.1);
+            (self.failures, self.rounds) = (0, self.rounds + 1);
+        }
+    }
+}
+
+impl Fencer {
+    /// Returns the state for a new grant. Checks wait a little, so that they do not slow a failover down.
+    pub fn new(now: Instant) -> Self {
+        Self { checks: Checks::starting_at(now + PAUSE.0), ..Self::default() }
+    }
+
+    /// Forgets all attempts and checks, since the devices have changed.
+    pub fn reset(&mut self) {
+        *self = Self { jobs: Jobs { last_id: self.jobs.last_id, ..Jobs::default() }, ..Self::default() };
+    }
+
+    /// Returns the jobs of a member.
+    pub fn jobs_of(&self, node: &NodeName) -> Vec<FenceJob> {
+        self.jobs.open.values().filter(|(executor, ..)| executor == node).map(|(_, job, _)| job.clone()).collect()
+    }
+
+    /// Takes the report of a member. Only the executor of an open job can answer it (F3).
+    pub fn on_report(&mut self, now: Instant, from: &NodeName, results: &BTreeMap<u64, FenceResult>) {
+        for (id, result) in results {
+            if self.jobs.open.get(id).is_some_and(|(executor, ..)| executor == from) {
+                self.jobs.results.insert(*id, result.clone());
+            }
+        }
+        self.on_sign_of_life(now, from);
+    }
+
+    /// Returns the devices that have switched a node off, and say that it is off.
+    pub fn proof(&self, node: &NodeName) -> Option<Proof> {
+        let attempt = self.attempts.get(node).filter(|attempt| attempt.is_done && !attempt.switches_on)?;
+        Some(Proof::Devices(attempt.current()?.0.clone()))
+    }
+
+    /// Returns whether all levels have failed to switch a node off.
+    pub fn has_failed(&self, node: &NodeName) -> bool {
+        self.attempts.get(node).is_some_and(|attempt| attempt.rounds > 0 && !attempt.switches_on && !attempt.is_done)
+    }
+
+    /// Returns the level that is switching a node off, and its executor.
+    pub fn progress(&self, node: &NodeName) -> Option<(&Level, &NodeName)> {
+        self.attempts.get(node).filter(|attempt| !attempt.switches_on)?.current()
+    }
+
+    /// Returns the members that can fence a node. Those whose checks have failed come last.
+    pub fn executors<'a>(&self, members: &[&'a NodeName], target: &NodeName) -> Vec<&'a NodeName> {
+        let failing = self.checks.failing_executors(target);
+        let mut others: Vec<_> = members.iter().copied().filter(|member| *member != target).collect();
+        others.sort_by_key(|member| failing.contains(member));
+        others
+    }
+
+    /// Takes one step towards switching these nodes off. Returns whether the jobs have changed.
+    pub fn step(&mut self, input: &Input<'_>, targets: &BTreeSet<NodeName>) -> bool {
+        let before = (self.jobs.last_id, self.jobs.open.len());
+        let mut goals = power_ons(input.state);
+        goals.extend(targets.iter().map(|node| (node.clone(), (false, input.state.trusted_levels(node)))));
+        let mut known = core::mem::take(&mut self.attempts);
+        for (node, (switches_on, levels)) in goals {
+            let goes_on = known.get(&node).is_some_and(|one| one.switches_on == switches_on && one.levels == levels);
+            let mut attempt = goes_on.then(|| known.remove(&node)).flatten().unwrap_or_else(|| {
+                let executors = self.executors(&input.members, &node).into_iter().cloned().collect();
+                Attempt { switches_on, levels, executors, ..Attempt::default() }
+            });
+            self.finish_job(input, &node, &mut attempt);
+            if switches_on && (attempt.is_done || attempt.rounds > 0 || attempt.current().is_none()) {
+                self.record(FenceChange::EndPowerOn(node.clone()));
+            } else {
+                self.start_job(input, &node, &mut attempt);
+            }
+            self.attempts.insert(node, attempt);
+        }
+        known.into_values().for_each(|attempt| self.jobs.cancel(attempt.job));
+        self.step_checks(input);
+        before != (self.jobs.last_id, self.jobs.open.len())
+    }
+
+    fn start_job(&mut self, input: &Input<'_>, node: &NodeName, attempt: &mut Attempt) {
+        let is_due = !attempt.is_done && attempt.job.is_none() && attempt.not_before <= input.now;
+        let Some((level, executor)) = attempt.current().filter(|_| is_due) else { return };
+        let (level, executor) = (level.clone(), executor.clone());
+        if attempt.steps.is_empty() {
+            let (word, actions): (_, &[_]) = if attempt.switches_on {
+                ("on", &[FenceAction::On])
+            } else {
+                ("off", &[FenceAction::Off, FenceAction::Status])
+            };
+            attempt.steps =
+                actions.iter().flat_map(|action| level.iter().map(|name| (name.clone(), *action))).collect();
+            if attempt.rounds == 0 {
+                self.record(FenceChange::Note(format!(
+                    "{node}: {executor} asks {} to switch it {word}",
+                    listed(&level)
+                )));
+            }
+        }
+        attempt.job = attempt.steps.front().and_then(|step| self.jobs.start(input, &executor, node, step));
+    }
+
+    fn finish_job(&mut self, input: &Input<'_>, node: &NodeName, attempt: &mut Attempt) {
+        let Some(result) = attempt.job.and_then(|id| self.jobs.finish(input.now, id)) else { return };
+        attempt.job = None;
+        let (Some((device, _)), Some((level, executor))) = (attempt.steps.pop_front(), attempt.current()) else {
+            return;
+        };
+        let why = match result {
+            FenceResult::Failed(why) => why,
+            FenceResult::On if !attempt.switches_on => "`off` succeeded, but `status` says that the node is on".into(),
+            FenceResult::On | FenceResult::Off => {
+                if attempt.steps.is_empty() && !attempt.switches_on {
+                    level.iter().for_each(|device| self.checks.suspect(input, device, node));
+                    self.failures.remove(node);
+                }
+                attempt.is_done = attempt.steps.is_empty();
+                return;
+            }
+        };
+        let failure = format!("{device} failed on {executor}: {why}");
+        if attempt.rounds == 0 {
+            self.record(FenceChange::Note(format!("{node}: {failure}")));
+        }
+        self.failures.insert(node.clone(), failure);
+        attempt.fail(input.now);
+    }
+
+    fn record(&mut self, change: FenceChange) {
+        if self.changes.len() < MAX_CHANGES && !self.changes.contains(&change) {
+            self.changes.push(change);
+        }
+    }
+}
+
+/// Returns the nodes that are to be switched on, with the devices that do it.
+fn power_ons(state: &FenceState) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
+    let mut goals = BTreeMap::new();
+    for (node, record) in state.proofs.iter().filter(|(_, record)| record.power_on) {
+        let Proof::Devices(level) = &record.proof else { continue };
+        let may = |name: &DeviceName| {
+            state.config.devices.get(name).is_some_and(|one| one.power_on && one.nodes.contains(node))
+        };
+        goals.insert(node.clone(), (true, level.iter().all(may).then(|| level.clone()).into_iter().collect()));
+    }
+    goals
+}

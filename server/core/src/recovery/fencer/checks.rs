@@ -1,0 +1,142 @@
+//! Periodic checks of fence devices. They also find a device that calls a running node off.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+
+use super::{EXECUTORS, Fencer, Input};
+use crate::{
+    database::fencing::{FenceChange, FenceState},
+    types::{DeviceName, Duration, Instant, NodeName},
+    wire::{FenceAction, FenceResult},
+};
+
+/// Time between two checks of a device by one member.
+const INTERVAL: Duration = Duration::from_secs(60);
+/// Most jobs beside which a check starts.
+const AT_ONCE: usize = 8;
+/// A report that comes this long after a device said "off" was sent by a running node.
+const IN_FLIGHT: Duration = Duration::from_secs(2);
+
+/// The check of one device for one node, by one member.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct DeviceCheck {
+    /// The device.
+    pub device: DeviceName,
+    /// The member that calls the device.
+    pub executor: NodeName,
+    /// The last answer to `status`; none before the first.
+    pub result: Option<FenceResult>,
+    due: Instant,
+    job: Option<u64>,
+}
+
+/// All checks.
+#[derive(Clone, Hash, Debug, Default)]
+pub(super) struct Checks {
+    first: Instant,
+    /// Whether an operator has asked for checks.
+    is_requested: bool,
+    by_target: BTreeMap<NodeName, Vec<DeviceCheck>>,
+    /// Members that a device has called off, and when.
+    suspects: BTreeMap<(DeviceName, NodeName), Instant>,
+}
+
+impl Checks {
+    pub fn starting_at(first: Instant) -> Self {
+        Self { first, ..Self::default() }
+    }
+
+    pub fn failing_executors(&self, target: &NodeName) -> BTreeSet<&NodeName> {
+        let checks = self.by_target.get(target).into_iter().flatten();
+        checks
+            .filter(|check| matches!(check.result, Some(FenceResult::Failed(_))))
+            .map(|check| &check.executor)
+            .collect()
+    }
+
+    /// Notes that a device calls a node off. A member may just have failed, so only its next report convicts the device.
+    pub fn suspect(&mut self, input: &Input<'_>, device: &DeviceName, node: &NodeName) {
+        if input.members.contains(&node) {
+            self.suspects.entry((device.clone(), node.clone())).or_insert(input.now);
+        }
+    }
+}
+
+impl Fencer {
+    /// Creates the checks, if there are none yet.
+    pub fn plan_checks(&mut self, state: &FenceState, members: &[&NodeName]) {
+        if !self.checks.by_target.is_empty() {
+            return;
+        }
+        for device in state.config.devices.values().filter(|device| !device.is_watchdog) {
+            for target in &device.nodes {
+                let executors = members.iter().copied().filter(|member| *member != target).take(EXECUTORS).cloned();
+                let due = self.checks.first;
+                let check =
+                    |executor| DeviceCheck { device: device.name.clone(), executor, result: None, due, job: None };
+                self.checks.by_target.entry(target.clone()).or_default().extend(executors.map(check));
+            }
+        }
+    }
+
+    /// Returns the checks of a node's devices.
+    pub fn checks_of(&self, target: &NodeName) -> Vec<DeviceCheck> {
+        self.checks.by_target.get(target).cloned().unwrap_or_default()
+    }
+
+    /// Makes all checks due, and forgets their results.
+    pub fn check_now(&mut self) {
+        (self.checks.first, self.checks.is_requested) = (Instant::ZERO, true);
+        for check in self.checks.by_target.values_mut().flatten() {
+            self.jobs.cancel(check.job.take());
+            (check.result, check.due) = (None, Instant::ZERO);
+        }
+    }
+
+    /// Returns the members whose next report would convict a device.
+    pub fn suspects(&self, now: Instant) -> impl Iterator<Item = &NodeName> {
+        self.checks.suspects.iter().filter(move |(_, since)| now.since(**since) >= IN_FLIGHT).map(|((_, node), _)| node)
+    }
+
+    pub(super) fn on_sign_of_life(&mut self, now: Instant, from: &NodeName) {
+        for ((device, node), since) in self.checks.suspects.clone() {
+            if node == *from && now.since(since) >= IN_FLIGHT {
+                self.record(FenceChange::Trust(device, node, false));
+            }
+        }
+    }
+
+    pub(super) fn step_checks(&mut self, input: &Input<'_>) {
+        self.checks.suspects.retain(|pair, _| !input.state.distrusted.contains(pair));
+        let mut by_target = core::mem::take(&mut self.checks.by_target);
+        for (target, checks) in &mut by_target {
+            checks.iter_mut().for_each(|check| self.step_check(input, target, check));
+        }
+        self.checks.by_target = by_target;
+    }
+
+    fn step_check(&mut self, input: &Input<'_>, target: &NodeName, check: &mut DeviceCheck) {
+        // Many devices allow only one session.
+        let is_free = || {
+            self.jobs.open.len() < AT_ONCE && self.jobs.open.values().all(|(_, job, _)| job.device.name != check.device)
+        };
+        if check.job.is_none() && check.due <= input.now && is_free() {
+            check.job = self.jobs.start(input, &check.executor, target, &(check.device.clone(), FenceAction::Status));
+        }
+        let Some(result) = check.job.and_then(|id| self.jobs.finish(input.now, id)) else { return };
+        let pair = (check.device.clone(), target.clone());
+        match result {
+            FenceResult::Off => self.checks.suspect(input, &check.device, target),
+            // A device that switches the wrong machine also says "on" later. So only an operator's check restores trust.
+            FenceResult::On
+                if check.due == Instant::ZERO && self.checks.is_requested && input.state.distrusted.contains(&pair) =>
+            {
+                self.record(FenceChange::Trust(pair.0, pair.1, true));
+            }
+            FenceResult::On | FenceResult::Failed(_) => {}
+        }
+        (check.job, check.due, check.result) = (None, input.now + INTERVAL, Some(result));
+    }
+}

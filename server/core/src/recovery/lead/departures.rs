@@ -1,0 +1,44 @@
+//! Departures of members. A leaving member keeps its vote until the stops that need quorum are over (U7).
+
+use super::{Lead, Post, Say};
+use crate::types::{Duration, Instant, NodeName, service::stop_time};
+
+impl Lead {
+    /// Stops all services, and then all agents.
+    pub fn shut_down(&mut self, now: Instant) -> Say {
+        self.shuts_down = true;
+        self.review(now)
+    }
+
+    /// Returns whether all instances must leave a member without delay.
+    pub(super) fn is_vacated(&self, post: &Post) -> bool {
+        post.site.leaving || self.shuts_down || self.conditions.expendable.contains(&post.site.name)
+    }
+
+    /// Returns the longest time for which a leaving member may have to stay.
+    pub(super) fn stop_time(&self) -> Duration {
+        let is_idle = self.posts.values().all(|post| post.units.is_empty()) && self.duty_changes.is_empty();
+        if is_idle || self.is_seat {
+            return Duration::ZERO;
+        }
+        let services = self.order.iter().map(|service| (self.level_of(&service.name), &**service));
+        stop_time(services).unwrap_or(Duration::from_secs(1))
+    }
+
+    /// Lets leaving members go for which nothing waits. Returns whether that has changed for any of them.
+    pub(super) fn clear_departures(&mut self) -> bool {
+        let ends_quorum = self.conditions.quorum_ends || self.shuts_down;
+        // A node that left with the duty of an ended instance would be fenced (F5).
+        let may_go = |node: &NodeName| {
+            self.duty_changes.is_empty() && if ends_quorum { self.busy.is_empty() } else { !self.busy.contains(node) }
+        };
+        let mut has_changed = false;
+        for (node, post) in &mut self.posts {
+            let has_duty = |slot| self.catalog.fencing.duties.get(slot).is_some_and(|duty| duty.holder.name == *node);
+            let may_go =
+                post.site.leaving && may_go(node) && post.units.values().all(|unit| unit.kept || !has_duty(&unit.slot));
+            has_changed |= core::mem::replace(&mut post.may_go, may_go) != may_go;
+        }
+        has_changed
+    }
+}

@@ -1,0 +1,163 @@
+//! Duties at the primary: which instances need one, and when a member's own word ends it.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+use core::cmp::Reverse;
+
+use super::{DutySupport, Lead, Post};
+use crate::{
+    database::fencing::{Duty, DutyKind, FenceChange, Proof},
+    types::{
+        Duration, NodeName, ServiceName, Slot,
+        service::{Failover, LossTimes, MAX_LOSS_TIME, Service, WithoutQuorum},
+    },
+    wire::{Guard, UnitReport},
+};
+
+/// Time between the kill of a dependent and the stop of the service below it.
+const KILL_TIME: Duration = Duration::from_millis(50);
+
+/// Returns for how long each service waits for its dependents after its `grace`. The services share a node, and dependents come first.
+pub fn stop_delays<'a>(services: impl Iterator<Item = &'a Service>) -> BTreeMap<ServiceName, Duration> {
+    let (mut ends, mut delays) = (BTreeMap::<&ServiceName, Duration>::new(), BTreeMap::new());
+    for service in services.filter(|service| service.without_quorum != WithoutQuorum::CarryOn && !service.task) {
+        let delay = ends.get(&service.name).map(|end| end.saturating_sub(service.grace).min(MAX_LOSS_TIME));
+        delays.extend(delay.map(|delay| (service.name.clone(), delay)));
+        for on in service.needs() {
+            let end = ends.entry(on).or_default();
+            *end = (service.loss_time() + delay.unwrap_or_default() + KILL_TIME).max(*end);
+        }
+    }
+    delays
+}
+
+impl Lead {
+    /// Returns the member that can speak for the holder of a duty: the same data folder, which knows what it has left running.
+    pub(super) fn heir(&self, duty: &Duty) -> Option<&Post> {
+        let is_heir = |post: &&Post| post.safety.as_ref().is_none_or(|safety| safety.identity.id == duty.holder.id);
+        self.posts.get(&duty.holder.name).filter(is_heir)
+    }
+
+    /// Returns the duties of lost nodes.
+    pub(super) fn lost_duties(&self) -> impl Iterator<Item = (&Slot, &Duty)> {
+        self.catalog.fencing.duties.iter().filter(|(_, duty)| self.heir(duty).is_none())
+    }
+
+    /// Returns the instances that get no place, so that recovery does not wait for their proof.
+    pub(super) fn unfenced(&self) -> BTreeMap<Slot, NodeName> {
+        let lasts = |duty: &Duty| match duty.kind {
+            DutyKind::Timed => duty.loss_time > LossTimes::LOCAL.ttl * 2,
+            DutyKind::Manual => false,
+            DutyKind::FailedStop | DutyKind::Fencing => true,
+        };
+        self.lost_duties()
+            .filter(|(_, duty)| lasts(duty))
+            .map(|(slot, duty)| (slot.clone(), duty.holder.name.clone()))
+            .collect()
+    }
+
+    /// Returns the kind of duty that a service needs before it starts.
+    fn required_duty(&self, service: &Service) -> Option<DutyKind> {
+        if self.is_seat || !service.is_exclusive() {
+            None
+        } else if service.failover == Failover::Manual && self.conditions.duties != DutySupport::None {
+            Some(DutyKind::Manual)
+        } else if self.catalog.requires_fencing(service) {
+            Some(DutyKind::Fencing)
+        } else {
+            (service.loss_time() > LossTimes::LOCAL.most).then_some(DutyKind::Timed)
+        }
+    }
+
+    /// Returns an instance of a removed service that may still run, if this service may be the same resource under a new name.
+    pub(super) fn predecessor(&self, service: &Service) -> Option<&Slot> {
+        self.required_duty(service)?;
+        self.removals.iter().find(|(_, revision)| *revision <= service.version).map(|(slot, _)| slot)
+    }
+
+    /// Computes the delays for ordered stops, and the changes of duties that follow from the reports.
+    pub(super) fn review_duties(&mut self) {
+        let duties = &self.catalog.fencing.duties;
+        self.removals = duties.iter().filter_map(|(slot, duty)| Some((slot.clone(), duty.removal?))).collect();
+        if self.conditions.duties == DutySupport::InUse {
+            for post in self.posts.values_mut() {
+                let live = post.units.values().filter(|unit| unit.state.is_live());
+                let mut services: Vec<_> =
+                    live.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)).collect();
+                services.sort_by_cached_key(|service| Reverse(self.levels.get(&service.name)));
+                post.stop_delays = stop_delays(services.into_iter().map(AsRef::as_ref));
+            }
+        }
+        let units = self.posts.values().flat_map(|post| post.units.values().map(move |unit| (post, unit)));
+        let wanted: BTreeMap<&Slot, Duty> =
+            units.filter_map(|(post, unit)| Some((&unit.slot, self.wanted_duty(post, unit)?))).collect();
+        let reporter = |duty: &Duty| self.heir(duty).and_then(|post| post.safety.as_ref());
+        let is_over = |slot: &Slot, duty: &Duty| reporter(duty).is_some() && !wanted.contains_key(slot);
+        let is_proof = |duty: &Duty| duty.kind != DutyKind::Timed && self.has_returned(duty);
+        let state = &self.catalog.fencing;
+        let mut changes = state.releases(None, |slot, duty| is_over(slot, duty) && !is_proof(duty));
+        changes.extend(state.releases(Some(&Proof::Node), |slot, duty| is_over(slot, duty) && is_proof(duty)));
+        let new = wanted.into_iter().filter(|(slot, duty)| duties.get(*slot) != Some(duty));
+        changes.extend(new.map(|(slot, duty)| FenceChange::Begin(slot.clone(), duty)));
+        self.duty_changes = changes;
+    }
+
+    /// Returns whether the holder of a duty was lost, and its node is a member again.
+    fn has_returned(&self, duty: &Duty) -> bool {
+        let safety = self.heir(duty).and_then(|post| post.safety.as_ref());
+        safety.is_some_and(|safety| safety.identity != duty.holder)
+            || self.earlier_losses.contains(&(duty.holder.clone(), duty.serial))
+    }
+
+    /// Returns the duty that the cluster database should have for a reported instance.
+    fn wanted_duty(&self, post: &Post, unit: &UnitReport) -> Option<Duty> {
+        let holder = &post.safety.as_ref().filter(|_| unit.safety.serial != 0 && !self.is_seat)?.identity;
+        let known = self.catalog.fencing.duties.get(&unit.slot);
+        let continues = |duty: &Duty| match duty.holder == *holder {
+            true => duty.serial == unit.safety.serial || unit.state.is_live(),
+            false => duty.holder.name == holder.name && duty.holder.id == holder.id && unit.state.is_live(),
+        };
+        if !known.map_or(unit.state.is_live() || unit.token.is_some(), continues) {
+            return None;
+        }
+        let delay = post.stop_delays.get(&unit.slot.service).copied().unwrap_or_default();
+        let service =
+            self.catalog.definition(&unit.slot.service, unit.version).filter(|one| one.version == unit.version);
+        let required = service.map_or(known.map(|duty| duty.kind), |service| self.required_duty(service));
+        let kind = match required {
+            None | Some(DutyKind::Timed) if unit.safety.is_stuck && self.conditions.duties != DutySupport::None => {
+                DutyKind::FailedStop
+            }
+            None if known.is_some() || !delay.is_zero() => DutyKind::Timed,
+            kind => kind?,
+        };
+        Some(Duty {
+            holder: holder.clone(),
+            serial: unit.safety.serial,
+            token: unit.token,
+            kind,
+            // The runner may still have the longer time.
+            loss_time: (unit.safety.loss_time + delay).max(known.map_or(Duration::ZERO, |duty| duty.loss_time)),
+            watchdog: unit.safety.watchdog.filter(|_| kind == DutyKind::Fencing && !unit.kept),
+            removal: (!self.catalog.services.contains_key(&unit.slot.service))
+                .then(|| known.and_then(|duty| duty.removal).unwrap_or(self.catalog.revision)),
+        })
+    }
+
+    /// Returns the conditions under which an instance runs on a member.
+    pub(super) fn guard(&self, slot: &Slot, post: &Post) -> Guard {
+        let (service, duty) = (self.catalog.services.get(&slot.service), self.catalog.fencing.duties.get(slot));
+        let own = duty.filter(|duty| post.safety.as_ref().is_some_and(|safety| safety.identity == duty.holder));
+        let required = service.and_then(|service| self.required_duty(service));
+        let stop_delay = match (own, post.units.get(slot)) {
+            (Some(duty), Some(unit)) => duty.loss_time.saturating_sub(unit.safety.loss_time),
+            _ if service.is_some_and(|service| service.ticket.is_some()) => Duration::ZERO,
+            _ => post.stop_delays.get(&slot.service).copied().unwrap_or_default(),
+        };
+        Guard {
+            needs_duty: required.is_some() || duty.is_some(),
+            duty: own.map_or(0, |duty| duty.serial),
+            stop_delay,
+            watchdog: required == Some(DutyKind::Fencing) || own.is_some_and(|duty| duty.kind == DutyKind::Fencing),
+        }
+    }
+}

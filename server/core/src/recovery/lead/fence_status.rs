@@ -1,0 +1,177 @@
+//! The status of fencing, for the API.
+
+use alloc::{
+    collections::BTreeMap,
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
+
+use super::Lead;
+use crate::{
+    database::{
+        catalog::Catalog,
+        fencing::{Duty, DutyKind, ProofRecord, listed},
+    },
+    recovery::fencer::DeviceCheck,
+    types::{
+        DeviceName, Duration, NodeName, Slot,
+        fencing::Level,
+        service::{Fencing, Service},
+    },
+    wire::{FenceResult, Watchdog},
+};
+
+/// The fencing of one node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct NodeFencing {
+    /// The node.
+    pub node: NodeName,
+    /// The progress towards a proof.
+    pub stage: FenceStage,
+    /// The explanation of the stage.
+    pub reason: String,
+    /// The instances that wait for a proof, or would if the node were lost.
+    pub slots: Vec<Slot>,
+    /// Its levels.
+    pub levels: Vec<Level>,
+    /// The member that calls its devices first.
+    pub executor: Option<NodeName>,
+    /// The time between its loss and that call.
+    pub delay: Duration,
+    /// The checks of its devices.
+    pub checks: Vec<DeviceCheck>,
+    /// Its watchdog, with the state if it is armed.
+    pub watchdog: Option<(DeviceName, Option<Watchdog>)>,
+    /// Reasons why its fencing may not work.
+    pub problems: Vec<String>,
+    /// Its last proof.
+    pub proof: Option<ProofRecord>,
+}
+
+/// The progress towards a proof.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FenceStage {
+    /// The node is a member, and needs no proof.
+    Member,
+    /// The node is away, and nothing waits for it.
+    Absent,
+    /// A proof is expected without an operator.
+    Pending,
+    /// Only the node, a repaired device or an operator can give the proof.
+    Blocked,
+}
+
+/// Returns a warning if a service is storage, and nobody has decided about its fencing.
+#[must_use]
+pub fn storage_warning(catalog: &Catalog, service: &Service) -> Option<String> {
+    (service.safeguards.fencing == Fencing::IfConfigured && !catalog.requires_fencing(service)).then(|| {
+        format!(
+            "service {} is storage without fencing, so two nodes may use it at once after a failure: set fencing = \"required\", or \"none\" to accept that",
+            service.name
+        )
+    })
+}
+
+impl Lead {
+    /// Returns the status of all nodes that have a device, a proof, or instances that need one.
+    pub(in crate::recovery) fn fence_status(&self) -> Vec<NodeFencing> {
+        let state = &self.catalog.fencing;
+        let members = self
+            .posts
+            .iter()
+            .filter(|(_, post)| post.site.runs && !state.config.devices.is_empty())
+            .map(|(node, _)| node);
+        let named = state.config.nodes().into_iter().chain(state.proofs.keys()).chain(members);
+        let mut nodes: BTreeMap<&NodeName, Vec<(&Slot, &Duty)>> = named.map(|node| (node, Vec::new())).collect();
+        let unfenced = self.unfenced();
+        for (slot, duty) in
+            state.duties.iter().filter(|(slot, duty)| duty.kind != DutyKind::Timed || unfenced.contains_key(*slot))
+        {
+            nodes.entry(&duty.holder.name).or_default().push((slot, duty));
+        }
+        let executors = self.executors();
+        nodes.into_iter().map(|(node, duties)| self.node_fencing(node, &duties, &executors)).collect()
+    }
+
+    fn node_fencing(&self, node: &NodeName, duties: &[(&Slot, &Duty)], executors: &[&NodeName]) -> NodeFencing {
+        let state = &self.catalog.fencing;
+        let (levels, checks) = (state.config.levels_of(node), self.fencer.checks_of(node));
+        let reported = self.posts.get(node).and_then(|post| post.safety.as_ref()?.watchdog.clone());
+        let watchdog = state.config.watchdog(node).map(|device| device.name.clone());
+        let mut problems = self.device_problems(node, &checks);
+        if let (Some(name), Some(Err(why))) = (&watchdog, &reported) {
+            problems.push(format!("the watchdog {name} is not armed: {why}"));
+        }
+        let is_exposed =
+            !state.config.devices.is_empty() && duties.iter().any(|(_, duty)| duty.kind == DutyKind::Fencing);
+        if is_exposed && levels.is_empty() && watchdog.is_none() {
+            problems.push("it has no fence device and no watchdog, so its loss needs an operator".into());
+        }
+        let (stage, reason) = self.fence_stage(node, duties);
+        NodeFencing {
+            node: node.clone(),
+            stage,
+            reason,
+            slots: duties.iter().map(|(slot, _)| (*slot).clone()).collect(),
+            executor: levels.first().and_then(|_| self.fencer.executors(executors, node).first().copied().cloned()),
+            levels,
+            delay: self.fence_delay(node),
+            checks,
+            watchdog: watchdog.map(|name| (name, reported.and_then(Result::ok))),
+            problems,
+            proof: state.proofs.get(node).cloned(),
+        }
+    }
+
+    fn device_problems(&self, node: &NodeName, checks: &[DeviceCheck]) -> Vec<String> {
+        let distrusted: Vec<_> =
+            self.catalog.fencing.distrusted.iter().filter(|(_, at)| at == node).map(|(device, _)| device).collect();
+        let failures =
+            checks.iter().filter_map(|DeviceCheck { device, executor, result, .. }| match result.as_ref()? {
+                FenceResult::Failed(why) => Some(format!("{device} fails on {executor}: {why}")),
+                FenceResult::Off if self.posts.contains_key(node) && !distrusted.contains(&device) => {
+                    Some(format!("{device} tells {executor} that the running node is off"))
+                }
+                FenceResult::On | FenceResult::Off => None,
+            });
+        let lies = distrusted.iter().map(|device| {
+            format!("{device} called the running node off, and gives no proof until `quorate fence test` passes")
+        });
+        lies.chain(failures).collect()
+    }
+
+    fn fence_stage(&self, node: &NodeName, duties: &[(&Slot, &Duty)]) -> (FenceStage, String) {
+        let (post, failure) = (self.posts.get(node), self.fencer.failures.get(node).cloned().unwrap_or_default());
+        let lost: Vec<_> = duties.iter().filter(|(_, duty)| self.heir(duty).is_none()).collect();
+        let expiries: Option<Vec<_>> = lost.iter().map(|(slot, duty)| self.expiry(slot, duty)).collect();
+        let has = |kind: DutyKind| lost.iter().any(|(_, duty)| duty.kind == kind);
+        let is_test = self.catalog.fencing.tests.iter().any(|target| target.name == *node);
+        let blocked = |why: &str| (FenceStage::Blocked, why.to_string());
+        let has_failed = self.fencer.has_failed(node);
+        if let Some((level, executor)) = self.fencer.progress(node).filter(|_| !has_failed) {
+            (FenceStage::Pending, format!("{executor} is switching it off with {}", listed(level)))
+        } else if !has_failed && post.is_none() && has(DutyKind::Fencing) && self.may_fence(node) {
+            (FenceStage::Pending, format!("it is switched off unless it returns within {:.1?}", self.fence_delay(node)))
+        } else if let Some(time) = expiries.into_iter().flatten().max() {
+            let by = if has(DutyKind::Fencing) { "its watchdog" } else { "grace and loss_timeout" };
+            (FenceStage::Pending, format!("the cluster waits {time:.1?} for {by}"))
+        } else if has_failed && !is_test {
+            blocked(&format!("all levels have failed, and are tried again: {failure}"))
+        } else if is_test || self.conditions.expendable.contains(node) {
+            (FenceStage::Pending, "its services move away before it is switched off".into())
+        } else if post.is_some_and(|post| self.is_target(post)) {
+            (FenceStage::Member, "a stop has failed, and the node is fenced as soon as quorum lasts without it".into())
+        } else if lost.is_empty() {
+            (if post.is_some() { FenceStage::Member } else { FenceStage::Absent }, failure)
+        } else if post.is_some() {
+            blocked("it has returned with another data folder, which does not know what was left running")
+        } else if self.is_in_maintenance(node) {
+            blocked("it is in maintenance, so it is not fenced")
+        } else if has(DutyKind::Fencing) {
+            blocked("no trusted device and no watchdog can fence it")
+        } else {
+            blocked(if has(DutyKind::Manual) { "failover is manual" } else { "a stop had failed there" })
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Fencing at the primary: which nodes are switched off, and which proofs end the duties of lost nodes.
+
+use alloc::{collections::BTreeSet, vec::Vec};
+
+use super::{Lead, Post, Say};
+use crate::{
+    database::{
+        ChangeKind,
+        catalog::Scope,
+        fencing::{Duty, DutyKind, FenceChange, Proof},
+    },
+    recovery::fencer::Input,
+    types::{Duration, Identity, Instant, NodeName, Slot, service::LossTimes},
+    wire::{RecoveryTalk, UnitReport},
+};
+
+/// Least time for a node that the primary has never met: after a power failure it may still be booting.
+const STARTUP_DELAY: Duration = Duration::from_secs(30);
+/// Most changes in one entry of the log.
+const BATCH: usize = 256;
+
+/// The ability of a cluster to record duties.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub enum DutySupport {
+    /// Some node may lack the feature.
+    #[default]
+    None,
+    /// The feature can start. Only manual failover and a failed stop are worth that, since it prevents a downgrade.
+    OnDemand,
+    /// The cluster uses the feature.
+    InUse,
+}
+
+/// Facts from the lower layers, renewed with each heartbeat.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Conditions {
+    /// Whether the primary has the right to act under its grant (F2).
+    pub has_quorum: bool,
+    /// Whether duties can be recorded.
+    pub duties: DutySupport,
+    /// Whether quorum ends when the leaving members are gone.
+    pub quorum_ends: bool,
+    /// The members that are to be fenced, if quorum lasts without all of them (F4).
+    pub expendable: BTreeSet<NodeName>,
+    /// Lost holders of duties that this agent has never met.
+    pub strangers: BTreeSet<NodeName>,
+}
+
+/// The nodes that [`Conditions`] are about.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Absences {
+    /// Members that are leaving.
+    pub leaving: BTreeSet<NodeName>,
+    /// Members that are to be fenced.
+    pub targets: BTreeSet<NodeName>,
+    /// Lost holders of duties.
+    pub lost: BTreeSet<NodeName>,
+}
+
+/// Returns the time that another machine waits for a time to pass, with a margin for clocks and for killing.
+pub fn with_margin(time: Duration) -> Duration {
+    time + time / 32 + LossTimes::LOCAL.margin
+}
+
+impl Lead {
+    pub(in crate::recovery) fn absences(&self) -> Absences {
+        let names = |selects: &dyn Fn(&Post) -> bool| {
+            self.posts.values().filter(|post| selects(post)).map(|post| post.site.name.clone()).collect()
+        };
+        Absences {
+            leaving: names(&|post| post.site.leaving),
+            targets: names(&|post| self.is_target(post)),
+            lost: self.lost_duties().map(|(_, duty)| duty.holder.name.clone()).collect(),
+        }
+    }
+
+    /// Returns whether a member is to be fenced: for a test, or after a failed stop.
+    pub(super) fn is_target(&self, post: &Post) -> bool {
+        let (state, node) = (&self.catalog.fencing, &post.site.name);
+        let asks = |unit: &UnitReport| {
+            unit.safety.is_stuck
+                && self.catalog.services.get(&unit.slot.service).is_some_and(|one| one.safeguards.fence_on_stop_failure)
+        };
+        !state.config.devices.is_empty()
+            && (post.safety.as_ref().is_some_and(|safety| state.tests.contains(&safety.identity))
+                || post.units.values().any(asks))
+            && self.may_fence(node)
+    }
+
+    /// Returns whether a device may switch a node off.
+    pub(super) fn may_fence(&self, node: &NodeName) -> bool {
+        !self.is_in_maintenance(node) && !self.catalog.fencing.trusted_levels(node).is_empty()
+    }
+
+    pub(super) fn is_in_maintenance(&self, node: &NodeName) -> bool {
+        [Scope::Cluster, Scope::Node(node.clone())].iter().any(|scope| self.catalog.maintained.contains_key(scope))
+            || self.catalog.kept.iter().any(|(_, at)| at == node)
+    }
+
+    /// Returns the members, the best executor first.
+    pub(super) fn executors(&self) -> Vec<&NodeName> {
+        let mut posts: Vec<&Post> = self.posts.values().collect();
+        posts.sort_by_key(|post| (post.site.leaving, !post.site.runs));
+        posts.into_iter().map(|post| &post.site.name).collect()
+    }
+
+    /// Returns the time for which the holder of a duty has certainly had no right to act.
+    fn absence(&self, now: Instant, duty: &Duty) -> Duration {
+        self.lost_since.get(&duty.holder).map_or(Duration::ZERO, |since| now.since(*since))
+    }
+
+    /// Returns the time that a lost node has to stop its instances, or to return, before a device fences it.
+    pub(super) fn fence_delay(&self, node: &NodeName) -> Duration {
+        let duties = self
+            .catalog
+            .fencing
+            .duties
+            .values()
+            .filter(|duty| duty.holder.name == *node && duty.kind == DutyKind::Fencing);
+        let startup = self.conditions.strangers.contains(node).then_some(STARTUP_DELAY);
+        duties.map(|duty| duty.loss_time).chain(startup).fold(self.catalog.fencing.config.delay, Duration::max)
+    }
+
+    /// Returns the time after which a duty ends by itself or by its watchdog (F7).
+    pub(super) fn expiry(&self, slot: &Slot, duty: &Duty) -> Option<Duration> {
+        let node = &duty.holder.name;
+        let reset_time = match duty.kind {
+            DutyKind::Timed => Duration::ZERO,
+            _ if self.catalog.kept.contains(&(slot.clone(), node.clone())) => return None,
+            _ => {
+                let term = duty.watchdog?;
+                self.catalog.fencing.config.watchdog(node).filter(|device| device.revision == term.revision)?;
+                term.reset_time()
+            }
+        };
+        Some(with_margin(duty.loss_time + reset_time))
+    }
+
+    /// Returns the nodes that devices are to switch off now.
+    fn fence_targets(&self, now: Instant) -> BTreeSet<NodeName> {
+        let lost = self.lost_duties().filter(|(_, duty)| duty.kind == DutyKind::Fencing);
+        let lost: BTreeSet<_> = lost.map(|(_, duty)| (&duty.holder.name, self.absence(now, duty))).collect();
+        let due = lost.into_iter().filter(|(node, absence)| *absence >= self.fence_delay(node)).map(|(node, _)| node);
+        let tests = self.catalog.fencing.tests.iter().map(|target| &target.name);
+        let absent = due.chain(tests).filter(|node| !self.posts.contains_key(*node) && self.may_fence(node));
+        let is_empty = |post: &Post| post.units.values().all(|unit| !unit.state.is_live() || unit.safety.is_stuck);
+        let members = self.conditions.expendable.iter().filter(|node| self.posts.get(*node).is_some_and(is_empty));
+        absent.chain(members).cloned().collect()
+    }
+
+    /// Does the work of one heartbeat. `can_record` says that no earlier record is on its way to the log.
+    pub fn on_timer(&mut self, now: Instant, conditions: Conditions, can_record: bool) -> Say {
+        let mut say = Say::new();
+        if self.conditions != conditions {
+            self.conditions = conditions;
+            say = self.review(now);
+        }
+        if !self.may_decide() {
+            return say;
+        }
+        let lost = self
+            .lost_duties()
+            .map(|(_, duty)| (duty.holder.clone(), self.lost_since.get(&duty.holder).copied().unwrap_or(now)));
+        self.lost_since = lost.collect();
+        let mut has_news = can_record && self.clear_departures();
+        if !self.catalog.fencing.config.devices.is_empty() {
+            let mut fencer = core::mem::take(&mut self.fencer);
+            let input = Input { now, state: &self.catalog.fencing, members: self.executors() };
+            fencer.plan_checks(input.state, &input.members);
+            has_news |= fencer.step(&input, &self.fence_targets(now));
+            self.fencer = fencer;
+        }
+        if has_news {
+            say.extend(self.review(now));
+        }
+        let request = RecoveryTalk::StatusRequest { epoch: self.epoch, view: self.view.clone() };
+        say.extend(self.fencer.suspects(now).map(|node| (node.clone(), request.clone())));
+        say
+    }
+
+    fn may_decide(&self) -> bool {
+        self.conditions.has_quorum && self.posts.values().all(|post| post.reported)
+    }
+
+    /// Returns the next record of duties and proofs.
+    pub fn take_fence_record(&mut self, now: Instant) -> Option<ChangeKind> {
+        if !self.may_decide() {
+            return None;
+        }
+        let mut changes = core::mem::take(&mut self.fencer.changes);
+        let state = &self.catalog.fencing;
+        let holders: BTreeSet<&Identity> = self.lost_since.keys().chain(&state.tests).collect();
+        // A member that is off leaves the view. Until then the word of a device proves nothing.
+        for holder in holders.into_iter().filter(|holder| !self.posts.contains_key(&holder.name)) {
+            let Some(proof) = self.fencer.proof(&holder.name) else { continue };
+            let duties =
+                state.duties.iter().filter(|(_, duty)| duty.holder == *holder && duty.kind != DutyKind::Manual);
+            let slots = duties.map(|(slot, duty)| (slot.clone(), duty.serial)).collect();
+            changes.push(FenceChange::Release { holder: holder.clone(), slots, proof: Some(proof) });
+        }
+        let is_over = |slot: &Slot, duty: &Duty| {
+            self.heir(duty).is_none() && self.expiry(slot, duty).is_some_and(|time| self.absence(now, duty) >= time)
+        };
+        changes.extend(state.releases(None, |slot, duty| duty.kind == DutyKind::Timed && is_over(slot, duty)));
+        changes.extend(
+            state.releases(Some(&Proof::Watchdog), |slot, duty| duty.kind == DutyKind::Fencing && is_over(slot, duty)),
+        );
+        changes.extend(
+            state
+                .tests
+                .iter()
+                .filter(|target| self.has_test_failed(target))
+                .map(|target| FenceChange::Test(target.clone(), false)),
+        );
+        changes.extend(self.false_proofs());
+        changes.extend(self.duty_changes.iter().take(BATCH).cloned());
+        (!changes.is_empty()).then_some(ChangeKind::Fencing { epoch: self.epoch, changes })
+    }
+
+    fn has_test_failed(&self, Identity { name, .. }: &Identity) -> bool {
+        let is_spared = self.posts.contains_key(name) && !self.conditions.expendable.contains(name);
+        is_spared || !self.may_fence(name) || self.fencer.has_failed(name)
+    }
+
+    /// Returns the distrust of devices that called a node off whose agent has returned without a restart.
+    fn false_proofs(&self) -> Vec<FenceChange> {
+        let mut changes = Vec::new();
+        for (node, record) in &self.catalog.fencing.proofs {
+            let boot = self.posts.get(node).and_then(|post| post.safety.as_ref()).map(|safety| safety.identity.boot);
+            if let Proof::Devices(level) = &record.proof
+                && boot == Some(record.holder.boot)
+            {
+                changes.extend(level.iter().map(|device| FenceChange::Trust(device.clone(), node.clone(), false)));
+            }
+        }
+        changes
+    }
+
+    /// Takes over what the primary of the grant before knew of lost nodes. No grant lies between, so they had no right since.
+    pub fn succeed(&mut self, before: &Self) {
+        self.earlier_losses = before.lost_duties().map(|(_, duty)| (duty.holder.clone(), duty.serial)).collect();
+        if before.epoch.next() == self.epoch {
+            self.lost_since = before.lost_since.clone();
+            self.lost_since.retain(|holder, _| !self.posts.contains_key(&holder.name));
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Probes at the primary: a resource starts only when all members have looked for it, and no stray copy is left.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+    vec::Vec,
+};
+
+use super::Lead;
+use crate::{
+    recovery::placement::{Facts, of_service},
+    types::{
+        NodeName, ServiceName, Slot,
+        service::{Service, Units},
+    },
+    wire::UnitState,
+};
+
+/// The probes of all members.
+#[derive(Clone, Hash, Debug, Default)]
+pub(super) struct Probes {
+    /// The services that each member probes.
+    pub orders: BTreeMap<NodeName, Vec<ServiceName>>,
+    /// For each service that is not probed everywhere, a member that is missing.
+    missing: BTreeMap<ServiceName, NodeName>,
+    /// The members whose probes are not all done.
+    busy: BTreeSet<NodeName>,
+    /// The stray copies of single instances.
+    strays: Units,
+}
+
+impl Probes {
+    pub fn is_under_way(&self, node: &NodeName) -> bool {
+        self.busy.contains(node)
+    }
+}
+
+impl Lead {
+    pub(super) fn find_probes(&self) -> Probes {
+        let (mut probes, mut machines) = (Probes::default(), BTreeMap::<u64, usize>::new());
+        for safety in self.posts.values().filter_map(|post| post.safety.as_ref()) {
+            *machines.entry(safety.machine).or_default() += 1;
+        }
+        let may_run = |service: &Service| {
+            self.catalog.is_wanted(&service.name)
+                && service.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket))
+        };
+        let services: Vec<_> =
+            self.order.iter().filter(|service| service.safeguards.probe && may_run(service)).collect();
+        for (node, post) in &self.posts {
+            let strays = post.units.values().filter(|unit| unit.safety.is_stray && unit.safety.serial != 0);
+            probes.strays.extend(strays.map(|unit| (unit.slot.clone(), node.clone())));
+            let Some(safety) = post.safety.as_ref().filter(|_| post.site.runs && !services.is_empty()) else {
+                continue;
+            };
+            // Agents on one machine would find each other's resources.
+            if safety.machine != 0 && machines[&safety.machine] > 1 {
+                continue;
+            }
+            // A renamed resource must stop under its old name first.
+            let mut stops =
+                post.units.values().filter(|unit| unit.state.is_live() && !unit.safety.is_stuck && !unit.kept);
+            let is_busy = stops.any(|unit| !self.catalog.services.contains_key(&unit.slot.service));
+            for service in services.iter().filter(|service| !self.catalog.is_maintained(&service.name, node)) {
+                let is_done = safety.probes.get(&service.name) == Some(&service.version);
+                if !is_done {
+                    probes.missing.insert(service.name.clone(), node.clone());
+                }
+                if !is_done && !is_busy {
+                    probes.busy.insert(node.clone());
+                }
+                if is_done || !is_busy {
+                    probes.orders.entry(node.clone()).or_default().push(service.name.clone());
+                }
+            }
+        }
+        probes
+    }
+
+    /// Makes a stray resource stay on its node, unless the instance runs elsewhere already.
+    pub(super) fn prefer_strays(&self, facts: &mut Facts) {
+        let slots: BTreeSet<&Slot> = self.probes.strays.iter().map(|(slot, _)| slot).collect();
+        for slot in slots {
+            let copies = self.posts.iter().filter_map(|(node, post)| Some((post.units.get(slot)?, node)));
+            let copies = copies.filter(|(unit, _)| unit.state.is_live() && unit.state != UnitState::Stopping);
+            let is_goal = |node: &NodeName| self.goal.units.contains(&(slot.clone(), node.clone()));
+            if let Some((_, node)) = copies.min_by_key(|(unit, node)| (unit.safety.is_stray, !is_goal(node))) {
+                facts.running.retain(|(other, _)| other != slot);
+                facts.running.insert((slot.clone(), node.clone()));
+            }
+        }
+    }
+
+    /// Returns the reason why the resource of an instance may be in use elsewhere.
+    pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
+        let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
+        if let Some(node) = self.probes.missing.get(&slot.service) {
+            Some(format!("{node} has not probed it yet"))
+        } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {
+            Some(format!("it must stop on {node} first"))
+        } else {
+            let old = self.predecessor(self.catalog.services.get(&slot.service)?)?;
+            Some(format!("the removed service {old} may still run (see `quorate fence list`)"))
+        }
+    }
+}

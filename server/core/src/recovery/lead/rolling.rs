@@ -1,0 +1,131 @@
+//! Rolling changes (U8). New definitions, restarts and drains take one ready instance of a service at a time.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+
+use super::Lead;
+use crate::{
+    recovery::placement::{Obstacle, of_service},
+    types::{
+        NodeName, ServiceName, Slot,
+        service::{Service, Units},
+    },
+    wire::{UnitReport, UnitState},
+};
+
+/// The state of all rolling changes.
+#[derive(Clone, Hash, Debug, Default)]
+pub struct Rollouts {
+    /// Ready instances that run on until it is their turn.
+    pub queued: Units,
+    /// Services whose change does not go on, with the instance that has failed or has no place.
+    pub halted: BTreeMap<ServiceName, Slot>,
+    /// The instances whose turn it is.
+    turns: Units,
+}
+
+impl Rollouts {
+    /// Returns whether an instance of the goal waits for a queued one.
+    pub fn delays(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
+        match service.is_exclusive() {
+            true => {
+                self.queued.range((slot.clone(), NodeName::least())..).next().is_some_and(|(other, _)| other == slot)
+            }
+            false => self.queued.contains(&(slot.clone(), node.clone())),
+        }
+    }
+
+    /// Returns the services whose change goes on.
+    pub fn active(&self) -> impl Iterator<Item = &ServiceName> {
+        self.queued.iter().map(|(slot, _)| &slot.service).filter(|name| !self.halted.contains_key(*name))
+    }
+}
+
+impl Lead {
+    pub(super) fn find_rollouts(&self) -> Rollouts {
+        let mut reports: BTreeMap<&ServiceName, Vec<(&UnitReport, &NodeName)>> = BTreeMap::new();
+        for (node, post) in &self.posts {
+            post.units.values().for_each(|unit| reports.entry(&unit.slot.service).or_default().push((unit, node)));
+        }
+        // Services whose dependents are still starting after the last step.
+        let (mut rollouts, mut awaited) = (Rollouts::default(), BTreeSet::new());
+        for service in self.order.iter().rev().filter(|service| service.rolls()) {
+            let Some(units) = reports.get(&service.name) else { continue };
+            self.roll(service, units, awaited.contains(&service.name), &mut rollouts);
+            if awaited.contains(&service.name)
+                || units.iter().any(|(unit, _)| unit.state == UnitState::Starting && !unit.late)
+            {
+                awaited.extend(&service.requires);
+            }
+        }
+        rollouts
+    }
+
+    fn roll(&self, service: &Service, units: &[(&UnitReport, &NodeName)], must_wait: bool, rollouts: &mut Rollouts) {
+        let due = units.iter().filter(|(unit, node)| self.is_due(service, unit, node));
+        let due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
+        let Some(first) = due.first() else { return };
+        rollouts.queued.extend(due.iter().cloned());
+        let mut must_wait =
+            must_wait || units.iter().any(|(unit, _)| unit.state == UnitState::Stopping && !unit.safety.is_stuck);
+        let mut failure = None;
+        for (slot, node) in
+            of_service(&self.goal.units, &service.name).filter(|(slot, node)| !rollouts.delays(service, slot, node))
+        {
+            let unit = self.unit(slot, node);
+            if self.catalog.is_maintained(&service.name, node)
+                || self.is_ready(slot, node) && unit.is_some_and(|unit| !unit.safety.is_recent)
+            {
+                continue;
+            }
+            must_wait = true;
+            let has_failed =
+                unit.is_some_and(|unit| unit.safety.is_stuck || self.is_current(unit) && (unit.late || unit.tries > 1));
+            if has_failed || service.requires.iter().any(|on| !self.serves(on, node, &Units::new())) {
+                failure = Some(slot.clone());
+            }
+        }
+        // A definition that suits no node must not end one instance after the other (U9).
+        if self.goal.unplaced.contains_key(&first.0)
+            && !self.catalog.drained.contains_key(&first.1)
+            && of_service(&self.goal.units, &service.name).next().is_none()
+        {
+            (must_wait, failure) = (true, Some(first.0.clone()));
+        }
+        // An order to stop may be on its way, so a turn is never taken back.
+        match due.iter().find(|unit| self.rollouts.turns.contains(*unit)).or((!must_wait).then_some(first)) {
+            Some(turn) => {
+                rollouts.queued.remove(turn);
+                rollouts.turns.insert(turn.clone());
+            }
+            None => rollouts.halted.extend(failure.map(|slot| (service.name.clone(), slot))),
+        }
+    }
+
+    /// Returns whether a ready instance must end for a reason that can wait.
+    fn is_due(&self, service: &Service, unit: &UnitReport, node: &NodeName) -> bool {
+        let (at, is_drained) = ((unit.slot.clone(), node.clone()), self.catalog.drained.contains_key(node));
+        if unit.state != UnitState::Ready
+            || self.is_current(unit) && !is_drained
+            || unit.token.is_some() != service.is_exclusive()
+            || self.is_vacated(&self.posts[node])
+            || self.restarts.contains(&at)
+            || self.catalog.is_maintained(&service.name, node)
+        {
+            return false;
+        }
+        let moves = || {
+            service.is_exclusive() && of_service(&self.goal.units, &service.name).any(|(slot, _)| *slot == unit.slot)
+        };
+        let is_mistake = |(at, why): &(NodeName, Obstacle)| {
+            at == node && matches!(why, Obstacle::Label(_) | Obstacle::NoNetwork(_) | Obstacle::Unlisted)
+        };
+        if self.goal.units.contains(&at) {
+            !self.is_current(unit)
+        } else {
+            moves() || self.goal.unplaced.get(&unit.slot).is_some_and(|whys| whys.iter().any(is_mistake))
+        }
+    }
+}

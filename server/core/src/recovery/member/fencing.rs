@@ -1,0 +1,84 @@
+//! Fencing at a member: the serial numbers of duties, the jobs on fence devices, and the watchdog.
+
+use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
+
+use super::Member;
+use crate::{
+    recovery::unit::{State, Unit, Want},
+    types::{Epoch, Instant, Slot, fencing::Device},
+    wire::{FenceJob, FenceResult, Watchdog},
+};
+
+/// The fencing work that the agent must be doing now.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct FenceWork {
+    /// The grant of the jobs.
+    pub epoch: Epoch,
+    /// The end of the right to act. No job starts later (F2).
+    pub right: Instant,
+    /// The jobs without a result. The agent cancels all others.
+    pub jobs: Vec<FenceJob>,
+    /// The watchdog to arm.
+    pub watchdog: Option<Arc<Device>>,
+    /// Instances with their serial numbers. The watchdog is not fed while one of them is left after its deadline (F7).
+    pub deadlines: Vec<(Slot, u64, Instant)>,
+}
+
+/// A result of that work.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum FenceFact {
+    /// The job with this grant and id has ended.
+    Job(Epoch, u64, FenceResult),
+    /// The state of the watchdog, and the serial numbers whose deadlines its feeder has.
+    Watchdog(Result<Watchdog, String>, BTreeSet<u64>),
+}
+
+impl Member {
+    /// Gives a serial number to a single instance that runs or is about to, and takes it from one that does neither (F5).
+    pub(super) fn update_serial(&mut self, slot: &Slot) {
+        let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.service.is_exclusive()) else { return };
+        let may_run =
+            unit.is_live() || unit.want == Want::Run && unit.may_start && !matches!(unit.state, State::Failed(_));
+        if may_run != (unit.safety.serial != 0) {
+            self.serials += 1;
+            (unit.safety.serial, unit.safety.watchdog) = (if may_run { self.serials } else { 0 }, None);
+            self.unsaid = true;
+        }
+    }
+
+    /// Returns the work that the agent must be doing now.
+    pub fn fence_work(&self, now: Instant) -> FenceWork {
+        let is_open = |job: &&FenceJob| self.right > now && !self.safety.results.contains_key(&job.id);
+        let deadline = |(slot, unit): (&Slot, &Unit)| {
+            let is_guarded = unit.guard.watchdog && unit.safety.serial != 0 && !unit.kept;
+            is_guarded
+                .then(|| (slot.clone(), unit.safety.serial, self.right + unit.safety.loss_time + unit.stop_delay()))
+        };
+        FenceWork {
+            epoch: self.epoch(),
+            right: self.right,
+            jobs: self.orders.jobs.iter().filter(is_open).cloned().collect(),
+            watchdog: self.orders.watchdog.clone(),
+            deadlines: self.orders.watchdog.iter().flat_map(|_| &self.units).filter_map(deadline).collect(),
+        }
+    }
+
+    /// Takes a result of that work.
+    pub fn on_fence_fact(&mut self, fact: FenceFact) {
+        self.unsaid = true;
+        match fact {
+            FenceFact::Job(epoch, id, result) => {
+                if epoch == self.epoch() && self.orders.jobs.iter().any(|job| job.id == id) {
+                    self.safety.results.insert(id, result);
+                }
+            }
+            FenceFact::Watchdog(state, serials) => {
+                let term = state.as_ref().ok().map(|watchdog| watchdog.term);
+                for unit in self.units.values_mut() {
+                    unit.safety.watchdog = term.filter(|_| serials.contains(&unit.safety.serial));
+                }
+                self.safety.watchdog = Some(state);
+            }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Stray instances: resources that a probe finds, and instances that an earlier start of the agent has left.
+
+use alloc::collections::BTreeSet;
+
+use super::{Member, stops::STOP_SLACK};
+use crate::{
+    recovery::{
+        effect::{Effect, Out, ProcessOrder},
+        unit::{State, Unit},
+    },
+    types::{Instant, Slot, service::Fencing},
+};
+
+impl Member {
+    /// Begins the probes that are ordered and not done. A service that drops out of the orders is probed again later.
+    pub(super) fn probe(&mut self, out: Out<'_>) {
+        let ordered: BTreeSet<_> = self.orders.probes.iter().collect();
+        self.safety.probes.retain(|name, _| ordered.contains(name));
+        let live: BTreeSet<_> =
+            self.units.iter().filter(|(_, unit)| unit.is_live()).map(|(slot, _)| &slot.service).collect();
+        for service in ordered.into_iter().filter_map(|name| self.definitions.get(name)) {
+            let name = &service.name;
+            if live.contains(name) {
+                self.safety.probes.insert(name.clone(), service.version);
+            } else if self.safety.probes.get(name) != Some(&service.version) && !self.probing.contains_key(name) {
+                self.probing.insert(name.clone(), service.clone());
+                out.push(Effect::Order(ProcessOrder::Probe(service.clone())));
+            }
+        }
+    }
+
+    pub(super) fn on_probe(&mut self, slot: Slot, is_running: bool, out: Out<'_>) {
+        let Some(service) = self.probing.remove(&slot.service) else { return };
+        self.safety.probes.insert(slot.service.clone(), service.version);
+        self.unsaid = true;
+        if is_running {
+            let known = self.units.remove(&slot).filter(|unit| unit.service.version == service.version);
+            if known.is_none() {
+                self.claims.release(&slot, out);
+            }
+            let mut unit = known.unwrap_or_else(|| Unit::new(service, 0, 0));
+            (unit.state, unit.may_start) = (State::Stray, false);
+            self.add_stray(slot, unit, "a probe found it running");
+        }
+        self.probe(out);
+    }
+
+    pub(super) fn on_leftover(&mut self, now: Instant, slot: Slot, mut unit: Unit) {
+        self.runs = self.runs.max(unit.run);
+        unit.state = State::Stopping { failed: false };
+        unit.stop_deadline = Some(now + unit.service.stop_timeout + STOP_SLACK);
+        // Its duty may name the watchdog.
+        unit.guard.watchdog = unit.service.safeguards.fencing != Fencing::None;
+        self.add_stray(slot, unit, "an earlier run of it has not ended");
+    }
+
+    fn add_stray(&mut self, slot: Slot, mut unit: Unit, why: &str) {
+        unit.safety.is_stray = true;
+        unit.say(why);
+        self.units.insert(slot.clone(), unit);
+        self.update_serial(&slot);
+        self.dirty.insert(slot);
+    }
+}

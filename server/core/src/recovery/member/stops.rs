@@ -1,0 +1,189 @@
+//! The stops of instances on this node. Dependents stop first, also without orders of the primary (U7).
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use super::Member;
+use crate::{
+    recovery::{
+        effect::{Effect, News, Out, ProcessOrder},
+        unit::{State, Unit, Want},
+    },
+    types::{
+        Duration, Instant, ServiceName, Slot,
+        service::{Service, WithoutQuorum, stop_time},
+    },
+};
+
+/// Time beyond its limit after which a stop has failed.
+pub(super) const STOP_SLACK: Duration = Duration::from_secs(1);
+/// Time for which an agent stays after the last stop of a shutdown, so that clients see the result.
+const SHUTDOWN_LINGER: Duration = Duration::from_secs(1);
+
+impl Unit {
+    /// Returns whether the services that it depends on should wait for its end.
+    fn holds_dependencies(&self) -> bool {
+        (self.is_up() || matches!(self.state, State::Stopping { .. })) && !self.kept && !self.safety.is_stuck
+    }
+}
+
+impl Member {
+    fn dependents<'a>(&'a self, slot: &'a Slot) -> impl Iterator<Item = &'a Unit> {
+        self.units
+            .values()
+            .filter(|unit| unit.holds_dependencies() && unit.service.needs().any(|on| *on == slot.service))
+    }
+
+    /// Returns whether a dependent is stopping, or is going to stop because it requires the instance.
+    fn awaits_dependents(&self, slot: &Slot) -> bool {
+        self.dependents(slot).any(|unit| !unit.is_up() || unit.service.requires.contains(&slot.service))
+    }
+
+    /// Stops an instance that has lost its name, within its `loss_timeout`.
+    pub(super) fn lose(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
+        let has_dependents = self.dependents(slot).next().is_some();
+        let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.kept) else { return };
+        self.dirty.insert(slot.clone());
+        if unit.is_live() {
+            unit.say(why);
+            let (within, delay) = (unit.service.loss_timeout, unit.stop_delay());
+            if has_dependents && unit.is_up() && !delay.is_zero() {
+                (unit.state, unit.deferred_stop) = (State::Stopping { failed: false }, Some((now + delay, within)));
+            } else {
+                self.stop(now, slot, within, false, out);
+            }
+        } else if matches!(unit.state, State::Claiming | State::Backoff(_)) {
+            unit.state = State::Waiting;
+        }
+    }
+
+    /// Stops an instance that has failed. All its processes must end before it starts again.
+    pub(super) fn fail_live(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
+        let delay = self.own_stop_time().filter(|_| self.awaits_dependents(slot));
+        let Some(unit) = self.units.get_mut(slot) else { return };
+        unit.say(why);
+        let within = unit.service.stop_timeout;
+        match delay.filter(|_| unit.state == State::Ready) {
+            Some(delay) => {
+                (unit.state, unit.deferred_stop) = (State::Stopping { failed: true }, Some((now + delay, within)))
+            }
+            None => self.stop(now, slot, within, true, out),
+        }
+    }
+
+    /// Stops or pauses the instances whose right to run has expired, and those whose dependents have ended.
+    pub fn check_rights(&mut self, now: Instant, out: Out<'_>) {
+        let is_due = |(slot, unit): &(&Slot, &Unit)| match unit.deferred_stop {
+            Some((until, _)) => until <= now || !self.awaits_dependents(slot),
+            None => {
+                let lacks_quorum =
+                    unit.needs_right() && !unit.inherits && self.right_of(unit) + unit.service.grace <= now;
+                unit.is_up()
+                    && (self.is_over(unit, now) || lacks_quorum && !self.dependents(slot).any(Unit::needs_right))
+            }
+        };
+        let slots: Vec<Slot> = self.units.iter().filter(is_due).map(|(slot, _)| slot.clone()).collect();
+        for slot in slots {
+            let Some(unit) = self.units.get_mut(&slot) else { continue };
+            if let (Some((_, within)), State::Stopping { failed }) = (unit.deferred_stop, unit.state) {
+                self.stop(now, &slot, within, failed, out);
+                continue;
+            }
+            let has_ticket = self.leases.deadline(&unit.service).is_none_or(|deadline| deadline > now);
+            unit.say(if has_ticket { "there is no quorum" } else { "its ticket was not renewed" });
+            if unit.service.without_quorum == WithoutQuorum::Freeze && unit.state == State::Ready {
+                unit.state = State::Frozen;
+                out.push(Effect::Order(ProcessOrder::Freeze { slot: slot.clone(), run: unit.run }));
+                self.dirty.insert(slot);
+            } else {
+                let within = unit.service.loss_timeout;
+                self.stop(now, &slot, within, false, out);
+            }
+        }
+    }
+
+    pub(super) fn stop(&mut self, now: Instant, slot: &Slot, within: Duration, failed: bool, out: Out<'_>) {
+        let Some(unit) = self.units.get_mut(slot) else { return };
+        let within = if is_lost(&unit.service, &self.lost) { unit.service.loss_timeout.min(within) } else { within };
+        out.push(Effect::Order(if unit.state == State::Stray {
+            self.runs += 1;
+            (unit.run, unit.is_adoption) = (self.runs, false);
+            ProcessOrder::Clean { slot: slot.clone(), run: unit.run, service: unit.service.clone() }
+        } else {
+            ProcessOrder::Stop { slot: slot.clone(), run: unit.run, within }
+        }));
+        (unit.state, unit.deferred_stop) = (State::Stopping { failed }, None);
+        unit.stop_deadline.get_or_insert(now + within.max(unit.service.stop_timeout) + STOP_SLACK);
+        self.dirty.insert(slot.clone());
+    }
+
+    /// Shortens the stops of instances whose ticket is lost meanwhile.
+    pub(super) fn hurry(&self, out: Out<'_>) {
+        let ends = |unit: &Unit| matches!(unit.state, State::Stopping { .. }) && is_lost(&unit.service, &self.lost);
+        for (slot, unit) in self.units.iter().filter(|(_, unit)| ends(unit)) {
+            let (slot, within) = (slot.clone(), unit.service.loss_timeout);
+            out.push(Effect::Order(ProcessOrder::Stop { slot, run: unit.run, within }));
+        }
+    }
+
+    /// Notes failed stops and the progress of a shutdown, and tells runners their dependents. Runs once a heartbeat.
+    pub(super) fn check_stops(&mut self, now: Instant, out: Out<'_>) {
+        let mut all: BTreeMap<ServiceName, Vec<Slot>> = BTreeMap::new();
+        for (slot, unit) in self.units.iter().filter(|(_, unit)| unit.holds_dependencies() && unit.needs_right()) {
+            unit.service.needs().for_each(|on| all.entry(on.clone()).or_default().push(slot.clone()));
+        }
+        for (slot, unit) in &mut self.units {
+            if unit.stop_deadline.is_some_and(|deadline| deadline <= now)
+                && !core::mem::replace(&mut unit.safety.is_stuck, true)
+            {
+                self.unsaid = true;
+                out.push(Effect::Publish(News::Failure(unit.report(slot, None))));
+            }
+            let dependents = all.get(&slot.service).cloned().unwrap_or_default();
+            if unit.state == State::Ready && unit.dependents != dependents && !self.is_seat {
+                unit.dependents.clone_from(&dependents);
+                out.push(Effect::Order(ProcessOrder::Dependents { slot: slot.clone(), run: unit.run, dependents }));
+            }
+        }
+        if self.shutdown.is_some() && self.patience().is_some() {
+            self.shutdown = Some(now);
+        }
+    }
+
+    /// Stops the instances of a leaving node that has no primary to order it.
+    pub fn stop_alone(&mut self, now: Instant, out: Out<'_>) {
+        if !self.leaving {
+            return;
+        }
+        (self.orders.stop_time, self.safety.shuts_down) = (Duration::ZERO, false);
+        let is_next = |slot: &&Slot| !self.is_seat && self.dependents(slot).next().is_none();
+        for slot in self.units.keys().filter(is_next).cloned().collect::<Vec<_>>() {
+            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.kept) {
+                unit.want = Want::Stop;
+                self.advance(now, &slot, out);
+            }
+        }
+    }
+
+    fn own_stop_time(&self) -> Option<Duration> {
+        stop_time(
+            self.units.values().filter(|unit| unit.is_live() && !unit.kept).map(|unit| (unit.level, &*unit.service)),
+        )
+    }
+
+    /// Returns how long a departure may have to wait for services; none if it need not wait.
+    pub fn patience(&self) -> Option<Duration> {
+        let for_others = Some(self.orders.stop_time).filter(|time| !time.is_zero());
+        // A failed stop must reach the cluster database first.
+        self.own_stop_time().max(for_others).map(|time| time + STOP_SLACK * 2)
+    }
+
+    /// Returns the time at which the agent leaves, if the cluster shuts down. It moves on while services stop.
+    pub fn shutdown_time(&self) -> Option<Instant> {
+        self.shutdown.map(|last| last + SHUTDOWN_LINGER)
+    }
+}
+
+/// Returns whether the cluster has lost the ticket of a service, so that another site may run it soon.
+fn is_lost(service: &Service, lost: &[ServiceName]) -> bool {
+    service.ticket.as_ref().is_some_and(|ticket| lost.contains(ticket))
+}

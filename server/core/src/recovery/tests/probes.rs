@@ -1,0 +1,33 @@
+//! A resource that a probe finds is adopted or stopped, and never started a second time.
+
+use super::*;
+
+/// Defines `fs` and `db`, which follows it, while these copies run. Returns the starts and stops.
+fn define_beside(strays: &[(&str, &str)], drained: Option<&str>) -> Vec<String> {
+    let mut cluster = Cluster::of(&["n1", "n2", "n3"], vec![]);
+    cluster.strays = strays.iter().map(|(at, service)| (node(at), slot(service))).collect();
+    let (mut fs, mut db) = (service("fs", &[]), service("db", &["fs"]));
+    (fs.placement.preferred, db.placement.with) = (vec![node("n1")], Some(name("fs")));
+    (fs.safeguards.probe, db.safeguards.probe) = (true, true);
+    let drain = drained.map(|at| Edit::Drain(node(at), Some(String::new())));
+    cluster.edit([Edit::Put(fs.into()), Edit::Put(db.into())].into_iter().chain(drain).collect());
+    cluster.pass(1000);
+    assert_eq!(cluster.stage(), Stage::Recovered);
+    cluster.take_log()
+}
+
+#[test]
+fn running_group_is_adopted_on_its_node() {
+    assert_eq!(define_beside(&[("n2", "fs"), ("n2", "db")], None), ["n2: start fs", "n2: start db"]);
+}
+
+#[test]
+fn second_copy_stops_before_the_adoption() {
+    assert_eq!(define_beside(&[("n2", "fs"), ("n3", "fs")], None), ["n3: clean fs", "n2: start fs", "n2: start db"]);
+}
+
+#[test]
+fn group_on_a_drained_node_stops_in_order() {
+    let log = define_beside(&[("n2", "fs"), ("n2", "db")], Some("n2"));
+    assert_eq!(log, ["n2: clean db", "n2: clean fs", "n1: start fs", "n1: start db"]);
+}

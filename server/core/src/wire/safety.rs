@@ -1,0 +1,116 @@
+//! The parts of reports and orders that serve fencing, probes and ordered stops. Earlier releases send the defaults.
+
+use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
+
+use crate::types::{
+    Duration, Identity, NodeName, ServiceName, Slot,
+    fencing::{Device, WatchdogTerm},
+};
+
+/// Details of an instance.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct UnitSafety {
+    /// The number under which the instance may run; 0 if it has ended, and starts only under a new number.
+    pub serial: u64,
+    /// Its `grace` and `loss_timeout` together.
+    pub loss_time: Duration,
+    /// Whether it has failed to stop.
+    pub is_stuck: bool,
+    /// Whether this start of the agent has found it running, and has not adopted it.
+    pub is_stray: bool,
+    /// Whether it became ready too recently for a rolling change to go on.
+    pub is_recent: bool,
+    /// The watchdog that guards it.
+    pub watchdog: Option<WatchdogTerm>,
+}
+
+/// The conditions under which an instance runs.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Guard {
+    /// Whether it may start only with a duty (F1).
+    pub needs_duty: bool,
+    /// The serial number in its duty; 0 if it has none.
+    pub duty: u64,
+    /// Time after its `grace` for which it may wait for its dependents (U7).
+    pub stop_delay: Duration,
+    /// Whether the watchdog is to guard it.
+    pub watchdog: bool,
+}
+
+/// Details of a member.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct NodeSafety {
+    /// The start of its agent.
+    pub identity: Identity,
+    /// A number that agents share which see the same resources; 0 if it is unknown.
+    pub machine: u64,
+    /// The services that it has probed, with their versions.
+    pub probes: BTreeMap<ServiceName, u64>,
+    /// The results of its jobs, by id.
+    pub results: BTreeMap<u64, FenceResult>,
+    /// The state of its watchdog, once that is known.
+    pub watchdog: Option<Result<Watchdog, String>>,
+    /// Whether it takes part in a shutdown of the cluster that is still under way.
+    pub shuts_down: bool,
+}
+
+/// An armed watchdog.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct Watchdog {
+    /// Its promise.
+    pub term: WatchdogTerm,
+    /// Whether it can hang with its machine: it is software, or part of a virtual machine.
+    pub is_weak: bool,
+}
+
+/// Orders for a member as a whole.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct NodeOrders {
+    /// The services to probe, once for each version.
+    pub probes: Vec<ServiceName>,
+    /// The stray instances of the member that the primary knows.
+    pub strays: Vec<Slot>,
+    /// The actions to run on fence devices. All others are cancelled.
+    pub jobs: Vec<FenceJob>,
+    /// The watchdog to arm.
+    pub watchdog: Option<Arc<Device>>,
+    /// Longest time for which the member delays its departure, so that services stop with quorum. Zero lets it go.
+    pub stop_time: Duration,
+    /// Whether the whole cluster shuts down.
+    pub shuts_down: bool,
+}
+
+/// One call of a fence agent.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct FenceJob {
+    /// Unique within a grant.
+    pub id: u64,
+    /// The device.
+    pub device: Arc<Device>,
+    /// The node that it acts on.
+    pub target: NodeName,
+    /// The action.
+    pub action: FenceAction,
+}
+
+/// An action of a fence agent. `reboot` proves nothing, so it is never used.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum FenceAction {
+    /// Switches the node off.
+    Off,
+    /// Asks whether it is on.
+    Status,
+    /// Switches it on.
+    On,
+}
+
+/// The result of an action.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum FenceResult {
+    /// The device says that the node is on.
+    On,
+    /// The device says that the node is off.
+    Off,
+    /// The action failed, for this reason.
+    Failed(String),
+}

@@ -1,0 +1,96 @@
+//! One call of a short program that no runner supervises, such as a fence agent or a probe.
+
+use std::{collections::BTreeMap, io, process::Stdio, time::Duration};
+
+use rustix::process::{Pid, Signal, kill_process_group};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
+    process::{Child, Command},
+    time::timeout,
+};
+
+use crate::program::{LANG, PATH};
+
+/// Most bytes that are kept of the end of each output.
+const MAX_OUTPUT: usize = 256 * 1024;
+/// Time for the rest of the output after the exit. A child of the program may keep the pipes open.
+const DRAIN: Duration = Duration::from_millis(200);
+
+/// The result of a call.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CallOutput {
+    /// The exit code; none after a signal.
+    pub code: Option<i32>,
+    /// Standard output.
+    pub stdout: String,
+    /// Standard error.
+    pub stderr: String,
+}
+
+/// A process group that is killed when its call is abandoned. Drop it before its child, while the number is still taken.
+pub(crate) struct Group(pub Option<Pid>);
+
+impl Group {
+    pub(crate) fn of(child: &Child) -> Self {
+        Self(child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?)))
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        if let Some(group) = self.0 {
+            let _ = kill_process_group(group, Signal::KILL);
+        }
+    }
+}
+
+/// Runs a program in a clean environment. Kills its process group after `limit`, or when the future is dropped.
+///
+/// # Errors
+/// The program cannot be started, or [`io::ErrorKind::TimedOut`].
+pub async fn call(
+    argv: &[String],
+    variables: &BTreeMap<String, String>,
+    input: &str,
+    limit: Duration,
+) -> io::Result<CallOutput> {
+    let (program, arguments) = argv.split_first().ok_or(io::ErrorKind::InvalidInput)?;
+    let mut command = Command::new(program);
+    command.args(arguments).current_dir("/").process_group(0).kill_on_drop(true);
+    command
+        .env_clear()
+        .env("PATH", PATH)
+        .env("LANG", LANG)
+        .envs(std::env::home_dir().map(|home| ("HOME", home)))
+        .envs(variables);
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+    let mut group = Group::of(&child);
+    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let status = {
+        // The program need not read its input.
+        let write = async move { stdin?.write_all(input.as_bytes()).await.ok() };
+        let mut pipes =
+            std::pin::pin!(async { tokio::join!(write, read_end(stdout, &mut out), read_end(stderr, &mut err)) });
+        let exit = async {
+            tokio::select! {
+                _ = &mut pipes => child.wait().await,
+                status = child.wait() => {
+                    let _ = timeout(DRAIN, pipes).await;
+                    status
+                }
+            }
+        };
+        timeout(limit, exit).await??
+    };
+    group.0 = None;
+    let [stdout, stderr] = [out, err].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    Ok(CallOutput { code: status.code(), stdout, stderr })
+}
+
+async fn read_end(pipe: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
+    let Some(mut pipe) = pipe else { return };
+    while pipe.read_buf(kept).await.is_ok_and(|count| count > 0) {
+        kept.drain(..kept.len().saturating_sub(MAX_OUTPUT));
+    }
+}

@@ -1,0 +1,226 @@
+//! Fence devices, watchdogs and instances that cannot end, with the checkers of F1 to F7. The checkers look at processes and power.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use quorate_core::{
+    Command, Event,
+    database::{catalog::Edit, fencing::Proof},
+    recovery::{FenceFact, FenceWork},
+    types::{
+        DeviceName, Duration, Epoch, Features, Instant, Slot,
+        fencing::{Device, FenceConfig, WatchdogTerm},
+        service::{Fencing, Service},
+    },
+    wire::{FenceAction, FenceJob, FenceResult, Watchdog},
+};
+
+use super::{SimEvent, World};
+use crate::host::{self, Time};
+
+const STEP: Duration = Duration::from_millis(20);
+/// Timeout of each watchdog, and of each action of the fence agent.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// Time for which a member's right may be interrupted by a change of epochs.
+const RIGHT_SLACK: Duration = Duration::from_millis(450);
+
+/// A fault of the fence agent.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum DeviceFault {
+    /// Each action fails.
+    Fails,
+    /// No action ends.
+    Hangs,
+    /// `off` succeeds, and does nothing.
+    IgnoresOff,
+}
+
+/// The fencing hardware of all hosts.
+#[derive(Clone, Debug, Default)]
+pub struct Fences {
+    /// The present fault of the fence agent.
+    pub fault: Option<DeviceFault>,
+    /// The hosts on which instances with fencing do not end, until the power fails.
+    pub stuck: BTreeSet<usize>,
+    /// The hosts that have left in order, with quorum (F5).
+    pub spared: BTreeSet<usize>,
+    /// The number of hosts that the fence agent has switched off, and that watchdogs have reset.
+    pub power_offs: usize,
+    pub(super) is_active: bool,
+    off: BTreeSet<usize>,
+    /// The time at which each job ends, by executor, grant and id.
+    jobs: BTreeMap<(usize, Epoch, u64), Time>,
+    feeders: BTreeMap<usize, Feeder>,
+    /// The last time at which each host had quorum.
+    last_quorum: BTreeMap<usize, Time>,
+}
+
+#[derive(Clone, Debug)]
+struct Feeder {
+    fed: Time,
+    deadlines: BTreeMap<Slot, Instant>,
+    /// The start of the agent and the serial numbers that it was last told.
+    confirmed: (u64, BTreeSet<u64>),
+}
+
+impl Fences {
+    pub(super) fn is_stuck(&self, host: usize, service: &Service) -> bool {
+        self.stuck.contains(&host) && service.safeguards.fencing == Fencing::Required
+    }
+
+    pub(super) fn on_power_loss(&mut self, host: usize) {
+        self.stuck.remove(&host);
+        self.feeders.remove(&host);
+    }
+}
+
+impl World {
+    /// Gives all hosts a fence agent, a watchdog, both or neither. Returns whether a leader has recorded that.
+    pub fn install_fencing(&mut self, has_agent: bool, has_watchdog: bool) -> bool {
+        let mut config = FenceConfig { delay: Duration::from_secs(1), ..FenceConfig::default() };
+        for (name, is_watchdog) in
+            [has_agent.then_some(("pdu", false)), has_watchdog.then_some(("watchdog", true))].into_iter().flatten()
+        {
+            let Ok(name) = DeviceName::new(name) else { return false };
+            let nodes = (0..self.hosts.len()).map(host::name).collect();
+            let device = Device {
+                name: name.clone(),
+                revision: 1,
+                nodes,
+                is_watchdog,
+                power_on: true,
+                timeout: TIMEOUT,
+                body: Arc::default(),
+            };
+            config.devices.insert(name, Arc::new(device));
+        }
+        self.fences.is_active = true;
+        self.schedule(self.time, SimEvent::Fencing);
+        self.use_features(Features::FENCING) && self.amend(vec![Edit::Fencing(Arc::new(config))])
+    }
+
+    pub(super) fn step_fences(&mut self) {
+        self.schedule(self.time + STEP, SimEvent::Fencing);
+        for host in 0..self.hosts.len() {
+            self.step_watchdog(host);
+            let Some(node) = &self.hosts[host].node else { continue };
+            self.fences.off.remove(&host);
+            let now = self.hosts[host].now(self.time);
+            if node.quorum_status(now).lack.is_none() {
+                self.fences.last_quorum.insert(host, self.time);
+            }
+            if self.hosts[host].paused.is_none() {
+                let work = node.recovers().fence_work(now.at);
+                self.update_feeder(host, &work);
+                work.jobs.iter().for_each(|job| self.step_job(host, work.epoch, job));
+            }
+        }
+    }
+
+    fn update_feeder(&mut self, host: usize, work: &FenceWork) {
+        let Some(device) = &work.watchdog else { return };
+        let new = Feeder { fed: self.time, deadlines: BTreeMap::new(), confirmed: <_>::default() };
+        let feeder = self.fences.feeders.entry(host).or_insert(new);
+        let confirmed = (self.hosts[host].starts, work.deadlines.iter().map(|(_, serial, _)| *serial).collect());
+        feeder.deadlines = work.deadlines.iter().map(|(slot, _, deadline)| (slot.clone(), *deadline)).collect();
+        if feeder.confirmed != confirmed {
+            feeder.confirmed = confirmed.clone();
+            let watchdog =
+                Watchdog { term: WatchdogTerm { revision: device.revision, timeout: TIMEOUT }, is_weak: false };
+            self.handle(host, Event::Command(Command::Fencing(FenceFact::Watchdog(Ok(watchdog), confirmed.1))));
+        }
+    }
+
+    fn step_watchdog(&mut self, host: usize) {
+        let Some(feeder) = self.fences.feeders.get_mut(&host) else { return };
+        let now = self.hosts[host].now(self.time).at;
+        let is_overdue = self
+            .runners
+            .of(host)
+            .iter()
+            .any(|one| feeder.deadlines.get(&one.slot).is_some_and(|deadline| *deadline <= now));
+        if !is_overdue && !self.hosts[host].suspended {
+            feeder.fed = self.time;
+        } else if feeder.fed + TIMEOUT <= self.time {
+            self.say(|| format!("n{host} is RESET by its watchdog"));
+            self.fences.power_offs += 1;
+            self.power_off(host);
+        }
+    }
+
+    fn step_job(&mut self, host: usize, epoch: Epoch, job: &FenceJob) {
+        let target = host::number(&job.target);
+        if job.action == FenceAction::Off {
+            self.check_off(host, target);
+        }
+        let end = *self
+            .fences
+            .jobs
+            .entry((host, epoch, job.id))
+            .or_insert_with(|| self.time + self.dice.span(STEP, TIMEOUT / 3));
+        let result = match (self.fences.fault, job.action) {
+            (fault, _) if self.time < end || fault == Some(DeviceFault::Hangs) => return,
+            (Some(DeviceFault::Fails), _) => FenceResult::Failed("no connection".into()),
+            (Some(DeviceFault::IgnoresOff), FenceAction::Off) => FenceResult::Off,
+            (_, FenceAction::Off) => {
+                self.fences.power_offs += usize::from(self.fences.off.insert(target));
+                self.power_off(target);
+                FenceResult::Off
+            }
+            (_, FenceAction::Status) if self.fences.off.contains(&target) => FenceResult::Off,
+            (_, FenceAction::Status) => FenceResult::On,
+            (_, FenceAction::On) => {
+                self.start(target);
+                FenceResult::On
+            }
+        };
+        self.say(|| format!("n{host} FENCES n{target}: {:?} gives {result:?}", job.action));
+        self.handle(host, Event::Command(Command::Fencing(FenceFact::Job(epoch, job.id, result))));
+    }
+
+    /// Checks a member that is switching a host off.
+    fn check_off(&mut self, host: usize, target: usize) {
+        let Some(node) = &self.hosts[host].node else { return };
+        let (voters, view) = (node.quorum_status(self.hosts[host].now(self.time)).voters, node.view().view);
+        let stays =
+            |name| host::number(name) != target && view.as_ref().is_some_and(|view| view.member(name).is_some());
+        let (invariant, why) = if host == target
+            || self.fences.last_quorum.get(&host).is_none_or(|last| *last + RIGHT_SLACK < self.time)
+        {
+            ("F2", "without the right to")
+        } else if 2 * voters.iter().filter(|voter| stays(&voter.name)).count() <= voters.len() {
+            ("F4", "although quorum needs it")
+        } else if self.fences.spared.contains(&target) {
+            ("F5", "although its instances have ended")
+        } else {
+            return;
+        };
+        self.check.fail(self.time, invariant, format!("n{host} switches n{target} off {why}"));
+    }
+
+    /// Checks that nothing of an instance with fencing is left elsewhere when it starts, not even on a suspended machine.
+    pub(super) fn check_proof(&mut self, host: usize, slot: &Slot) {
+        let has = |other: &usize| {
+            self.runners
+                .of(*other)
+                .iter()
+                .any(|one| one.slot == *slot && one.service.safeguards.fencing == Fencing::Required)
+        };
+        let Some(other) = (0..self.hosts.len()).filter(|other| *other != host).find(has) else { return };
+        let proof =
+            self.catalog().and_then(|catalog| Some(catalog.fencing.proofs.get(&host::name(other))?.proof.clone()));
+        let invariant = match proof {
+            Some(Proof::Watchdog) => "F7",
+            Some(_) => "F3",
+            None if self.hosts.iter().all(|one| one.starts > 1 || one.node.is_none()) => "F6",
+            None => "F1",
+        };
+        self.check.fail(
+            self.time,
+            invariant,
+            format!("{slot} starts on n{host}, and is still there on n{other}; proof: {proof:?}"),
+        );
+    }
+}

@@ -1,0 +1,164 @@
+//! Fencing (F1 to F7).
+
+use quorate_core::{
+    database::catalog::Edit,
+    types::service::{Fencing, Safeguards},
+};
+use quorate_sim::{
+    dice::Dice,
+    host,
+    plan::Fault,
+    world::{DeviceFault, World},
+};
+
+use crate::common::{S, clean, expect, quorate, run_services};
+
+/// Returns a cluster in which host 0 runs storage with fencing, and a service that needs it.
+fn with_storage(seed: u64, hosts: usize, has_agent: bool, has_watchdog: bool) -> World {
+    let mut world = quorate(seed, hosts);
+    let (mut storage, user) = (world.script_service(0, None), world.script_service(1, Some(0)));
+    storage.safeguards = Safeguards { fencing: Fencing::Required, fence_on_stop_failure: true, probe: false };
+    assert!(world.install_fencing(has_agent, has_watchdog));
+    run_services(&mut world, vec![storage, user], 2);
+    world
+}
+
+fn has_moved(world: &World) -> bool {
+    world.instances().iter().filter(|(host, ..)| *host != 0).count() == 2
+}
+
+fn cut_off_stuck(world: &mut World) {
+    world.fences.stuck.insert(0);
+    Fault::Split(vec![0]).apply(world);
+}
+
+#[test]
+fn f1_without_devices_only_the_node_ends_the_wait() {
+    let mut world = with_storage(1, 3, false, false);
+    cut_off_stuck(&mut world);
+    world.run_for(S * 30);
+    world.crash(0);
+    world.heal();
+    world.start(0);
+    world.run_for(S * 30);
+    world.fences.stuck.clear();
+    expect(&mut world, "recovery", S * 30, |world| world.instances().len() == 2);
+}
+
+#[test]
+fn f2_an_executor_without_quorum_cancels_its_job() {
+    let mut world = with_storage(2, 3, true, false);
+    world.fences.fault = Some(DeviceFault::Hangs);
+    cut_off_stuck(&mut world);
+    world.run_for(S * 6);
+    Fault::Split(vec![1]).apply(&mut world);
+    world.run_for(S * 10);
+    clean(&world);
+}
+
+#[test]
+fn f3_a_faulty_device_gives_no_proof_until_it_is_repaired() {
+    for fault in [DeviceFault::IgnoresOff, DeviceFault::Fails, DeviceFault::Hangs] {
+        let mut world = with_storage(3, 3, true, false);
+        world.fences.fault = Some(fault);
+        cut_off_stuck(&mut world);
+        world.run_for(S * 40);
+        world.fences.fault = None;
+        expect(&mut world, "recovery", S * 90, has_moved);
+    }
+}
+
+#[test]
+fn f4_a_failed_stop_fences_a_member_only_when_quorum_can_spare_it() {
+    let mut world = with_storage(4, 3, true, false);
+    world.power_off(2);
+    world.fences.stuck.insert(0);
+    world.run_for(S * 3);
+    assert!(world.amend(vec![Edit::Drain(host::name(0), Some(String::new()))]));
+    world.run_for(S * 30);
+    world.start(2);
+    expect(&mut world, "recovery", S * 60, has_moved);
+}
+
+#[test]
+fn f5_a_node_that_leaves_in_order_is_not_fenced() {
+    for seed in 0..8 {
+        let mut world = with_storage(seed, 3, true, true);
+        world.fences.spared.insert(0);
+        world.leave(0);
+        expect(&mut world, "recovery", S * 60, has_moved);
+    }
+}
+
+#[test]
+fn f6_duties_outlast_all_agents() {
+    let mut world = with_storage(6, 3, true, false);
+    cut_off_stuck(&mut world);
+    (0..3).for_each(|host| world.crash(host));
+    world.start_all();
+    expect(&mut world, "recovery", S * 90, has_moved);
+}
+
+#[test]
+fn f7_the_watchdog_resets_only_a_node_whose_instance_is_left() {
+    for is_stuck in [false, true] {
+        let mut world = with_storage(7, 3, false, true);
+        world.fences.stuck.extend(is_stuck.then_some(0));
+        Fault::Split(vec![0]).apply(&mut world);
+        expect(&mut world, "recovery", S * 30, has_moved);
+        assert_eq!(world.fences.power_offs, usize::from(is_stuck));
+    }
+}
+
+#[test]
+fn random_faults_never_run_storage_twice() {
+    let mut power_offs = 0;
+    for seed in 0..std::env::var("QUORATE_FENCING_SEEDS").map_or(40, |seeds| seeds.parse().unwrap()) {
+        println!("seed {seed}");
+        let mut dice = Dice::new(seed);
+        let mut world = with_storage(seed, dice.between(3, 5), seed % 2 == 0, seed % 4 < 2);
+        for _ in 0..30 {
+            strike(&mut world, &mut dice);
+            let longest = *dice.pick(&[S / 2, S * 3, S * 12]);
+            world.run_for(dice.span(S / 100, longest));
+        }
+        world.fences.stuck.clear();
+        world.fences.fault = None;
+        world.heal();
+        for _ in 0..3 {
+            world.run_for(S * 30);
+            world.start_all();
+        }
+        expect(&mut world, "recovery", S * 120, |world| world.instances().len() == 2);
+        power_offs += world.fences.power_offs;
+    }
+    assert!(power_offs > 10, "{power_offs}");
+}
+
+fn strike(world: &mut World, dice: &mut Dice) {
+    let owner = (0..world.hosts.len()).find(|host| !world.runners.of(*host).is_empty());
+    let host = owner.filter(|_| dice.chance(0.6)).unwrap_or_else(|| dice.below(world.hosts.len()));
+    world.fences.stuck.extend(dice.chance(0.3).then_some(host));
+    match dice.below(14) {
+        0 | 1 => Fault::Split(vec![host]).apply(world),
+        2 => world.crash(host),
+        3 => world.power_off(host),
+        4 | 5 => world.pause(host, dice.span(S / 10, S * 15), dice.chance(0.5)),
+        6 => world.leave(host),
+        7 => {
+            world.fences.fault = *dice.pick(&[
+                None,
+                None,
+                Some(DeviceFault::Fails),
+                Some(DeviceFault::Hangs),
+                Some(DeviceFault::IgnoresOff),
+            ])
+        }
+        8 => (0..world.hosts.len()).for_each(|host| world.crash(host)),
+        9 => world.start_all(),
+        _ => {
+            world.heal();
+            world.start_all();
+        }
+    }
+}

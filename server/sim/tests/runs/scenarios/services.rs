@@ -1,0 +1,157 @@
+//! Ordered stops (U7), rolling changes (U8), forecasts (U9), and short outages.
+
+use std::collections::BTreeSet;
+
+use quorate_core::{
+    database::catalog::Edit,
+    recovery::Question,
+    types::{
+        Features,
+        service::{Count, Service},
+    },
+};
+use quorate_sim::{host, plan::Fault, world::World};
+
+use crate::common::{S, clean, expect, quorate, run_services};
+
+/// Returns three hosts, of which host 0 runs a chain of three services.
+fn with_chain(seed: u64) -> World {
+    let mut world = quorate(seed, 3);
+    assert!(world.use_features(Features::FENCING));
+    let chain = (0..3).map(|number| world.script_service(number, number.checked_sub(1))).collect();
+    run_services(&mut world, chain, 3);
+    world
+}
+
+/// Returns five hosts with three instances of a service.
+fn with_replicas(seed: u64) -> (World, Service) {
+    let mut world = quorate(seed, 5);
+    let mut service = world.script_service(0, None);
+    service.placement.count = Count::Exactly(3);
+    run_services(&mut world, vec![service.clone()], 3);
+    (world, service)
+}
+
+/// Makes changes, and checks for a minute that so many instances stay ready.
+fn keeps_ready(world: &mut World, invariant: &'static str, least: usize, edits: Vec<Edit>) {
+    assert!(world.amend(edits));
+    if world.run_while(S * 60, |world| world.instances().len() < least) {
+        world.check.fail(world.time, invariant, format!("only {:?} are ready", world.instances()));
+    }
+    clean(world);
+}
+
+#[test]
+fn u7_dependents_stop_first_without_quorum_and_beside_a_frozen_agent() {
+    for seed in 0..16 {
+        let mut world = with_chain(seed);
+        if seed % 2 == 0 { Fault::Split(vec![0]) } else { Fault::Pause(0, S * 20) }.apply(&mut world);
+        expect(&mut world, "recovery", S * 15, |world| world.instances().iter().filter(|one| one.0 != 0).count() == 3);
+    }
+}
+
+#[test]
+fn u7_agents_that_leave_together_give_services_their_time() {
+    for seed in 0..36 {
+        println!("seed {seed}");
+        let mut world = with_chain(seed);
+        world.runners.expects_orderly_stops = true;
+        for host in world.dice.some(3, 3).into_iter().map(|host| (host + seed as usize) % 3) {
+            world.leave(host);
+            world.run_for(S / 8 * (seed as u32 / 3));
+        }
+        expect(&mut world, "U7", S * 60, |world| world.running().is_empty());
+    }
+}
+
+#[test]
+fn u8_changes_and_drains_take_one_instance_at_a_time() {
+    for seed in 0..6 {
+        let (mut world, service) = with_replicas(seed);
+        let (first, old) = (world.catalog().unwrap().services[&service.name].clone(), world.instances());
+        let unchanged = |world: &World| world.instances().iter().filter(|one| old.contains(one)).count();
+        keeps_ready(
+            &mut world,
+            "U8",
+            2,
+            vec![Edit::Put(Service { body: (*b"broken").into(), ..service.clone() }.into())],
+        );
+        keeps_ready(&mut world, "U8", 2, vec![Edit::Revert(first)]);
+        assert_eq!((world.instances().len(), unchanged(&world)), (3, 2));
+        keeps_ready(&mut world, "U8", 2, vec![Edit::Put(service.into())]);
+        assert_eq!((world.instances().len(), unchanged(&world)), (3, 0));
+        let drained: Vec<_> = world.instances().iter().take(2).map(|one| one.0).collect();
+        keeps_ready(
+            &mut world,
+            "U8",
+            2,
+            drained.iter().map(|host| Edit::Drain(host::name(*host), Some(String::new()))).collect(),
+        );
+        assert_eq!(world.instances().iter().filter(|one| !drained.contains(&one.0)).count(), 3);
+    }
+}
+
+#[test]
+fn u9_a_definition_that_suits_no_node_stops_nothing() {
+    let (mut world, mut service) = with_replicas(1);
+    service.placement.selector = vec![("disk".into(), "none".into())];
+    keeps_ready(&mut world, "U9", 3, vec![Edit::Put(service.into())]);
+}
+
+#[test]
+fn u9_forecasts_come_true() {
+    for failing in [&[0][..], &[1], &[1, 2], &[0, 2]] {
+        let mut world = with_chain(9);
+        let question = Question { gone: failing.iter().copied().map(host::name).collect(), ..Question::default() };
+        let shifts = world.hosts.iter().find_map(|host| host.node.as_ref()?.forecast(host.now(world.time), &question));
+        let places = |world: &World| {
+            BTreeSet::from_iter(world.instances().into_iter().map(|(host, slot, _)| (slot, host::name(host))))
+        };
+        let mut forecast = places(&world);
+        for shift in shifts.unwrap() {
+            forecast.retain(|(slot, _)| *slot != shift.slot);
+            forecast.extend(shift.to.map(|node| (shift.slot, node)));
+        }
+        failing.iter().for_each(|host| world.power_off(*host));
+        world.run_for(S * 20);
+        expect(&mut world, "U9", S, |world| places(world) == forecast);
+    }
+}
+
+#[test]
+fn q5_quorum_returns_within_a_second_after_the_switch_and_services_run_on() {
+    for seed in 0..40 {
+        println!("seed {seed}");
+        let (hosts, outage) = (3 + seed as usize % 3, S + S / 7 * seed as u32);
+        let mut world = quorate(seed, hosts);
+        let mut service = Service { grace: outage + S, ..world.script_service(0, None) };
+        service.placement.preferred = vec![host::name(hosts - 1)];
+        assert!(world.use_features(Features::FENCING));
+        run_services(&mut world, vec![service], 1);
+        let before = world.instances();
+        (0..hosts).for_each(|host| Fault::Split(vec![host]).apply(&mut world));
+        world.run_for(outage);
+        world.heal();
+        let has_quorum = |world: &World| {
+            world
+                .hosts
+                .iter()
+                .all(|host| host.node.as_ref().unwrap().quorum_status(host.now(world.time)).lack.is_none())
+        };
+        expect(&mut world, "Q5", S, has_quorum);
+        world.run_for(S * 20);
+        assert_eq!(world.instances(), before);
+    }
+}
+
+#[test]
+fn s1_a_grace_of_minutes_outlasts_a_restart_of_the_other_agents() {
+    let mut world = quorate(1, 3);
+    let service = Service { grace: S * 120, ..world.script_service(0, None) };
+    assert!(world.use_features(Features::FENCING));
+    run_services(&mut world, vec![service], 1);
+    Fault::Split(vec![0]).apply(&mut world);
+    (1..3).for_each(|host| world.power_off(host));
+    world.start_all();
+    expect(&mut world, "recovery", S * 150, |world| world.instances().iter().any(|one| one.0 != 0));
+}

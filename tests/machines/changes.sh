@@ -1,0 +1,30 @@
+# shellcheck shell=bash
+# Rolling changes (U8), and commands that tell what became of services (U4).
+
+count_is() { says "^$1\$" grep -c "$2" "$R/trace"; }
+
+test_broken_version_halts_and_rolls_back() {
+  start_cluster
+  apply <<<"services.api = { $(daemon v1), placement.instances = 3 }"
+  touch "$R"/broken-v2-n{1,2,3}
+  exits 10 'has halted' apply <<<"services.api = { $(daemon v2), placement.instances = 3 }"
+  says 'quorate service rollback api' q service why api
+  q service rollback api --wait=60s
+  count_is 1 'v1 stops'
+  q service restart api/2 --wait=60s
+  count_is 2 'v1 stops'
+  : >"$R/trace"
+  q service restart api --wait=60s
+  traced '^(n. v1 stops,n. v1 ended,n. v1 starts,?){3}$'
+}
+
+test_failures_are_on_record_and_a_drain_reports_what_it_stops() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), placement = { preferred = ['n3', 'n2'], only_preferred = true } }"
+  touch "$R/broken-db-n3"
+  await runs_on db n2
+  await says 'db/0 failed on n3, and moves.*exited with 1' q history
+  await says 'db/0 failed on n3' q events --since 10m
+  q drain n3 --reason test --wait=60s
+  exits 10 'db ran before, and now nowhere' q drain n2 --reason test --wait=60s
+}

@@ -1,0 +1,157 @@
+# shellcheck shell=bash
+# The four kinds of proof, and devices that fail, hang or lie (F1 to F7).
+
+# stuck_resource [KEYS]: runs a resource on n3 that cannot be stopped there.
+stuck_resource() {
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', stop_timeout = '2s', placement.preferred = ['n3'], ${1-fencing = 'required'} }"
+  on n3 touch /run/busy
+}
+
+# pdu NAME: prints a device for all machines.
+pdu() {
+  printf 'sesame\r\n' >"$R/password"
+  echo "[fencing.$1]
+    agent = '$R/fence_pdu'
+    nodes = ['n1', 'n2', 'n3']
+    plugs = { n1 = 'n1', n2 = 'n2', n3 = 'n3' }
+    parameters.name = '$1'
+    secrets.password = '$R/password'
+    timeout = '4s'"
+}
+
+has_not_moved() {
+  await runs_on sentinel 'n[12]'
+  not traced 'n[12] [a-z]* starts'
+}
+
+test_operator_confirms_and_duty_outlasts_a_power_failure() {
+  start_cluster
+  sentinel n3
+  stuck_resource
+  says 'is a member' q fence confirm n3 --yes
+  cable n3 down
+  has_not_moved
+  for state in off on; do power n1 $state && power n2 $state; done
+  has_not_moved
+  stage_is n3 blocked
+  says 'n3 is not fenced' q status
+  says 'only after its node is fenced' q free _quorate/services/r/0 --yes
+  await says 'quorate_unfenced_nodes 1' eval 'on n1 curl -s 127.0.0.1:7200/metrics; on n2 curl -s 127.0.0.1:7200/metrics'
+  power n3 off
+  q fence confirm n3 --yes
+  await runs_on r 'n[12]'
+  says 'n3: confirmed by an operator' q history
+}
+
+test_manual_failover_outlasts_a_power_failure() {
+  start_cluster
+  sentinel n3
+  stuck_resource "failover = 'manual'"
+  signal_all n3 STOP
+  for state in off on; do power n1 $state && power n2 $state; done
+  has_not_moved
+  exits 10 'an operator must confirm' q service why r
+  q free _quorate/services/r/0 --yes
+  await runs_on r 'n[12]'
+}
+
+test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
+  start_cluster
+  sentinel n3
+  stuck_resource "fencing = 'none'"
+  signal_agent n3 TERM
+  await stage_is n3 blocked
+  await test -e "$R/n3.exit"
+  start_agent n3
+  await is '.recovery.failed_stops != []' recovery
+  has_not_moved
+  on n3 rm /run/busy
+  await runs_on r n
+  says 'r/0 fails to stop on n3' q history
+}
+
+test_runner_of_a_killed_agent_gives_the_proof() {
+  start_cluster
+  apply <<<"services.r = { $(daemon r), fencing = 'required', grace = '3s', placement.preferred = ['n3'] }"
+  signal_agent n3 KILL
+  await runs_on r 'n[12]'
+  says 'n3: the node reports' q history
+}
+
+test_faulty_levels_give_no_proof() {
+  start_cluster
+  { pdu a && pdu b && pdu c && pdu d && echo '[fencing_levels]' && printf "%s = [['a'], ['b'], ['c'], ['d']]\n" n1 n2 n3; } | q fence apply - --yes
+  q fence show | says 'nothing was changed' q fence apply - --yes
+  q fence test
+  stuck_resource
+  says 'after n3 is fenced' q fence plan n3
+  echo lies >"$R/d.fault"
+  exits 10 'running node' q fence test n3
+  await says 'n3: d called the running node off' q fence list
+  echo fails >"$R/a.fault" && echo hangs >"$R/b.fault" && echo ignores >"$R/c.fault"
+  q events --follow >"$R/events" &
+  cable n3 down
+  await stage_is n3 blocked
+  for failure in 'a failed .* no login with \*\*\*' 'b failed .* no answer within 4s' 'c failed .* the node is on'; do await says "$failure" q history; done
+  not traced 'n[12] resource'
+  rm "$R/a.fault"
+  await runs_on r 'n[12]'
+  says n3 cat "$R/power-cuts"
+  await says 'switched off by a' cat "$R/events"
+}
+
+test_failed_stop_fences_a_member_and_the_second_time_leaves_it_off() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.other = { $(daemon other 1), placement.preferred = ['n3'] }"
+  stuck_resource "fencing = 'required', fence_on_stop_failure = true"
+  q service move r n2
+  await runs_on r 'n[12]'
+  traced 'n3 other ended'
+  await has_members 3
+  q service move r n3 --wait=60s
+  signal_all n3 STOP
+  await says 'it stays off' q history
+  await runs_on r 'n[12]'
+  not is_on n3
+}
+
+test_power_off_test_finds_a_device_that_switches_nothing() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  AT=n2 exits 0 'n1 was switched off by a' q fence test n1 --power-off --yes
+  await has_members 3
+  echo lies >"$R/a.fault"
+  exits 10 'called the running node off' q fence test n3 --power-off --yes
+  rm "$R/a.fault"
+  await q fence test
+  power n2 off
+  await has_members 2
+  says 'no quorum without the node' q fence test n3 --power-off --yes
+}
+
+test_watchdog_resets_only_a_node_with_something_left() {
+  start_cluster
+  for node in n1 n2 n3; do watchdog $node & done
+  q fence apply - --yes <<<"fencing.w = { watchdog = '$R/trace', nodes = ['n1', 'n2', 'n3'] }"
+  exits 10 'it is no watchdog' q fence test
+  q fence apply - --yes <<<"fencing.w = { watchdog = '/run/watchdog9', nodes = ['n1', 'n2', 'n3'] }"
+  await q fence test
+  stuck_resource
+  on n3 rm /run/busy
+  cable n3 down
+  await runs_on r 'n[12]'
+  is_on n3
+  cable n3 up
+  await has_members 3
+  q service move r n3 --wait=60s
+  await says 'after n3 is fenced' q fence plan n3
+  on n3 touch /run/busy
+  : >"$R/trace"
+  signal_agent n3 KILL
+  await traced 'n[12] resource starts'
+  not is_on n3
+  says 'n3: the time of its watchdog' q history
+  signal_agent n2 TERM
+  await test -e "$R/n2.disarmed"
+}

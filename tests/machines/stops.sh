@@ -1,0 +1,90 @@
+# shellcheck shell=bash
+# Ordered stops (U7), and short outages.
+
+IN_ORDER='n3 web stops,n3 web ended,n3 db stops,n3 db ended,n3 fs stops'
+
+# start_chain LOSS_TIMEOUT: runs fs, db and web on n3. db needs 2 s to end.
+start_chain() {
+  start_cluster
+  exits 0 'failover of db, fs, web: at most' apply <<<"groups.g = ['fs', 'db', 'web']
+    services.fs = { $(daemon fs), placement.preferred = ['n3'] }
+    services.db = { $(daemon db 2), loss_timeout = '$1' }
+    services.web = { $(daemon web), loss_timeout = '2s' }"
+}
+stops_in_order_after() {
+  start_chain 5s
+  "$@"
+  await runs_on web 'n[12]'
+  traced "$IN_ORDER.*n[12] fs starts"
+}
+test_stops_are_ordered_without_quorum() { stops_in_order_after cable n3 down; }
+test_stops_are_ordered_beside_a_frozen_agent() { stops_in_order_after signal_agent n3 STOP; }
+test_stops_are_ordered_after_a_killed_agent() { stops_in_order_after signal_agent n3 KILL; }
+
+test_agents_that_end_together_give_services_their_time() {
+  start_chain 100ms
+  for order in 'n3 n1 n2' 'n1 n2 n3'; do
+    : >"$R/trace"
+    for node in $order; do signal_agent "$node" TERM; done
+    await ls "$R"/n{1,2,3}.exit
+    traced "$IN_ORDER"
+    for node in $order; do start_agent "$node"; done
+    await has_members 3
+    q service move fs n3 --wait=60s
+  done
+}
+
+test_shutdown_stops_services_and_then_agents() {
+  start_chain 100ms
+  q shutdown --yes
+  traced "$IN_ORDER,n3 fs ended\$"
+  await says '^6.6.6$' paste "$R"/n{1,2,3}.exit
+  for node in n1 n2 n3; do start_agent $node; done
+  await runs_on web n
+}
+
+test_service_with_a_long_grace_outlasts_the_switch() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), grace = '2m', placement.preferred = ['n3'] }"
+  ip link set switch down
+  for node in n1 n2 n3; do await says "members=\\[\"$node\"\\] causes=.*was lost" cat "$R/$node.log"; done
+  ip link set switch up
+  await runs_on db n3
+  traced '^n3 db starts$'
+}
+
+# boot_with_systemd NODE: the packaged unit runs the agent. This systemd starts nothing else, and cannot touch devices or the kernel.
+boot_with_systemd() {
+  local units=$R/$1.units
+  mkdir -p "$units" "$CGROUP/$1"
+  sed "s|^ExecStart=.*|ExecStart=$(agent_command "$1")\nStandardError=append:$R/$1.log|" "$HERE/../../server/packaging/quorated.service" >"$units/quorated.service"
+  printf '%s\n' '[Service]' "Environment=QUORATE_NODE=$1" KillMode=mixed "ExecStart=$R/daemon data 0" >"$units/data.service"
+  printf '%s\n' '[Unit]' 'Wants=quorated.service dbus.socket dbus.service' >"$units/default.target"
+  printf '%s\n' '[Unit]' DefaultDependencies=no {Requires,After}=shutdown.target >"$units/down.target"
+  (
+    echo 0 >"$CGROUP/$1/cgroup.procs"
+    exec ip netns exec "$1" unshare -pfmuiC --kill-child --mount-proc bash -ec "
+      for folder in /run /var/log /lib/systemd/system/*.target.wants /lib/systemd/system-generators; do mount -t tmpfs none \$folder; done
+      mkdir -p /run/dev/{pts,shm}
+      for device in null zero full random urandom; do touch /run/dev/\$device; mount --bind /dev/\$device /run/dev/\$device; done
+      mount --rbind /run/dev /dev; mount --bind $units /etc/systemd/system
+      mount --bind -o ro /proc/sys /proc/sys; mount -t cgroup2 none /sys/fs/cgroup
+      exec setpriv --bounding-set -sys_boot,-sys_module,-sys_time env -i container=test /lib/systemd/systemd --system"
+  ) &
+  await pgrep -P $!
+  pgrep -P $! >"$R/$1.init"
+}
+
+test_systemd_shuts_a_machine_down_in_order() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  apply <<<"groups.g = ['data', 'db']
+    services.data = { systemd = 'data.service', stop_timeout = '2m', placement.preferred = ['n3', 'n2'] }
+    services.db = { $(daemon db 2) }"
+  on n3 systemctl start --no-block --job-mode=replace-irreversibly down.target
+  await runs_on db n2
+  traced 'n3 db ended,n3 data stops,n3 data ended,n2 data starts'
+  await has_members 2
+  q shutdown --yes
+  await says '^inactive' on n2 systemctl is-active quorated
+}

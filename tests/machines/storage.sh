@@ -1,0 +1,155 @@
+# shellcheck shell=bash
+# A file system on a loop device, PostgreSQL and an address, with Debian's resource agents and fence agents.
+
+mounts() {
+  for node in n1 n2 n3; do
+    if grep -qs " $R/mnt " "/proc/$(cat "$R/$node.init" 2>/dev/null)/mounts"; then echo $node; fi
+  done
+}
+# Records when two kernels have the file system. A second look rules out a move between the looks at two machines.
+watch_mounts() {
+  while sleep .05; do
+    if [[ $(mounts) = n*n* && $(mounts) = n*n* ]]; then touch "$R/twice"; fi
+  done
+}
+sql() { PGCONNECT_TIMEOUT=2 psql -h 10.0.0.100 -U postgres -Atc "$1"; }
+
+# Defines the group on n3, and writes the first row.
+start_group() {
+  local bin=(/usr/lib/postgresql/*/bin) loop
+  truncate -s 200M "$R/disk" && mkfs.ext4 -q "$R/disk" && mkdir "$R/mnt"
+  # The kernel removes the device when its last user is gone.
+  loop=$(losetup --find --show "$R/disk") && exec 9<"$loop" && losetup --detach "$loop"
+  mount "$loop" "$R/mnt" && chown postgres "$R/mnt"
+  setpriv --reuid postgres --regid postgres --init-groups env -C / "${bin[0]}/initdb" -A trust "$R/mnt/data"
+  echo 'host all all all trust' >"$R/mnt/data/pg_hba.conf"
+  umount "$R/mnt"
+  cat >"$R/group.toml" <<END
+groups.shop = ['fs', 'db', 'vip']
+[services.fs]
+ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '$loop', directory = '$R/mnt', fstype = 'ext4', force_unmount = 'false' } }
+placement.preferred = ['n3']
+stop_timeout = '4s'
+[services.db]
+command = ['${bin[0]}/postgres', '-D', '$R/mnt/data', '-h', '*', '-k', '']
+user = 'postgres'
+stop_signal = 'SIGINT'
+stop_main_only = true
+readiness.tcp = '127.0.0.1:5432'
+[services.vip]
+ocf = { agent = 'heartbeat:IPaddr2', parameters = { ip = '10.0.0.100', cidr_netmask = '24', nic = 'eth0' } }
+END
+  start_cluster
+  watch_mounts &
+  exits 0 'fs is storage without fencing' apply <"$R/group.toml"
+  says 'fs is storage without fencing' q status
+  await sql 'create table rows as select 1 as n'
+  ROWS=1
+}
+
+# survives PATTERN: waits for the group on such a node, and checks the rows and the mounts.
+survives() {
+  await runs_on vip "$1"
+  await says "^$ROWS\$" sql 'select count(*) from rows'
+  sql "insert into rows values ($((++ROWS)))"
+  [ ! -e "$R/twice" ] || fail 'the file system was mounted twice'
+}
+back_to() {
+  cable "$1" up
+  power "$1" on
+  await has_members 3
+  q service move fs "$1" --wait=90s
+  survives "$1"
+}
+keep_busy() {
+  on "$1" sh -c "cd $R/mnt; touch /run/busy; exec sleep 1000" &
+  await on "$1" test -e /run/busy
+}
+
+# Gives n3 a controller with IPMI, and n2 one with Redfish.
+start_controllers() {
+  cat >"$R/ipmi.conf" <<END
+name "n3"
+set_working_mc 0x20
+startlan 1
+  addr 10.0.0.254 623
+  priv_limit admin
+  allowed_auths_admin md5
+  guid 000102030405060708090a0b0c0d0e0f
+endlan
+chassis_control "$R/chassis n3"
+user 2 true "admin" "sesame" admin 10 md5
+END
+  printf '%s\n' 'mc_setbmc 0x20' 'mc_add 0x20 0 no-device-sdrs 1 1 1 0x80 0 0' 'mc_enable 0x20' >"$R/ipmi.commands"
+  ipmi_sim -n -c "$R/ipmi.conf" -f "$R/ipmi.commands" -s "$R" &
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -noenc -subj /CN=bmc -out "$R/redfish.pem" -keyout "$R/redfish.key"
+  python3 "$HERE/redfish.py" "$R" 2>/dev/null &
+  echo sesame >"$R/password"
+  says 'fs is storage, and requires fencing' q fence apply - --yes <<END
+[fencing.ipmi]
+agent = 'fence_ipmilan'
+nodes = ['n3']
+parameters = { ip = '10.0.0.254', username = 'admin', lanplus = '1', cipher = '3', power_wait = '0' }
+secrets.password = '$R/password'
+[fencing.redfish]
+agent = 'fence_redfish'
+nodes = ['n2']
+parameters = { ip = '10.0.0.254', username = 'admin', ssl_insecure = '1', systems_uri = '/n2' }
+secrets.password = '$R/password'
+END
+  await q fence test n3
+  await q fence test n2
+}
+
+test_database_is_never_mounted_twice() {
+  start_group
+  start_controllers
+
+  echo 'A cable is cut, and the file system is busy.'
+  keep_busy n3
+  cable n3 down
+  survives 'n[12]'
+  says 'n3: switched off by ipmi' q history
+  await is_on n3
+  cable n3 up
+
+  echo 'A machine freezes.'
+  back_to n2
+  signal_all n2 STOP
+  survives 'n[13]'
+  says 'n2: switched off by redfish' q history
+
+  echo 'The agent and its runners are killed.'
+  back_to n3
+  on n3 pkill -KILL quorate
+  survives 'n[12]'
+
+  echo 'A stop fails.'
+  back_to n3
+  keep_busy n3
+  q service move fs n2
+  await is '.recovery.failed_stops != []' recovery
+  on n3 pkill -f 'sleep 1000'
+  survives n2
+
+  echo 'All machines lose power.'
+  for node in n1 n2 n3; do power $node off; done
+  start_cluster
+  survives n
+}
+
+test_probe_adopts_one_address_and_stops_the_other() {
+  start_cluster
+  for node in n2 n3; do ip -n $node addr add 10.0.0.100/24 dev eth0; done
+  apply <<<"[services.vip]
+    ocf = { agent = 'heartbeat:IPaddr2', parameters = { ip = '10.0.0.100', cidr_netmask = '24', nic = 'eth0' } }
+    placement.preferred = ['n1']"
+  runs_on vip 'n[23]'
+  [ "$(ip -all netns exec ip addr | grep -c 10.0.0.100)" = 1 ]
+  signal_agent n1 TERM
+  await test -e "$R/n1.exit"
+  ip -n n1 addr add 10.0.0.100/24 dev eth0
+  start_agent n1
+  await not says 10.0.0.100 ip -n n1 addr
+  await runs_on vip 'n[23]'
+}
