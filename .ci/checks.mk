@@ -37,7 +37,7 @@ MAKEFLAGS += --always-make --no-builtin-rules
 sources: programs clippy rustdoc bare-core doc-tests format version mutant-patches fuzz-lock licences shell workflows api stubs \
   protoc scripts histories-model $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
 rust: tests simulation
-clusters: pages $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
+clusters: pages machines $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
 slow: slow-tests histories upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
 released: $(SDKS:%=released-%) stored interface
 tools: buf venv node-modules
@@ -58,7 +58,7 @@ endif
 
 # Dozens of agents run beside the SDKs' programs, and must not have a higher priority than those.
 package-% conformance-% released-%: export QUORATE_PRIORITY := off
-conformance pages browser stored interface monitoring: export QUORATE_PRIORITY := off
+conformance pages machines browser stored interface monitoring: export QUORATE_PRIORITY := off
 
 ## Tools and builds
 
@@ -164,7 +164,8 @@ protoc:
 scripts: venv
 	needs python cargo-deny
 	PATH=$(VENV)/bin:$$PATH
-	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/monitoring tests/pages $(RELEASE)
+	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/machines tests/monitoring tests/pages $(RELEASE)
+	(cd tests/machines && mypy --strict *.py)
 	(cd tests/monitoring && mypy --strict check *.py)
 	(cd tests/pages && mypy --strict *.py)
 	(cd $(RELEASE) && mypy --strict *.py)
@@ -250,6 +251,10 @@ pages: programs buf venv
 	needs root node python go curl jq openssl
 	wants 'the blocks with these programs' haproxy nginx prometheus protoc ruby systemctl || true
 	tests/pages/check $(BIN) $(PAGES)
+
+machines: programs
+	needs root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql
+	tests/machines/check $(BIN) $(ARGS)
 
 released-api-python: venv
 released-api-typescript: node-modules

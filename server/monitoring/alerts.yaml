@@ -55,6 +55,45 @@ groups:
             Instances that should run and are not ready: {{ $value }}. Run `quorate service why {{ $labels.service }}`: it names
             the cause, and what helps.
 
+      - alert: QuorateNodeUnfenced
+        expr: |
+          max by (cluster) (
+            quorate_unfenced_nodes * on (job, instance) group_left (cluster) quorate_build_info
+          ) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A lost node of cluster {{ $labels.cluster }} is not fenced
+          description: >-
+            Its services start nowhere else. Run `quorate fence list`: it names the node, and says why there is no proof.
+
+      - alert: QuorateStopFailed
+        expr: |
+          max by (cluster, node) (
+            quorate_failed_stops * on (job, instance) group_left (cluster, node) quorate_build_info
+          ) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: An instance fails to stop on node {{ $labels.node }} of cluster {{ $labels.cluster }}
+          description: >-
+            It starts nowhere else until it has ended. Run `quorate recovery`: it names the instance and the cause.
+
+      - alert: QuorateFencingProblem
+        expr: |
+          max by (cluster) (
+            quorate_fencing_problems * on (job, instance) group_left (cluster) quorate_build_info
+          ) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Fencing of cluster {{ $labels.cluster }} may not work
+          description: >-
+            The next failover may need an operator. Run `quorate fence list`: it names the device and its problem.
+
       - alert: QuorateDiskFailing
         expr: |
           quorate_problems{subject=~"data_folder|database"}

@@ -79,6 +79,40 @@ def services(lab: Lab) -> Scenario:
     yield {"QuorateServiceNotReady"}
 
 
+def fencing(lab: Lab) -> Scenario:
+    """A fence device is broken, and then its node hangs."""
+    n1, _, n3 = agents = [lab.agent("fencing", name) for name in ("n1", "n2", "n3")]
+    for agent in agents:
+        agent.start("--bootstrap-expect=3", *(f"--seed={other.peers}" for other in agents))
+    yield HEALTHY
+    device, service = lab.folder / "device.toml", lab.folder / "storage.toml"
+    device.write_text('fencing.pdu = { agent = "/bin/false", nodes = ["n3"] }')
+    service.write_text('services.fs = { command = ["sleep", "1000"], fencing = "required", placement.preferred = ["n3"] }')
+    n1.run("fence", "apply", device, "--yes")
+    n1.run("service", "apply", service, "--yes", "--wait")
+    yield {"QuorateFencingProblem"}
+    n3.signal(signal.SIGSTOP)
+    yield {"QuorateFencingProblem", "QuorateNodeUnfenced", "QuorateServiceNotReady", "QuorateAgentDown", "QuorateQuorumAtRisk"}
+
+
+def stop(lab: Lab) -> Scenario:
+    """A resource cannot be stopped for a while."""
+    resource, busy, service = lab.folder / "resource.d/lab/Busy", lab.folder / "busy", lab.folder / "busy.toml"
+    resource.parent.mkdir(parents=True)
+    resource.write_text(f'#!/bin/sh\n[ "$1" != stop ] || [ ! -e "{busy}" ]\n')
+    resource.chmod(0o755)
+    agent = lab.agent("stop")
+    agent.start("--bootstrap-expect=1", launcher=("env", f"OCF_ROOT={lab.folder}"))
+    yield HEALTHY
+    service.write_text('services.busy = { ocf.agent = "lab:Busy", stop_timeout = "1s" }')
+    agent.run("service", "apply", service, "--yes", "--wait")
+    busy.touch()
+    agent.run("service", "stop", "busy")
+    yield {"QuorateStopFailed"}
+    busy.unlink()
+    yield HEALTHY
+
+
 def blackout(lab: Lab) -> Scenario:
     """All agents of a cluster are lost."""
     agent = lab.agent("blackout")
@@ -165,4 +199,6 @@ def limits(lab: Lab) -> Scenario:
         connection.close()
 
 
-SCENARIOS: list[Callable[[Lab], Scenario]] = [losses, services, blackout, alone, networks, disk, certificate, files, limits]
+SCENARIOS: list[Callable[[Lab], Scenario]] = [
+    losses, services, fencing, stop, blackout, alone, networks, disk, certificate, files, limits,
+]

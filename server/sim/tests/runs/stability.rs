@@ -342,7 +342,7 @@ fn a_crashed_agent_is_noticed_at_once_and_a_silent_one_after_the_limit() {
 /// The other voters still take it for the leader, and do not campaign.
 #[test]
 fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
-    let time_to_quorum = |seed| {
+    let time_to_leader = |seed| {
         let mut world = quorate(seed, 5);
         // The restarts make n4 the leader. After the cut it ranks last.
         for host in 0..4 {
@@ -357,14 +357,17 @@ fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
         world.heal();
         assert!(world.run_while(S * 10, |world| world.agree(&[0, 1, 4])));
         let (agreed, host) = (world.time, |world: &World| world.hosts[0].now(world.time));
+        // Only a leader has a catalog. Its grant waits a little for the crashed members.
+        assert!(world.run_while(S * 5, |world| world.catalog().is_some()));
+        let time = world.time.since(agreed);
         assert!(world.run_while(S * 5, |world| world.hosts[0].node.as_ref().unwrap().granted(host(world)).is_some()));
         clean(&world);
-        world.time.since(agreed)
+        time
     };
     // The model of consensus refuses some campaigns by chance.
-    let mut times = [1, 2, 3, 4, 5].map(time_to_quorum);
+    let mut times = Vec::from_iter((1..=11).map(time_to_leader));
     times.sort();
-    assert!(times[2] < S / 2, "{times:?}");
+    assert!(times[5] < S * 2 / 5, "{times:?}");
 }
 
 /// Two of five voters are cut off just before the cluster is formed. Once they are back they have the log, too:
