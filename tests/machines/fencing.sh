@@ -124,10 +124,35 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   echo lies >"$R/a.fault"
   exits 10 'called the running node off' q fence test n3 --power-off --yes
   rm "$R/a.fault"
+  exits 10 'gives no proof' q fence test
+  q fence test n3 --power-off --yes
+  await has_members 3
   await q fence test
   power n2 off
   await has_members 2
   says 'no quorum without the node' q fence test n3 --power-off --yes
+}
+
+test_power_off_test_with_swapped_plugs_costs_one_node() {
+  start_cluster
+  pdu a | sed "s/n2 = 'n2', n3 = 'n3'/n2 = 'n3', n3 = 'n2'/" | q fence apply - --yes
+  stuck_resource
+  exits 10 'the wrong node' q fence test n2 --power-off --yes
+  await stage_is n3 blocked
+  is_on n2
+  exits 10 'r/0 may still run on n3' q shutdown --yes
+}
+
+test_node_that_was_lost_in_maintenance_is_fenced_after_it() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  stuck_resource
+  q maintenance on --service r --reason test
+  cable n3 down
+  await stage_is n3 blocked
+  q maintenance off --service r
+  await runs_on r 'n[12]'
+  says n3 cat "$R/power-cuts"
 }
 
 test_watchdog_resets_only_a_node_with_something_left() {

@@ -73,6 +73,8 @@ power_supply() {
       start_agent "$node"
     elif [ "$state" = off ] && is_on "$node"; then
       kill -KILL "$(<"$R/$node.init")"
+      # Frozen parents outside the machine would never reap its processes.
+      signal_all "$node" KILL
       await not test -e "/proc/$(<"$R/$node.init")/mounts"
       ip -n "$node" addr del 10.0.0.100/24 dev eth0 2>/dev/null || true
       echo "$node" >>"$R/power-cuts"

@@ -92,7 +92,8 @@ def fencing(lab: Lab) -> Scenario:
     n1.run("service", "apply", service, "--yes", "--wait")
     yield {"QuorateFencingProblem"}
     n3.signal(signal.SIGSTOP)
-    yield {"QuorateFencingProblem", "QuorateNodeUnfenced", "QuorateServiceNotReady", "QuorateAgentDown", "QuorateQuorumAtRisk"}
+    loss = {"QuorateServiceNotReady", "QuorateAgentDown", "QuorateQuorumAtRisk"}
+    yield {"QuorateFencingProblem", "QuorateNodeUnfenced", *loss}
 
 
 def stop(lab: Lab) -> Scenario:

@@ -28,8 +28,13 @@ pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
     if let Some(stuck) = end.failed_stops.first() {
         return Err(Failure::Unsound(clean(&format!("{}; its agent stays until it has ended", failed_stop(stuck)))));
     }
-    for node in end.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member && !node.instances.is_empty()) {
-        app.out.warn("unfenced", &clean(&format!("{} may still run on {}", node.instances.join(", "), node.node_name)));
+    if let Some(node) =
+        end.fencing.iter().find(|node| node.stage() != v1::FenceStage::Member && !node.instances.is_empty())
+    {
+        let (instances, name) = (node.instances.join(", "), &node.node_name);
+        return Err(Failure::Unsound(clean(&format!(
+            "{agents} will exit, but {instances} may still run on {name}, which is lost"
+        ))));
     }
     let decision = Decision { action: "shutdown", ..Decision::default() }.answered(&answer, None);
     app.report(&decision, &format!("all services have stopped; {agents} will exit"))

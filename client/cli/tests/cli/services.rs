@@ -277,7 +277,7 @@ async fn draining_waits_until_the_node_is_empty() {
     let drained = json(&endpoints, "drain n2 --reason disk --wait=60s").await;
     assert_eq!((&drained["action"], &drained["node_name"]), (&"drain".into(), &"n2".into()));
     assert_eq!(drained["recovery"]["instances"].as_array().unwrap().len(), 2, "{drained}");
-    assert_eq!(agent.calls(), ["Drain n2 disk", "ListServices", "WatchRecovery"]);
+    assert_eq!(agent.calls(), ["GetRecovery", "Drain n2 disk", "ListServices", "WatchRecovery"]);
 }
 
 #[tokio::test]

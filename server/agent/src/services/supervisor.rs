@@ -396,8 +396,8 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn maintenance_ends_only_after_the_runner_has_a_new_right() {
+    #[tokio::test]
+    async fn maintenance_ends_only_after_the_runner_has_a_new_right() {
         let (mut supervisor, _ways) = Supervisor::new(Place::default(), Vec::new());
         let slot = Slot { service: ServiceName::new("web").unwrap(), index: 0 };
         let ((orders, mut told), allow) = (mpsc::channel(ORDERS), watch::Sender::new(Right::Forever));

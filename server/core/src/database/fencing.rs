@@ -31,7 +31,7 @@ pub struct FenceState {
     pub duties: BTreeMap<Slot, Duty>,
     /// The last proof for each node.
     pub proofs: BTreeMap<NodeName, ProofRecord>,
-    /// Devices that have called a running node off. They give no proof for it.
+    /// Devices that may not be wired to a node. They give no proof for it.
     pub distrusted: BTreeSet<(DeviceName, NodeName)>,
     /// The agents whose nodes an operator wants switched off as a test.
     pub tests: BTreeSet<Identity>,
@@ -149,12 +149,21 @@ impl FenceState {
         self.config = config;
     }
 
-    /// Returns the levels of a node whose devices are all trusted.
+    /// Returns whether an operator wants a node switched off as a test.
     #[must_use]
-    pub fn trusted_levels(&self, node: &NodeName) -> Vec<Level> {
-        let mut levels = self.config.levels_of(node);
-        levels.retain(|level| level.iter().all(|name| !self.distrusted.contains(&(name.clone(), node.clone()))));
-        levels
+    pub fn has_test(&self, node: &NodeName) -> bool {
+        self.tests.iter().any(|target| target.name == *node)
+    }
+
+    /// Returns the levels that may fence a node: the trusted ones. A test on which no instance depends takes the others, if any.
+    #[must_use]
+    pub fn usable_levels(&self, node: &NodeName) -> Vec<Level> {
+        let is_trusted =
+            |level: &Level| level.iter().all(|name| !self.distrusted.contains(&(name.clone(), node.clone())));
+        let (trusted, others): (Vec<_>, Vec<_>) = self.config.levels_of(node).into_iter().partition(is_trusted);
+        let is_retest =
+            !others.is_empty() && self.has_test(node) && self.duties.values().all(|duty| duty.holder.name != *node);
+        if is_retest { others } else { trusted }
     }
 
     /// Returns the changes that end the selected duties, one for each holder.
@@ -193,12 +202,13 @@ impl FenceState {
                 self.record_proof(now, &holder, &slots, proof?)
             }
             FenceChange::Trust(device, node, true) => {
-                let line = format!("{device} reports {node} as on, and is trusted again");
+                let line = format!("{device} has switched {node} off in a test, and is trusted again");
                 self.distrusted.remove(&(device, node)).then_some(line)
             }
             FenceChange::Trust(device, node, false) => {
-                let line = format!("{device} reported {node} as off while it ran, and gives no proof any more");
+                let line = format!("{device} may not be wired to {node}, and gives no proof any more");
                 self.proofs.remove(&node);
+                self.tests.retain(|target| target.name != node);
                 self.distrusted.insert((device, node)).then_some(line)
             }
             FenceChange::Test(target, true) => {

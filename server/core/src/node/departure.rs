@@ -16,8 +16,11 @@ const LAST_VOTE: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Departure {
     Staying,
-    /// Until then other nodes take over its tasks.
-    HandingOver(Instant),
+    /// Other nodes take over its tasks. While services stop, `until` moves on, up to `limit`.
+    HandingOver {
+        until: Instant,
+        limit: Instant,
+    },
     Leaving,
 }
 
@@ -90,7 +93,8 @@ impl Node {
     pub(super) fn on_leave(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.departure == Departure::Staying {
             let services = self.recovery.patience().unwrap_or_default();
-            self.departure = Departure::HandingOver(now.at + self.quorum.patience() + services);
+            let until = now.at + self.quorum.patience();
+            self.departure = Departure::HandingOver { until, limit: until + services };
             self.recovery(now, out, |recovery, out| recovery.on_leave(now.at, out));
             self.told(|quorum, told, out| quorum.resign(now, told, out));
         }
@@ -99,13 +103,18 @@ impl Node {
 
     /// Goes on with the departure when it is time.
     pub(super) fn depart(&mut self, now: Now) {
+        if let Departure::HandingOver { until, limit } = &mut self.departure
+            && self.recovery.patience().is_some()
+        {
+            *until = (now.at + self.quorum.patience()).min(*limit);
+        }
         let integration = &self.integration;
         let told = |name: &NodeName| integration.report(name).cloned();
         // Without quorum no other node can take over the vote. Quorum may return soon.
         let works = !self.is_idle(now);
         let is_free = || self.quorum.is_free(now, &told, works);
         let is_needed = |until: Instant| works && self.quorum.is_needed(now, &told) && now.at < until + LAST_VOTE;
-        if let Departure::HandingOver(until) = self.departure
+        if let Departure::HandingOver { until, .. } = self.departure
             && (self.recovery.patience().is_none() && is_free() || until <= now.at && !is_needed(until))
         {
             self.departure = Departure::Leaving;

@@ -246,6 +246,8 @@ impl Quorum {
             return;
         }
         own.in_force = true;
+        // A primary gives its grant up before an outage changes the view.
+        self.regrouping.0 = self.view.as_ref().map_or(0, |view| view.members.len());
         let grant = own.grant.clone();
         self.departed.clear();
         out.extend(self.others().map(|peer| say(&peer.name, Word::Granted { grant: grant.clone(), cluster })));

@@ -185,7 +185,7 @@ impl Fencer {
     pub fn step(&mut self, input: &Input<'_>, targets: &BTreeSet<NodeName>) -> bool {
         let before = (self.jobs.last_id, self.jobs.open.len());
         let mut goals = power_ons(input.state);
-        goals.extend(targets.iter().map(|node| (node.clone(), (false, input.state.trusted_levels(node)))));
+        goals.extend(targets.iter().map(|node| (node.clone(), (false, input.state.usable_levels(node)))));
         let mut known = core::mem::take(&mut self.attempts);
         for (node, (switches_on, levels)) in goals {
             let goes_on = known.get(&node).is_some_and(|one| one.switches_on == switches_on && one.levels == levels);

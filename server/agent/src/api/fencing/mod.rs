@@ -45,12 +45,18 @@ impl Fencing {
             .look(move |access| access.judge_departure(&node, DepartureKind::Eviction, &BTreeSet::new()))
             .await?;
         let catalog = &database.rules.catalog;
+        let (config, view) = (&catalog.fencing.config, self.0.handle.view().view);
+        let is_absent = |node: &NodeName| {
+            view.as_ref().is_none_or(|view| view.member(node).is_none()) && !config.levels_of(node).is_empty()
+        };
         let (state, text) = match verdict {
-            _ if catalog.fencing.trusted_levels(&target.name).is_empty() => {
-                ("no_device", "the node has no trusted fence agent")
-            }
+            _ if config.levels_of(&target.name).is_empty() => ("no_device", "the node has no fence agent"),
             _ if !catalog.maintained.is_empty() => ("maintenance", "end the maintenance first"),
             _ if !catalog.fencing.tests.is_empty() => ("testing", "another test is under way"),
+            DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => (
+                "absent",
+                "all nodes with a fence agent must be members, so that the test notices a wrong one going off",
+            ),
             DepartureVerdict::KeepsQuorum(_) => {
                 return self.0.change_fencing(database.epoch, vec![FenceChange::Test(target, true)]).await;
             }

@@ -36,8 +36,6 @@ pub struct DeviceCheck {
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct Checks {
     first: Instant,
-    /// Whether an operator has asked for checks.
-    is_requested: bool,
     by_target: BTreeMap<NodeName, Vec<DeviceCheck>>,
     /// Members that a device has called off, and when.
     suspects: BTreeMap<(DeviceName, NodeName), Instant>,
@@ -88,7 +86,7 @@ impl Fencer {
 
     /// Makes all checks due, and forgets their results.
     pub fn check_now(&mut self) {
-        (self.checks.first, self.checks.is_requested) = (Instant::ZERO, true);
+        self.checks.first = Instant::ZERO;
         for check in self.checks.by_target.values_mut().flatten() {
             self.jobs.cancel(check.job.take());
             (check.result, check.due) = (None, Instant::ZERO);
@@ -109,7 +107,7 @@ impl Fencer {
     }
 
     pub(super) fn step_checks(&mut self, input: &Input<'_>) {
-        self.checks.suspects.retain(|pair, _| !input.state.distrusted.contains(pair));
+        self.checks.suspects.retain(|pair, _| !input.state.distrusted.contains(pair) || input.state.has_test(&pair.1));
         let mut by_target = core::mem::take(&mut self.checks.by_target);
         for (target, checks) in &mut by_target {
             checks.iter_mut().for_each(|check| self.step_check(input, target, check));
@@ -126,16 +124,9 @@ impl Fencer {
             check.job = self.jobs.start(input, &check.executor, target, &(check.device.clone(), FenceAction::Status));
         }
         let Some(result) = check.job.and_then(|id| self.jobs.finish(input.now, id)) else { return };
-        let pair = (check.device.clone(), target.clone());
-        match result {
-            FenceResult::Off => self.checks.suspect(input, &check.device, target),
-            // A device that switches the wrong machine also says "on" later. So only an operator's check restores trust.
-            FenceResult::On
-                if check.due == Instant::ZERO && self.checks.is_requested && input.state.distrusted.contains(&pair) =>
-            {
-                self.record(FenceChange::Trust(pair.0, pair.1, true));
-            }
-            FenceResult::On | FenceResult::Failed(_) => {}
+        // A device that switches the wrong machine also says "on". So no check restores trust.
+        if result == FenceResult::Off {
+            self.checks.suspect(input, &check.device, target);
         }
         (check.job, check.due, check.result) = (None, input.now + INTERVAL, Some(result));
     }

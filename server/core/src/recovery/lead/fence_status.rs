@@ -136,7 +136,7 @@ impl Lead {
                 FenceResult::On | FenceResult::Off => None,
             });
         let lies = distrusted.iter().map(|device| {
-            format!("{device} called the running node off, and gives no proof until `quorate fence test` passes")
+            format!("{device} called the running node off, or a test hit the wrong node: it gives no proof until `quorate fence test {node} --power-off` passes")
         });
         lies.chain(failures).collect()
     }
@@ -146,7 +146,7 @@ impl Lead {
         let lost: Vec<_> = duties.iter().filter(|(_, duty)| self.heir(duty).is_none()).collect();
         let expiries: Option<Vec<_>> = lost.iter().map(|(slot, duty)| self.expiry(slot, duty)).collect();
         let has = |kind: DutyKind| lost.iter().any(|(_, duty)| duty.kind == kind);
-        let is_test = self.catalog.fencing.tests.iter().any(|target| target.name == *node);
+        let is_test = self.catalog.fencing.has_test(node);
         let blocked = |why: &str| (FenceStage::Blocked, why.to_string());
         let has_failed = self.fencer.has_failed(node);
         if let Some((level, executor)) = self.fencer.progress(node).filter(|_| !has_failed) {

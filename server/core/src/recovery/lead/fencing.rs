@@ -89,12 +89,15 @@ impl Lead {
 
     /// Returns whether a device may switch a node off.
     pub(super) fn may_fence(&self, node: &NodeName) -> bool {
-        !self.is_in_maintenance(node) && !self.catalog.fencing.trusted_levels(node).is_empty()
+        let state = &self.catalog.fencing;
+        let awaits_test =
+            state.has_test(node) && self.posts.contains_key(node) && !state.config.levels_of(node).is_empty();
+        !self.is_in_maintenance(node) && (awaits_test || !state.usable_levels(node).is_empty())
     }
 
     pub(super) fn is_in_maintenance(&self, node: &NodeName) -> bool {
         [Scope::Cluster, Scope::Node(node.clone())].iter().any(|scope| self.catalog.maintained.contains_key(scope))
-            || self.catalog.kept.iter().any(|(_, at)| at == node)
+            || self.catalog.kept.iter().any(|(slot, at)| at == node && self.catalog.is_maintained(&slot.service, node))
     }
 
     /// Returns the members, the best executor first.
@@ -136,8 +139,23 @@ impl Lead {
         Some(with_margin(duty.loss_time + reset_time))
     }
 
+    /// Returns the nodes whose devices may be swapped: a test, which begins with all nodes, has left its target and taken others.
+    fn miswired_nodes(&self) -> Vec<&NodeName> {
+        let state = &self.catalog.fencing;
+        let Some(target) = state.tests.iter().find(|target| self.posts.contains_key(&target.name)) else {
+            return Vec::new();
+        };
+        let is_lost = |node: &&NodeName| !self.posts.contains_key(*node) && !state.config.levels_of(node).is_empty();
+        let mut nodes: Vec<_> = state.config.nodes().into_iter().filter(is_lost).collect();
+        nodes.extend((!nodes.is_empty()).then_some(&target.name));
+        nodes
+    }
+
     /// Returns the nodes that devices are to switch off now.
     fn fence_targets(&self, now: Instant) -> BTreeSet<NodeName> {
+        if !self.miswired_nodes().is_empty() {
+            return BTreeSet::new();
+        }
         let lost = self.lost_duties().filter(|(_, duty)| duty.kind == DutyKind::Fencing);
         let lost: BTreeSet<_> = lost.map(|(_, duty)| (&duty.holder.name, self.absence(now, duty))).collect();
         let due = lost.into_iter().filter(|(node, absence)| *absence >= self.fence_delay(node)).map(|(node, _)| node);
@@ -193,6 +211,12 @@ impl Lead {
         // A member that is off leaves the view. Until then the word of a device proves nothing.
         for holder in holders.into_iter().filter(|holder| !self.posts.contains_key(&holder.name)) {
             let Some(proof) = self.fencer.proof(&holder.name) else { continue };
+            if let Proof::Devices(level) = &proof
+                && state.tests.contains(holder)
+            {
+                changes
+                    .extend(level.iter().map(|device| FenceChange::Trust(device.clone(), holder.name.clone(), true)));
+            }
             let duties =
                 state.duties.iter().filter(|(_, duty)| duty.holder == *holder && duty.kind != DutyKind::Manual);
             let slots = duties.map(|(slot, duty)| (slot.clone(), duty.serial)).collect();
@@ -222,9 +246,13 @@ impl Lead {
         is_spared || !self.may_fence(name) || self.fencer.has_failed(name)
     }
 
-    /// Returns the distrust of devices that called a node off whose agent has returned without a restart.
+    /// Returns the distrust of devices that may be swapped, or that called a node off whose agent has returned without a restart.
     fn false_proofs(&self) -> Vec<FenceChange> {
         let mut changes = Vec::new();
+        for node in self.miswired_nodes() {
+            let devices = self.catalog.fencing.config.levels_of(node).into_iter().flatten();
+            changes.extend(devices.map(|device| FenceChange::Trust(device, node.clone(), false)));
+        }
         for (node, record) in &self.catalog.fencing.proofs {
             let boot = self.posts.get(node).and_then(|post| post.safety.as_ref()).map(|safety| safety.identity.boot);
             if let Proof::Devices(level) = &record.proof

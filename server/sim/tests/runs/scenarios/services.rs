@@ -60,7 +60,7 @@ fn u7_agents_that_leave_together_give_services_their_time() {
             world.leave(host);
             world.run_for(S / 8 * (seed as u32 / 3));
         }
-        expect(&mut world, "U7", S * 60, |world| world.running().is_empty());
+        expect(&mut world, "U7", S * 15, |world| world.running().is_empty());
     }
 }
 
