@@ -50,6 +50,8 @@ mod as_root {
         admin.put_value("up", "").await.unwrap();
         let refused = refused().await;
         assert!(refused.len() < 5 && refused[0]["caller"]["account"] == "bob", "{refused:?}");
-        assert_eq!(changes().await, before);
+        // The write may have started a feature, which is a change too.
+        let after = changes().await;
+        assert!(after.starts_with(&before), "{after}");
     }
 }

@@ -111,10 +111,11 @@ impl Quorum {
     /// Notes how the present view stands, before another one replaces it.
     pub(super) fn note_outage(&mut self, now: Now) {
         let Some(view) = &self.view else { return };
-        if self.right.grant().is_some_and(|grant| grant.view == view.id) {
-            self.regrouping.0 = view.members.len();
-        } else if self.regrouping.0 > 0 && matches!(self.lack_of_voters(view), Lack::Minority { .. }) {
+        // A grant for a minority can get into the log, but never into force.
+        if self.regrouping.0 > 0 && matches!(self.lack_of_voters(view), Lack::Minority { .. }) {
             self.regrouping.1 = now.at + REGROUPING;
+        } else if self.right.grant().is_some_and(|grant| grant.view == view.id) {
+            self.regrouping.0 = view.members.len();
         }
     }
 
