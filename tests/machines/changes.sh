@@ -28,3 +28,24 @@ test_failures_are_on_record_and_a_drain_reports_what_it_stops() {
   q drain n3 --reason test --wait=60s
   exits 10 'db ran before, and now nowhere' q drain n2 --reason test --wait=60s
 }
+
+test_rollback_skips_a_second_broken_version() {
+  start_cluster
+  apply <<<"services.api = { $(daemon v1), placement.instances = 3 }"
+  touch "$R"/broken-v{2,3}-n{1,2,3}
+  for version in v2 v3; do exits 10 'has halted' apply <<<"services.api = { $(daemon $version), placement.instances = 3 }"; done
+  await says 'api .* 2/3' q service list
+  node=$(q -o json recovery | jq -r '.recovery.rollouts[0].queued_nodes[0]')
+  exits 10 'has halted' q drain "$node" --reason test --wait=60s
+  q undrain "$node"
+  q service rollback api --wait=60s
+  count_is 1 'v1 stops'
+}
+
+test_wrong_health_check_costs_one_instance() {
+  start_cluster
+  apply <<<"services.api = { $(daemon api), placement.instances = 3, health = { command = ['true'], timeout = '20s' } }"
+  exits 10 'has halted' apply <<<"services.api = { $(daemon api), placement.instances = 3, restart.tries = 0, health = { command = ['false'], interval = '2s' } }"
+  q service rollback api --wait=60s
+  [ "$(grep stops "$R/trace" | sort -u | wc -l)" = 1 ]
+}

@@ -133,14 +133,14 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   says 'no quorum without the node' q fence test n3 --power-off --yes
 }
 
-test_power_off_test_with_swapped_plugs_costs_one_node() {
+test_power_off_test_with_swapped_plugs_restarts_one_node() {
   start_cluster
   pdu a | sed "s/n2 = 'n2', n3 = 'n3'/n2 = 'n3', n3 = 'n2'/" | q fence apply - --yes
   stuck_resource
   exits 10 'the wrong node' q fence test n2 --power-off --yes
-  await stage_is n3 blocked
-  is_on n2
-  exits 10 'r/0 may still run on n3' q shutdown --yes
+  await has_members 3
+  not says n2 cat "$R/power-cuts"
+  exits 10 'gives no proof' q fence test n3
 }
 
 test_node_that_was_lost_in_maintenance_is_fenced_after_it() {
@@ -179,4 +179,62 @@ test_watchdog_resets_only_a_node_with_something_left() {
   says 'n3: the time of its watchdog' q history
   signal_agent n2 TERM
   await test -e "$R/n2.disarmed"
+}
+
+test_maintenance_has_reached_the_watchdog_when_its_command_returns() {
+  start_cluster
+  q fence apply - --yes <<<"fencing.w = { watchdog = '/run/watchdog9', nodes = ['n3'] }"
+  watchdog n3 &
+  stuck_resource
+  await says 'after n3 is fenced' q fence plan n3
+  q maintenance on --reason test
+  signal_agent n3 KILL
+  await test -e "$R/n3.disarmed"
+}
+
+test_watchdog_covers_later_members_of_a_group() {
+  start_cluster
+  q fence apply - --yes <<<"fencing.w = { watchdog = '/run/watchdog9', nodes = ['n3'] }"
+  watchdog n3 &
+  apply <<<"services.fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }"
+  stuck_resource "requires = ['fs'], placement.with = 'fs'"
+  await says 'r/0 .*after n3 is fenced' q fence plan n3
+  q service move fs n2
+  await says 'r/0 fails to stop on n3' q history
+  not traced 'fs stops'
+  cable n3 down
+  await traced 'n[12] resource starts'
+  not is_on n3
+}
+
+test_call_ends_beside_a_frozen_agent_and_the_outlet_is_switched_on_again() {
+  start_cluster
+  { pdu a && echo "parameters.delay = '4'"; } | says 'longer than the parameter delay' q fence apply - --yes
+  pdu a | sed "s/'4s'/'10m'/" | q fence apply - --yes
+  stuck_resource
+  echo delays >"$R/a.fault"
+  cable n3 down
+  await pgrep -fx 'sleep 1h'
+  for node in n1 n2; do signal_agent $node STOP; done
+  await not pgrep -fx 'sleep 1h'
+  for node in n1 n2; do signal_agent $node CONT; done
+  await says 'to switch it off' q history
+  cable n3 up
+  await says 'asks a to switch it on' q history
+}
+
+test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
+  start_cluster
+  stuck_resource "fencing = 'none'"
+  q service restart r
+  await says 'r/0' q fence list
+  cable n3 down
+  await stage_is n3 blocked
+  says 'may still run on n3' q service move r n1
+  q service remove r --yes
+  says 'cannot be probed: n3; bring' apply <<<"services.s = { ocf.agent = 'lab:Resource', fencing = 'required' }"
+  exits 0 'cannot be probed: n3' q service apply - --yes <<<"services.s.ocf.agent = 'lab:Resource'"
+  await says 'the removed service r/0 may still run' q service why s
+  exits 10 'r/0 may still run on n3' q shutdown --yes
+  not traced 'n[12] resource'
 }

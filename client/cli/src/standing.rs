@@ -41,7 +41,7 @@ pub struct Standing<'a> {
     pub is_standby: bool,
     /// How many are to run.
     pub wanted: usize,
-    /// How many of these are ready, by the present definition.
+    /// How many are ready, also those that wait for their turn in a rolling change.
     pub ready: usize,
 }
 
@@ -69,7 +69,11 @@ impl<'a> Standing<'a> {
             unplaced,
             blocked_by: blocked.map(|one| one.requires.as_str()).collect(),
         };
-        standing.ready = standing.instances.iter().filter(|one| standing.is_ready(one)).count();
+        let is_queued = |one: &v1::ServiceInstance| {
+            one.state() == InstanceState::Ready
+                && standing.rollout.is_some_and(|rollout| rollout.queued_nodes.contains(&one.node_name))
+        };
+        standing.ready = standing.instances.iter().filter(|one| standing.is_ready(one) || is_queued(one)).count();
         standing
     }
 
@@ -79,7 +83,8 @@ impl<'a> Standing<'a> {
 
     /// Whether all that are to run do.
     pub fn runs(&self) -> bool {
-        self.wanted > 0 && self.ready >= self.wanted && self.unplaced.is_empty() && self.blocked_by.is_empty()
+        let current = self.instances.iter().filter(|one| self.is_ready(one)).count();
+        self.wanted > 0 && current >= self.wanted && self.unplaced.is_empty() && self.blocked_by.is_empty()
     }
 
     /// The nodes where it is to run.

@@ -272,6 +272,9 @@ pub struct FenceState {
     /// Agents whose nodes are to be switched off as a test.
     #[prost(message, repeated, tag = "5")]
     pub tests: ::prost::alloc::vec::Vec<super::super::peer::v1::Identity>,
+    /// Devices that were asked to switch a node off, and not yet to switch it on.
+    #[prost(message, repeated, tag = "6")]
+    pub outlets: ::prost::alloc::vec::Vec<DeviceNode>,
 }
 impl ::prost::Name for FenceState {
     const NAME: &'static str = "FenceState";
@@ -474,7 +477,7 @@ impl ::prost::Name for FenceChanges {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FenceChange {
     /// The kind.
-    #[prost(oneof = "fence_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "fence_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub kind: ::core::option::Option<fence_change::Kind>,
 }
 /// Nested message and enum types in `FenceChange`.
@@ -506,6 +509,12 @@ pub mod fence_change {
         /// Adds a line to the history.
         #[prost(string, tag = "8")]
         Note(::prost::alloc::string::String),
+        /// Notes that a device is asked to switch a node off.
+        #[prost(message, tag = "9")]
+        OutletOff(super::DeviceNode),
+        /// Ends the attempts to undo that.
+        #[prost(message, tag = "10")]
+        OutletOn(super::DeviceNode),
     }
 }
 impl ::prost::Name for FenceChange {
@@ -1730,7 +1739,10 @@ impl ::prost::Name for CatalogChange {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CatalogEdit {
     /// The edit.
-    #[prost(oneof = "catalog_edit::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(
+        oneof = "catalog_edit::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12"
+    )]
     pub kind: ::core::option::Option<catalog_edit::Kind>,
 }
 /// Nested message and enum types in `CatalogEdit`.
@@ -1771,6 +1783,9 @@ pub mod catalog_edit {
         /// Replaces the fence devices.
         #[prost(message, tag = "11")]
         Fencing(super::FenceConfig),
+        /// Keeps this definition as the previous one of its service.
+        #[prost(message, tag = "12")]
+        Retain(super::super::super::peer::v1::VersionedService),
     }
 }
 impl ::prost::Name for CatalogEdit {

@@ -5036,8 +5036,8 @@ pub mod fencing_service_client {
         /// Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
         /// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
         ///
-        /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
-        /// end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
+        /// transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         pub async fn test_fencing(
             &mut self,
             request: impl tonic::IntoRequest<super::TestFencingRequest>,
@@ -5130,8 +5130,8 @@ pub mod fencing_service_server {
         /// Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
         /// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
         ///
-        /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
-        /// end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
+        /// transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         async fn test_fencing(
             &self,
             request: tonic::Request<super::TestFencingRequest>,

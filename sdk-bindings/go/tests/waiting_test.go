@@ -32,13 +32,17 @@ func TestWhoGivesUpWaitingNeverGetsTheLock(t *testing.T) {
 	held, lock := holder.Lock("go/give-up", quorate.LockOptions{}), session.Lock("go/give-up", quorate.LockOptions{})
 	_, err := held.Acquire(ctx)
 	must(t, err)
+	start := time.Now()
 	_, err = lock.Acquire(withTimeout(t, ctx, 500*time.Millisecond))
 	is(t, err, quorate.ErrNotGranted)
 	is(t, err, context.DeadlineExceeded)
 	var late *quorate.DeadlineError
 	var waited *quorate.NotGrantedError
 	check(t, errors.As(err, &late) && errors.As(err, &waited) && waited.Path == "go/give-up", err)
-	check(t, waited.Waited >= 500*time.Millisecond && strings.Contains(err.Error(), "go/give-up: waited "), err)
+	// The timeout begins before the call does.
+	elapsed := time.Since(start)
+	check(t, elapsed >= 500*time.Millisecond && waited.Waited > 0 && waited.Waited <= elapsed, err)
+	check(t, strings.Contains(err.Error(), "go/give-up: waited "), err)
 	canceled, cancel := context.WithCancel(ctx)
 	ended := make(chan error)
 	go func() {

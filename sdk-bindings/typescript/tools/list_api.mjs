@@ -44,7 +44,8 @@ function visit(/** @type {import("typedoc").Reflection} */ one) {
     facts.add(`${called} needs [${needed(one.parameters ?? [])}] returns ${one.type}`);
     for (const parameter of one.parameters ?? []) {
       for (const type of [parameter.type, ...bases(parameter.type)]) {
-        passed += ` ${type}`;
+        // The SDK passes the stubs to programs, and takes none from them. Each new gRPC service adds a member.
+        if (`${called}(${parameter.name})` !== "node.Invoke.__type(stubs)") passed += ` ${type}`;
         for (const text of texts(type, true)) facts.add(`${called}(${parameter.name}): ${text}`);
       }
     }

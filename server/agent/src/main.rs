@@ -15,7 +15,7 @@ use quorate_agent::{
     init, logging,
     own_program::OWN_PROGRAM,
     parent, scheduling,
-    services::FEEDER,
+    services::{CALL_GUARD, FEEDER},
     upgrade::installed::{self, Description},
 };
 use quorate_processes::UNAVAILABLE;
@@ -42,6 +42,7 @@ fn main() -> ExitCode {
         Some(word) if word == RUNNER => return quorate_processes::runner::main(),
         Some(word) if word == UNIT => return unit(),
         Some(word) if word == FEEDER => return quorate_processes::watchdog::main(),
+        Some(word) if word == CALL_GUARD => return quorate_processes::call_guard::main(),
         Some(word) if word == ENDED => return ended::main(),
         _ => {}
     }

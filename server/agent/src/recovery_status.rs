@@ -104,13 +104,12 @@ fn rollouts_out(status: &RecoveryStatus) -> Vec<v1::Rollout> {
     for (slot, node) in &status.queued {
         nodes.entry(&slot.service).or_default().push(node.to_string());
     }
-    let halted = |service| status.halted.iter().any(|slot| &slot.service == service);
     nodes
         .into_iter()
         .map(|(service, queued_nodes)| v1::Rollout {
             service: service.to_string(),
             queued_nodes,
-            halted: halted(service),
+            halted: status.halted.contains(service),
         })
         .collect()
 }

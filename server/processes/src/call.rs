@@ -28,6 +28,7 @@ pub struct CallOutput {
 }
 
 /// A process group that is killed when its call is abandoned. Drop it before its child, while the number is still taken.
+#[derive(Debug)]
 pub(crate) struct Group(pub Option<Pid>);
 
 impl Group {
@@ -44,7 +45,8 @@ impl Drop for Group {
     }
 }
 
-/// Runs a program in a clean environment. Kills its process group after `limit`, or when the future is dropped.
+/// Runs a program in a clean environment, in `group` or a new process group. Kills that group after `limit`, or
+/// when the future is dropped.
 ///
 /// # Errors
 /// The program cannot be started, or [`io::ErrorKind::TimedOut`].
@@ -53,10 +55,11 @@ pub async fn call(
     variables: &BTreeMap<String, String>,
     input: &str,
     limit: Duration,
+    group: Option<Pid>,
 ) -> io::Result<CallOutput> {
     let (program, arguments) = argv.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     let mut command = Command::new(program);
-    command.args(arguments).current_dir("/").process_group(0).kill_on_drop(true);
+    command.args(arguments).current_dir("/").process_group(Pid::as_raw(group)).kill_on_drop(true);
     command
         .env_clear()
         .env("PATH", PATH)
@@ -64,7 +67,7 @@ pub async fn call(
         .envs(std::env::home_dir().map(|home| ("HOME", home)))
         .envs(variables);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    let mut group = Group::of(&child);
+    let mut group = if group.is_some() { Group(group) } else { Group::of(&child) };
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let status = {

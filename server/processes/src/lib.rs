@@ -21,6 +21,7 @@
 
 mod account;
 mod call;
+pub mod call_guard;
 pub mod check;
 mod end;
 mod event;

@@ -139,9 +139,8 @@ async fn check(mut app: App, name: Option<&str>) -> Result<(), Failure> {
             || node.checks.is_empty() && !node.executor.is_empty()
             || node.checks.iter().any(|check| check.result() == FenceCheckResult::Pending)
     };
-    // The second look sees the trust that the checks have restored.
-    await_status(&app, |now| !now.fencing.iter().any(|node| is_named(node) && is_pending(now, node))).await?;
-    let mut now = await_status(&app, |_| true).await?;
+    let mut now =
+        await_status(&app, |now| !now.fencing.iter().any(|node| is_named(node) && is_pending(now, node))).await?;
     now.fencing.retain(is_named);
     app.out.show(&Fencing::from(&now), |paint| text::checks(&now.fencing, paint))?;
     let fault = |node: &v1::NodeFencing| {
@@ -175,7 +174,7 @@ async fn power_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
     let Some(proof) =
         node.last_proof.as_ref().filter(|proof| proof.time != earlier && proof.kind() == v1::FenceProofKind::Device)
     else {
-        let why = [&node.reason].into_iter().chain(&node.problems).find(|why| !why.is_empty());
+        let why = node.problems.iter().chain([&node.reason]).find(|why| !why.is_empty());
         return Err(Failure::Unsound(format!(
             "{shown} was not fenced: {}",
             why.map_or("see `quorate history`".into(), |why| clean(why))

@@ -163,14 +163,21 @@ impl<'a> Goal<'a> {
 
     /// Returns the reason why waiting is in vain: a rolling change has halted at an instance that keeps failing or has no place.
     fn halt(&self, recovery: &v1::Recovery) -> Option<String> {
-        let matters = |one: &&v1::Rollout| {
+        let is_final = |one: &v1::Rollout| {
             let instances = || recovery.instances.iter().filter(|instance| instance.service == one.service);
-            let is_final = instances().any(has_failed) || instances().all(|instance| !instance.wanted);
-            one.halted
-                && is_final
-                && (self.up.has(&one.service) || one.queued_nodes.iter().any(|node| self.empty == Some(node)))
+            one.halted && (instances().any(has_failed) || instances().all(|instance| !instance.wanted))
         };
-        let rollout = recovery.rollouts.iter().find(matters).filter(|_| recovery.revision >= self.revision)?;
+        let matters = |one: &&v1::Rollout| {
+            one.halted && (self.up.has(&one.service) || one.queued_nodes.iter().any(|node| self.empty == Some(node)))
+        };
+        // A change also halts for the change of a dependent.
+        recovery.rollouts.iter().find(|one| is_final(one))?;
+        let rollout = recovery
+            .rollouts
+            .iter()
+            .filter(matters)
+            .max_by_key(|one| is_final(one))
+            .filter(|_| recovery.revision >= self.revision)?;
         Some(clean(&format!("{}; see `quorate service why {}`", crate::standing::rollout(rollout), rollout.service)))
     }
 
@@ -337,6 +344,9 @@ fn late(limit: Duration, goal: &Goal<'_>, last: Option<&v1::Recovery>) -> String
     let limit = short_duration(limit);
     match last {
         None => format!("not recovered within {limit}: {NOBODY}; see `quorate quorum`"),
+        Some(last) if last.stage() == RecoveryStage::Recovered => {
+            format!("not recovered within {limit}: recovery waits for {}", goal.waits_for(last))
+        }
         Some(last) => {
             format!(
                 "not recovered within {limit}: recovery is at {} and waits for {}",

@@ -282,7 +282,7 @@ impl RecoveryService for Mock {
         let header = self.header();
         let call = match request.into_inner().action.unwrap() {
             Action::RestartInstance(_) | Action::RollBack(_) | Action::ShutDown(_) => {
-                unimplemented!("only real agents do this")
+                return Err(Status::unimplemented("only real agents do this"));
             }
             Action::Start(name) => format!("Start {name}"),
             Action::Stop(name) => format!("Stop {name}"),

@@ -313,6 +313,7 @@ pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
     let kind = match edit {
         Edit::Put(service) => Edited::Put(service.body.to_vec()),
         Edit::Refine(service) => Edited::Refine(service.body.to_vec()),
+        Edit::Retain(service) => Edited::Retain(parts::service_out(service)),
         Edit::Revert(service) => Edited::Revert(parts::service_out(service)),
         Edit::Fencing(config) => Edited::Fencing(fencing::config_out(config)),
         Edit::Remove(name) => Edited::Remove(name.to_string()),
@@ -336,6 +337,7 @@ pub fn edit(from: pb::CatalogEdit) -> Result<Edit, RecordError> {
     Ok(match from.kind.ok_or(RecordError::Kind)? {
         Edited::Put(bytes) => Edit::Put(edited(&bytes)?),
         Edited::Refine(bytes) => Edit::Refine(edited(&bytes)?),
+        Edited::Retain(from) => Edit::Retain(parts::service(from)?),
         Edited::Revert(from) => Edit::Revert(parts::service(from)?),
         Edited::Fencing(from) => Edit::Fencing(fencing::config(from)?),
         Edited::Remove(name) => Edit::Remove(parts::service_name("edit.remove", &name)?),

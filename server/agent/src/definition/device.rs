@@ -119,7 +119,9 @@ fn check(from: &v1::FenceDevice) -> Result<(), Fault> {
     let keys = || parameters.keys().chain(secrets.keys());
     let is_agent = agent.starts_with('/') || agent.starts_with("fence_") && is_parameter_name(agent);
     let needs_plugs = watchdog.is_empty() && nodes.len() > 1 || !plugs.is_empty();
+    let (limit, delay) = (timeout(from)?, parameters.get("delay").and_then(|seconds| seconds.trim().parse().ok()));
     let rules = [
+        (delay.map(Duration::from_secs) >= Some(limit), "timeout", "it must be longer than the parameter delay"),
         (from.encoded_len() > MAX_BYTES, "definition", "at most 32 KiB are allowed"),
         (nodes.is_empty(), "nodes", "name at least one node"),
         (
@@ -152,7 +154,7 @@ fn check(from: &v1::FenceDevice) -> Result<(), Fault> {
     }
     match keys().find(|key| !is_parameter_name(key) || RESERVED.contains(&key.as_str())) {
         Some(key) => Err(("parameters", format!("{key:?} is not allowed"))),
-        None => timeout(from).map(drop),
+        None => Ok(()),
     }
 }
 

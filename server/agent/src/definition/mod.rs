@@ -63,7 +63,10 @@ pub fn stored(version: u64, definition: &[u8]) -> Result<Service, DefinitionErro
 pub fn goes_on(known: &Service, new: &Service) -> bool {
     let run = |service: &Service| {
         let message = message(service);
-        (program::as_run(&message).ok(), message.secrets)
+        // A wrong health check would end all instances at once (U8).
+        let health =
+            program::looks(&message).ok().and_then(|looks| looks.health).filter(|_| known.rolls() && new.rolls());
+        (program::as_run(&message).ok(), message.secrets, health.map(|(check, ..)| check))
     };
     known.may_become(new) && run(known) == run(new)
 }

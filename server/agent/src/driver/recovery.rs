@@ -314,6 +314,9 @@ fn refusal(why: &NotDirected) -> Option<Kind> {
         NotDirected::NotLeader => return None,
         NotDirected::Unknown => (R::UnknownService, "there is no such service or instance".to_owned()),
         NotDirected::NotMember => (R::UnknownNode, "the node is not a member of the cluster".to_owned()),
+        NotDirected::Unfenced(node) => {
+            (R::CannotMove, format!("the instance may still run on {node}, which is absent"))
+        }
         NotDirected::Obstacle(obstacle) => (R::CannotMove, format!("the instance cannot run on that node: {obstacle}")),
         NotDirected::WouldReturn => {
             (R::CannotMove, "the instance would move back at once: its definition places it on another node".to_owned())

@@ -3,13 +3,21 @@
 use std::{collections::BTreeMap, io, time::Duration};
 
 use quorate_core::wire::{FenceAction, FenceJob, FenceResult};
-use quorate_processes::{CallOutput, Moment, call};
+use quorate_processes::{CallOutput, Moment, call, call_guard::CallGuard};
 use quorate_proto::v1;
+use rustix::process::Pid;
 use tokio::task::spawn_blocking;
 
 use super::metadata;
-use crate::definition::{device, secrets};
+use crate::{
+    definition::{device, secrets},
+    own_program::OWN_PROGRAM,
+};
 
+/// The word by which this program guards a call.
+pub const CALL_GUARD: &str = "call-guard";
+/// Time for an extension of the right to act to reach the guard.
+const GUARD_SLACK: Duration = Duration::from_millis(500);
 /// Time for an agent to describe itself.
 const DESCRIBE: Duration = Duration::from_secs(10);
 /// Most characters of an agent's complaint.
@@ -20,7 +28,7 @@ const MAX_COMPLAINT: usize = 200;
 /// # Errors
 /// The agent cannot be started.
 pub async fn describe(definition: &v1::FenceDevice) -> Result<Option<v1::ServiceAgent>, String> {
-    let output = execute(definition, "action=metadata\n", DESCRIBE).await?;
+    let output = execute(definition, "action=metadata\n", DESCRIBE, None).await?;
     Ok(metadata::read(&definition.agent, &output.stdout))
 }
 
@@ -56,8 +64,19 @@ pub(super) async fn run(job: &FenceJob, right: impl Fn() -> Moment) -> Result<Fe
     if right() <= Moment::now() {
         return Err("the member has no quorum".into());
     }
-    let output =
-        execute(&definition, &lines.concat(), job.device.timeout).await.map_err(|why| format!("`{action}`: {why}"))?;
+    let (input, limit) = (lines.concat(), job.device.timeout);
+    let output = if job.action == FenceAction::Off {
+        // A call that outlives a frozen or killed agent could hit a node that has returned meanwhile.
+        let mut guard =
+            CallGuard::start(OWN_PROGRAM, CALL_GUARD).map_err(|why| format!("cannot guard the call: {why}"))?;
+        tokio::select! {
+            output = execute(&definition, &input, limit, guard.group()) => output,
+            () = guard.extend(|| right().after(GUARD_SLACK)) => Err("the member has lost quorum".into()),
+        }
+    } else {
+        execute(&definition, &input, limit, None).await
+    };
+    let output = output.map_err(|why| format!("`{action}`: {why}"))?;
     match (job.action, output.code) {
         (FenceAction::Off, Some(0)) | (FenceAction::Status, Some(2)) => Ok(FenceResult::Off),
         (_, Some(0)) => Ok(FenceResult::On),
@@ -69,9 +88,14 @@ pub(super) async fn run(job: &FenceJob, right: impl Fn() -> Moment) -> Result<Fe
     }
 }
 
-async fn execute(definition: &v1::FenceDevice, input: &str, limit: Duration) -> Result<CallOutput, String> {
+async fn execute(
+    definition: &v1::FenceDevice,
+    input: &str,
+    limit: Duration,
+    group: Option<Pid>,
+) -> Result<CallOutput, String> {
     let (program, variables) = ([device::program(definition)], [("PYTHONWARNINGS".into(), "ignore".into())].into());
-    call(&program, &variables, input, limit).await.map_err(|why| match why.kind() {
+    call(&program, &variables, input, limit, group).await.map_err(|why| match why.kind() {
         io::ErrorKind::TimedOut => format!("no answer within {}", humantime::format_duration(limit)),
         _ => format!("cannot run {}: {why}", program[0]),
     })

@@ -21,6 +21,7 @@ mod supervisor;
 mod unit;
 
 pub use failures::record_failures;
+pub use fence_agent::CALL_GUARD;
 pub use fencing::{FEEDER, TimedWork};
 pub use record::Record;
 pub use strays::machine;

@@ -33,7 +33,7 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
     let message = definition::message(service);
     let Ok(program) = prepare(service, about, users).await else { return false };
     let Some((argv, limit)) = program::probe(&message, &program) else { return false };
-    let code = call(&argv, &program.environment.variables, "", limit).await.ok().and_then(|output| output.code);
+    let code = call(&argv, &program.environment.variables, "", limit, None).await.ok().and_then(|output| output.code);
     let is_doubtful = matches!(code, None | Some(1)) && matches!(message.kind, Some(ServiceKind::Ocf(_)));
     if is_doubtful {
         tracing::warn!(service = %service.name, "the probe has failed");

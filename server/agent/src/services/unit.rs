@@ -36,6 +36,9 @@ pub(super) const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// Pause before a runner that does not keep up is told again.
 const TELL_AGAIN: Duration = Duration::from_millis(50);
 
+/// Longest interval of a health check for whose first success a rolling change waits.
+const HEALTH_WAIT: Duration = Duration::from_secs(60);
+
 /// What is said while an instance cannot be started for that.
 const EARLIER: &str = "an earlier run of it has not ended";
 
@@ -104,6 +107,8 @@ struct Watch {
     /// The next look, when it is due.
     look: Option<Look>,
     failures: u32,
+    /// Whether the core waits for the first success of the health check.
+    awaits_health: bool,
     /// Failed `monitor` actions in a row.
     monitor_failures: u32,
     /// Why it is not ready, as the core was told last.
@@ -174,8 +179,17 @@ impl Unit {
         };
         let mut told_kept = instance.kept();
         let kept = *told_kept.borrow_and_update();
-        let mut watch =
-            Watch { looks, signal, ready, kept, look: None, failures: 0, monitor_failures: 0, unready: String::new() };
+        let mut watch = Watch {
+            looks,
+            signal,
+            ready,
+            kept,
+            look: None,
+            failures: 0,
+            awaits_health: false,
+            monitor_failures: 0,
+            unready: String::new(),
+        };
         watch.plan();
         if let (false, Ready::Told, Some(Kind::Program(program))) = (ready, &watch.looks.readiness, &message.kind)
             && let Some(why) = kept_out(&self.folder, &program.user).filter(|_| !program.user.is_empty())
@@ -292,6 +306,8 @@ impl Unit {
     async fn ready(&self, watch: &mut Watch) {
         if !std::mem::replace(&mut watch.ready, true) {
             watch.plan();
+            let has_check = watch.looks.health.as_ref().is_some_and(|(_, _, interval, _)| *interval <= HEALTH_WAIT);
+            self.await_health(watch, has_check && self.service.rolls()).await;
             self.tell(ProcessFactKind::Ready).await;
         }
     }
@@ -300,7 +316,10 @@ impl Unit {
     async fn on_seen(&self, watch: &mut Watch, seen: Result<(), String>) {
         match seen {
             Ok(()) if !watch.ready => return self.ready(watch).await,
-            Ok(()) => watch.failures = 0,
+            Ok(()) => {
+                watch.failures = 0;
+                self.await_health(watch, false).await;
+            }
             Err(why) if !watch.ready => {
                 if why != watch.unready {
                     watch.unready.clone_from(&why);
@@ -315,6 +334,12 @@ impl Unit {
             }
         }
         watch.plan();
+    }
+
+    async fn await_health(&self, watch: &mut Watch, is_pending: bool) {
+        if std::mem::replace(&mut watch.awaits_health, is_pending) != is_pending {
+            self.tell(ProcessFactKind::HealthPending(is_pending)).await;
+        }
     }
 
     async fn unwell(&self, why: String) {

@@ -65,6 +65,7 @@ pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
         duties: state.duties.iter().map(|(slot, duty)| duty_out(slot, duty)).collect(),
         proofs: state.proofs.values().map(record).collect(),
         distrusted: state.distrusted.iter().map(|(device, node)| pair_out(device, node)).collect(),
+        outlets: state.outlets.iter().map(|(device, node)| pair_out(device, node)).collect(),
         tests: state.tests.iter().map(identity_out).collect(),
     }
 }
@@ -80,6 +81,7 @@ pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         duties: all(from.duties, duty)?,
         proofs: all(from.proofs, record)?,
         distrusted: all(from.distrusted, pair)?,
+        outlets: all(from.outlets, pair)?,
         tests: all(from.tests, |from| identity("fencing.tests", Some(from)))?,
     })
 }
@@ -94,6 +96,8 @@ pub(crate) fn change_out(change: &FenceChange) -> pb::FenceChange {
         }),
         FenceChange::Trust(device, node, true) => Kind::Trust(pair_out(device, node)),
         FenceChange::Trust(device, node, false) => Kind::Distrust(pair_out(device, node)),
+        FenceChange::Outlet(device, node, true) => Kind::OutletOff(pair_out(device, node)),
+        FenceChange::Outlet(device, node, false) => Kind::OutletOn(pair_out(device, node)),
         FenceChange::Test(target, true) => Kind::BeginTest(identity_out(target)),
         FenceChange::Test(target, false) => Kind::AbandonTest(identity_out(target)),
         FenceChange::EndPowerOn(node) => Kind::EndPowerOn(node.to_string()),
@@ -112,6 +116,8 @@ pub(crate) fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
         }),
         Kind::Trust(from) => pair(from).map(|(device, node)| FenceChange::Trust(device, node, true)),
         Kind::Distrust(from) => pair(from).map(|(device, node)| FenceChange::Trust(device, node, false)),
+        Kind::OutletOff(from) => pair(from).map(|(device, node)| FenceChange::Outlet(device, node, true)),
+        Kind::OutletOn(from) => pair(from).map(|(device, node)| FenceChange::Outlet(device, node, false)),
         Kind::BeginTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, true)),
         Kind::AbandonTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, false)),
         Kind::EndPowerOn(node) => name("fencing.end_power_on", &node).map(FenceChange::EndPowerOn),

@@ -19,6 +19,11 @@ impl Channels {
         self.peer_distrust.contains(peer)
     }
 
+    /// Returns the time from which the first channel to a peer counts; none if no direct channel is up.
+    pub fn trusted_from(&self, peer: &NodeName) -> Option<Instant> {
+        self.table.of_peer(peer).iter().filter_map(|id| self.table.get(id)?.peer()?.trusted_from).min()
+    }
+
     /// How many channels and dial targets there are.
     pub fn sizes(&self) -> (usize, usize) {
         (self.table.len(), self.dialer.len())

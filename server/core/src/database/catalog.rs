@@ -85,6 +85,8 @@ pub enum Edit {
     Refine(Arc<Service>),
     /// A service returns to an earlier definition and its version, so instances that still have it go on.
     Revert(Arc<Service>),
+    /// Keep this definition as the previous one, since instances still have it.
+    Retain(Arc<Service>),
     /// Replace the fence devices.
     Fencing(Arc<FenceConfig>),
     /// Remove a service.
@@ -179,6 +181,7 @@ impl Edit {
         match self {
             Self::Put(service) | Self::Refine(service) => alloc::format!("{} defined", service.name),
             Self::Revert(service) => alloc::format!("{} rolled back", service.name),
+            Self::Retain(service) => alloc::format!("{} keeps its definition for a rollback", service.name),
             Self::Fencing(config) => alloc::format!("fence devices set: {}", config.devices.len()),
             Self::Remove(name) => alloc::format!("{name} removed"),
             Self::Intend(name, None) => alloc::format!("{name} set to run"),
@@ -226,6 +229,7 @@ impl Catalog {
                     self.put(&service, version);
                 }
                 Edit::Revert(service) => self.put(&service, service.version),
+                Edit::Retain(service) => drop(self.previous.insert(service.name.clone(), service)),
                 Edit::Fencing(config) => self.fencing.configure(config),
                 Edit::Remove(name) => {
                     self.previous.remove(&name);
@@ -268,14 +272,20 @@ impl Catalog {
         self.previous.get(name).filter(|old| old.version == version && present.version != version).or(Some(present))
     }
 
-    /// Returns whether the failover of a service needs proof from a device, a watchdog, the node or an operator.
+    /// Returns a service and those before it in its chain of `with`.
+    pub fn group_chain<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
+        let next = |member: &&Service| self.services.get(member.placement.with.as_ref()?).map(AsRef::as_ref);
+        core::iter::successors(Some(service), next).take(MAX_SERVICES)
+    }
+
+    /// Returns whether the failover of a service needs proof. Later members of a group inherit that need, since they use its storage.
     #[must_use]
     pub fn requires_fencing(&self, service: &Service) -> bool {
-        match service.safeguards.fencing {
+        self.group_chain(service).any(|member| match member.safeguards.fencing {
             Fencing::None => false,
             Fencing::IfConfigured => !self.fencing.config.devices.is_empty(),
             Fencing::Required => true,
-        }
+        })
     }
 
     /// A task has done its work, as it was defined by then. That is no decision, so the revision stays.

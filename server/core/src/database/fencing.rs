@@ -33,6 +33,8 @@ pub struct FenceState {
     pub proofs: BTreeMap<NodeName, ProofRecord>,
     /// Devices that may not be wired to a node. They give no proof for it.
     pub distrusted: BTreeSet<(DeviceName, NodeName)>,
+    /// Devices that were asked to switch a node off, and not yet to switch it on.
+    pub outlets: BTreeSet<(DeviceName, NodeName)>,
     /// The agents whose nodes an operator wants switched off as a test.
     pub tests: BTreeSet<Identity>,
 }
@@ -113,6 +115,8 @@ pub enum FenceChange {
     },
     /// Sets whether a device gives proof for a node.
     Trust(DeviceName, NodeName, bool),
+    /// Sets whether a device may have its outlet for a node off.
+    Outlet(DeviceName, NodeName, bool),
     /// Begins or abandons a test.
     Test(Identity, bool),
     /// Ends the attempts to switch a node on.
@@ -146,6 +150,7 @@ impl FenceState {
     /// Replaces the devices. A changed device is trusted again.
     pub(super) fn configure(&mut self, config: Arc<FenceConfig>) {
         self.distrusted.retain(|(name, _)| config.devices.get(name) == self.config.devices.get(name));
+        self.outlets.retain(|(name, node)| config.devices.get(name).is_some_and(|one| one.nodes.contains(node)));
         self.config = config;
     }
 
@@ -210,6 +215,14 @@ impl FenceState {
                 self.proofs.remove(&node);
                 self.tests.retain(|target| target.name != node);
                 self.distrusted.insert((device, node)).then_some(line)
+            }
+            FenceChange::Outlet(device, node, true) => {
+                self.outlets.insert((device, node));
+                None
+            }
+            FenceChange::Outlet(device, node, false) => {
+                self.outlets.remove(&(device, node));
+                None
             }
             FenceChange::Test(target, true) => {
                 self.tests.insert(target.clone()).then(|| format!("power-off test of {} requested", target.name))

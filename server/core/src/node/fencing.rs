@@ -5,9 +5,12 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::{Effect, Node};
 use crate::{
     database::ChangeKind,
-    recovery::{Absences, Conditions, DutySupport},
-    types::{Features, NodeName, Now},
+    recovery::{Absences, Conditions, DutySupport, RETURN_TIME},
+    types::{Duration, Features, NodeName, Now},
 };
+
+/// Time for a node to join the view after its channel counts.
+const JOIN_TIME: Duration = Duration::from_secs(3);
 
 impl Node {
     /// Sets the number that agents share which see the same resources. Call it before the first event.
@@ -36,6 +39,9 @@ impl Node {
             return Conditions { duties, ..Conditions::default() };
         };
         let lasts_without = |failing: &BTreeSet<NodeName>| self.explain_quorum(now, failing, &leaving).kept;
+        let is_joining = |from| now.at < from + JOIN_TIME && from <= now.at + RETURN_TIME;
+        let joiners =
+            lost.iter().filter(|node| self.channels.trusted_from(node).is_some_and(is_joining)).cloned().collect();
         lost.retain(|node| self.integration.report(node).is_none());
         let epoch = self.quorum.granted(now).map(|(epoch, ..)| epoch);
         Conditions {
@@ -44,6 +50,7 @@ impl Node {
             quorum_ends: !leaving.is_empty() && !lasts_without(&BTreeSet::new()),
             expendable: if targets.is_empty() || lasts_without(&targets) { targets } else { BTreeSet::new() },
             strangers: lost,
+            joiners,
         }
     }
 

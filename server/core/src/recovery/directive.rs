@@ -27,6 +27,8 @@ pub enum NotDirected {
     Unknown,
     /// The node is not a member.
     NotMember,
+    /// The instance may still run on this absent node.
+    Unfenced(NodeName),
     /// The instance cannot run there.
     Obstacle(Obstacle),
     /// It would go back at once, for it does not stay where it is and suits another node better.

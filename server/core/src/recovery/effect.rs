@@ -162,6 +162,8 @@ pub enum ProcessFactKind {
     Stuck(String),
     /// Its runner has the last [`ProcessOrder::Keep`]: whether it runs on without its agent.
     Kept(bool),
+    /// Whether its health check has yet to pass for the first time. A rolling change waits for that.
+    HealthPending(bool),
     /// A probe has ended, and has found the resource or not.
     Probe(bool),
     /// An earlier start of the agent has left it, and it is being stopped.

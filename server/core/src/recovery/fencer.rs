@@ -184,7 +184,7 @@ impl Fencer {
     /// Takes one step towards switching these nodes off. Returns whether the jobs have changed.
     pub fn step(&mut self, input: &Input<'_>, targets: &BTreeSet<NodeName>) -> bool {
         let before = (self.jobs.last_id, self.jobs.open.len());
-        let mut goals = power_ons(input.state);
+        let mut goals = power_ons(input);
         goals.extend(targets.iter().map(|node| (node.clone(), (false, input.state.usable_levels(node)))));
         let mut known = core::mem::take(&mut self.attempts);
         for (node, (switches_on, levels)) in goals {
@@ -196,6 +196,13 @@ impl Fencer {
             self.finish_job(input, &node, &mut attempt);
             if switches_on && (attempt.is_done || attempt.rounds > 0 || attempt.current().is_none()) {
                 self.record(FenceChange::EndPowerOn(node.clone()));
+                let outlets = attempt
+                    .levels
+                    .iter()
+                    .flatten()
+                    .cloned()
+                    .chain(open_outlet(input, &node).filter(|_| attempt.levels.is_empty()));
+                outlets.for_each(|device| self.record(FenceChange::Outlet(device, node.clone(), false)));
             } else {
                 self.start_job(input, &node, &mut attempt);
             }
@@ -224,6 +231,11 @@ impl Fencer {
                     listed(&level)
                 )));
             }
+        }
+        if let Some((device, FenceAction::Off)) = attempt.steps.front()
+            && !input.state.outlets.contains(&(device.clone(), node.clone()))
+        {
+            self.record(FenceChange::Outlet(device.clone(), node.clone(), true));
         }
         attempt.job = attempt.steps.front().and_then(|step| self.jobs.start(input, &executor, node, step));
     }
@@ -261,15 +273,24 @@ impl Fencer {
     }
 }
 
+/// Returns a device that an unfinished attempt may have left off, although its node is a member.
+fn open_outlet(Input { state, members, .. }: &Input<'_>, node: &NodeName) -> Option<DeviceName> {
+    let (device, _) = state.outlets.iter().find(|(_, at)| at == node)?;
+    (members.contains(&node) && !state.has_test(node)).then(|| device.clone())
+}
+
 /// Returns the nodes that are to be switched on, with the devices that do it.
-fn power_ons(state: &FenceState) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
-    let mut goals = BTreeMap::new();
-    for (node, record) in state.proofs.iter().filter(|(_, record)| record.power_on) {
-        let Proof::Devices(level) = &record.proof else { continue };
+fn power_ons(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
+    let outlets = state.outlets.iter().filter_map(|(_, node)| Some((node, Level::from([open_outlet(input, node)?]))));
+    let fenced = state.proofs.iter().filter_map(|(node, record)| match &record.proof {
+        Proof::Devices(level) if record.power_on => Some((node, level.clone())),
+        _ => None,
+    });
+    let goal = |(node, level): (&NodeName, Level)| {
         let may = |name: &DeviceName| {
             state.config.devices.get(name).is_some_and(|one| one.power_on && one.nodes.contains(node))
         };
-        goals.insert(node.clone(), (true, level.iter().all(may).then(|| level.clone()).into_iter().collect()));
-    }
-    goals
+        (node.clone(), (true, level.iter().all(may).then_some(level).into_iter().collect()))
+    };
+    outlets.chain(fenced).map(goal).collect()
 }

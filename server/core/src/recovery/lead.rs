@@ -17,6 +17,7 @@
 //! The primary keeps no plan: after each change it evaluates everything that it knows, and orders what must run *now*.
 //! So failures, moves, new definitions and new members are one case, and a new primary needs only the members' reports.
 
+mod admission;
 mod departures;
 mod duties;
 mod failback;
@@ -36,7 +37,7 @@ use alloc::{
 
 pub use self::{
     fence_status::{FenceStage, NodeFencing, storage_warning},
-    fencing::{Absences, Conditions, DutySupport},
+    fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
     forecast::failover_times,
 };
 use self::{probes::Probes, rolling::Rollouts};
@@ -55,7 +56,7 @@ use crate::{
         Duration, Epoch, Grant, Identity, Instant, NodeName, ServiceName, Slot, ViewId,
         service::{Failover, Service, Units},
     },
-    wire::{NodeSafety, Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, UnitReport, UnitState},
+    wire::{NodeSafety, Orders, ParticipantReport, RecoveryTalk, Stage, StatusReport, UnitReport, UnitState},
 };
 
 /// Most rounds of placement before the members receive orders. Two or three are usually enough.
@@ -510,86 +511,6 @@ impl Lead {
         let (slot, node) = self.goal.units.iter().find(task)?;
         let service = self.catalog.services.get(&slot.service)?;
         Some((service.finished(slot, node), service.version))
-    }
-
-    /// Determines the stage, and the services that may start.
-    fn admit(&mut self) {
-        let settled = self.settled();
-        let stage = self.find_stage(&settled);
-        let prepared = self.prepared || stage != Stage::Prepare;
-        let first = |service: &&Arc<Service>| {
-            let reached = stage.reaches(service.level) || service.level == 0 && prepared;
-            reached && service.needs().all(|on| settled.contains(on))
-        };
-        let new: Vec<_> = self.catalog.services.values().filter(first).map(|one| self.present(one)).collect();
-        (self.stage, self.prepared) = (stage, prepared);
-        self.admitted.extend(new);
-    }
-
-    /// A service with its present version and its number of requested restarts.
-    fn present(&self, service: &Service) -> (ServiceName, (u64, u64)) {
-        let generation = self.generations.get(&service.name).copied().unwrap_or_default();
-        (service.name.clone(), (service.version, generation))
-    }
-
-    /// The services that delay nothing, together with their dependencies: each instance is ready, runs in maintenance,
-    /// has failed, or cannot start because a requirement has failed.
-    pub(super) fn settled(&self) -> BTreeSet<&ServiceName> {
-        let mut settled = BTreeSet::new();
-        for service in self.order.iter() {
-            // A ready instance may have to stop because a dependency is not ready.
-            if !service.needs().all(|on| settled.contains(on)) {
-                continue;
-            }
-            let is_done = |(slot, node): &(Slot, NodeName)| {
-                self.is_finished(slot, node)
-                    || self.unit(slot, node).is_some_and(|unit| unit.late || unit.kept)
-                    || self.rollouts.delays(service, slot, node)
-                    || self.lacks(&service.requires, node, &settled)
-            };
-            if of_service(&self.goal.units, &service.name).all(is_done) {
-                settled.insert(&service.name);
-            }
-        }
-        settled
-    }
-
-    /// Whether a requirement is not ready on a node, although nothing waits for it.
-    fn lacks(&self, requires: &[ServiceName], node: &NodeName, settled: &BTreeSet<&ServiceName>) -> bool {
-        let is_given_up = |on: &ServiceName| settled.contains(on) || !self.catalog.services.contains_key(on);
-        requires.iter().any(|on| is_given_up(on) && !self.serves(on, node, &Units::new()))
-    }
-
-    /// The lowest stage at which not everything is done.
-    fn find_stage(&self, settled: &BTreeSet<&ServiceName>) -> Stage {
-        let all = self.posts.iter().flat_map(|(node, post)| post.participants.iter().map(move |one| (node, one)));
-        let programs: Vec<_> = all.filter(|(_, program)| !program.isolated).collect();
-        let stopped = |program: &ParticipantReport| program.phase > Phase::Prepare || program.done;
-        if !programs.iter().all(|(_, program)| stopped(program)) {
-            return Stage::Prepare;
-        }
-        let open = self.goal.units.iter().map(|(slot, _)| &slot.service).filter(|service| !settled.contains(service));
-        let units = open.chain(self.rollouts.active()).map(|service| self.level_of(service));
-        let waits = |(node, program): &(&NodeName, &ParticipantReport), phase: Phase| {
-            let has = program.phase > phase || program.phase == phase && program.done;
-            !has && !self.lacks(&program.requires, node, settled)
-        };
-        let late = programs.iter().filter(|one| waits(one, Phase::Recover));
-        match units.chain(late.map(|(_, program)| self.program_level(program))).min() {
-            Some(level) => Stage::Level(level),
-            None if programs.iter().any(|one| waits(one, Phase::Resume)) => Stage::Resume,
-            None => Stage::Recovered,
-        }
-    }
-
-    pub(super) fn level_of(&self, service: &ServiceName) -> u32 {
-        self.levels.get(service).copied().unwrap_or_default()
-    }
-
-    /// The level of a program: its own, and above all that it requires.
-    pub(super) fn program_level(&self, program: &ParticipantReport) -> u32 {
-        let required = program.requires.iter().filter_map(|on| self.levels.get(on)).map(|level| level + 1);
-        required.max().unwrap_or_default().max(program.level)
     }
 
     /// Whether a service that is required is ready, and stays so, where it matters to a node: there, if an instance is

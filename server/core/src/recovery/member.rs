@@ -331,6 +331,7 @@ impl Member {
         self.safety.results.retain(|id, _| orders.jobs.iter().any(|job| job.id == *id));
         if orders.watchdog != self.orders.watchdog {
             self.safety.watchdog = None;
+            self.units.values_mut().for_each(|unit| unit.safety.watchdog = None);
         }
         if orders.shuts_down {
             self.shutdown.get_or_insert(now);
@@ -472,7 +473,9 @@ impl Member {
                 let why = unit.late_start();
                 self.fail_live(now, &slot, &why, out);
             }
-            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.probation_end <= now) {
+            if let Some(unit) =
+                self.units.get_mut(&slot).filter(|unit| unit.probation_end <= now && !unit.awaits_health)
+            {
                 self.unsaid |= core::mem::take(&mut unit.safety.is_recent);
             }
             self.advance(now, &slot, out);

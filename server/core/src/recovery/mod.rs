@@ -52,7 +52,9 @@ use crate::{
 pub use claims::path as instance_path;
 use effect::Out;
 pub use fencer::DeviceCheck;
-pub use lead::{Absences, Conditions, DutySupport, FenceStage, NodeFencing, Tickets, failover_times, storage_warning};
+pub use lead::{
+    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, storage_warning,
+};
 use lead::{Lead, Say};
 use member::Member;
 pub use member::{FenceFact, FenceWork};

@@ -52,8 +52,8 @@ pub struct RecoveryStatus {
     pub waits: Vec<Wait>,
     /// Ready instances that wait for their turn in a rolling change.
     pub queued: Units,
-    /// The instances at which rolling changes have halted.
-    pub halted: Vec<Slot>,
+    /// The services whose rolling changes have halted.
+    pub halted: BTreeSet<ServiceName>,
     /// The fencing of nodes.
     pub fencing: Vec<NodeFencing>,
     /// Warnings about storage without fencing.
@@ -145,7 +145,7 @@ impl Lead {
             blocked: self.blocked.clone().into_iter().collect(),
             waits: self.waits(),
             queued: self.rollouts.queued.clone(),
-            halted: self.rollouts.halted.values().cloned().collect(),
+            halted: self.rollouts.halted.keys().cloned().collect(),
             fencing: self.fence_status(),
             warnings: self
                 .catalog
@@ -322,6 +322,9 @@ impl Lead {
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
+        if let Some([(lost, Obstacle::Unfenced | Obstacle::Kept)]) = goal.unplaced.get(slot).map(AsRef::as_ref) {
+            return Err(NotDirected::Unfenced(lost.clone()));
+        }
         let has_failed = facts.failed.contains_key(&(slot.service.clone(), node.clone()));
         let would_return = if has_failed { NotDirected::HasFailed } else { NotDirected::WouldReturn };
         if !goal.units.contains(&at) {

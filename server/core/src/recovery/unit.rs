@@ -70,6 +70,8 @@ pub struct Unit {
     pub safety: UnitSafety,
     /// The time at which its readiness stops being recent.
     pub probation_end: Instant,
+    /// Whether its health check has yet to pass. Its readiness is recent until then.
+    pub awaits_health: bool,
     /// A stop that waits for dependents: until when at most, and the time that the instance has then.
     pub deferred_stop: Option<(Instant, Duration)>,
     /// The time after which its stop has failed.
@@ -124,6 +126,7 @@ impl Unit {
             guard: Guard::default(),
             safety: UnitSafety { loss_time: service.loss_time(), ..UnitSafety::default() },
             probation_end: Instant::ZERO,
+            awaits_health: false,
             deferred_stop: None,
             stop_deadline: None,
             is_adoption: false,
@@ -232,7 +235,7 @@ impl Unit {
             late: self.late,
             // What its runner does not know yet does not count: the agent may be gone before that.
             kept: self.kept || self.unattended,
-            unattended: self.kept && self.unattended,
+            unattended: self.kept && self.unattended && self.safety.watchdog.is_none(),
             token,
             why: self.why.clone(),
             safety: self.safety,

@@ -86,8 +86,8 @@ class FencingServiceServicer(object):
         """Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
         status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
-        Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
-        end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
+        transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -50,8 +50,8 @@ class FencingServiceStub:
     """Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
     status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
-    Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
-    end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+    Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
+    transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
     """
     ConfirmFenced: _grpc.UnaryUnaryMultiCallable[_fencing_pb2.ConfirmFencedRequest, _fencing_pb2.ConfirmFencedResponse]
     """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
@@ -83,8 +83,8 @@ class FencingServiceAsyncStub(FencingServiceStub):
     """Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
     status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
-    Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
-    end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+    Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
+    transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
     """
     ConfirmFenced: _aio.UnaryUnaryMultiCallable[_fencing_pb2.ConfirmFencedRequest, _fencing_pb2.ConfirmFencedResponse]  # type: ignore[assignment]
     """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
@@ -131,8 +131,8 @@ class FencingServiceServicer(metaclass=_abc_1.ABCMeta):
         """Begins a test, and does not wait for its result. Without `power_off_node`, two members ask each device for the
         status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
-        Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no trusted device, maintenance, another test, or quorum would
-        end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
+        transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         """
 
     @_abc_1.abstractmethod

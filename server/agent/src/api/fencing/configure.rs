@@ -14,6 +14,7 @@ use quorate_core::{
     types::{Features, fencing::FenceConfig},
 };
 use quorate_proto::v1::{self, ConfigureFencingRequest, ConfigureFencingResponse};
+use tokio::time::{Duration, Instant, timeout_at};
 
 use crate::{
     api::shared::{context::Context, error::ApiError},
@@ -21,6 +22,8 @@ use crate::{
     services::{fence_agent, metadata},
 };
 
+/// Time for the metadata of all fence agents. The plan must arrive within the default timeout of clients.
+const METADATA_TIME: Duration = Duration::from_secs(2);
 const OUTDATED: ApiError = ApiError::Conflict("the definitions have changed meanwhile");
 
 pub(super) async fn configure(
@@ -70,7 +73,7 @@ fn changes(before: &Catalog, after: &Catalog) -> Vec<String> {
     let protected =
         after.services.values().filter(|service| after.requires_fencing(service) && !before.requires_fencing(service));
     changes.extend(
-        protected.map(|service| format!("~ service {} is storage, and requires fencing from now on", service.name)),
+        protected.map(|service| format!("~ service {} uses storage, and requires fencing from now on", service.name)),
     );
     changes
 }
@@ -80,12 +83,16 @@ async fn warnings(context: &Context, config: &FenceConfig) -> Vec<String> {
     let view = context.handle.view().view;
     let strangers =
         config.nodes().into_iter().filter(|node| view.as_ref().is_some_and(|view| view.member(node).is_none()));
-    let (mut warnings, mut agents) =
-        (Vec::from_iter(strangers.map(|node| format!("{node} is not a member"))), BTreeMap::new());
+    let mut warnings = Vec::from_iter(strangers.map(|node| format!("{node} is not a member")));
+    let (mut agents, deadline) = (BTreeMap::new(), Instant::now() + METADATA_TIME);
     for one in config.devices.values().filter(|one| !one.is_watchdog).map(|one| device::message(one)) {
         // A plan runs only installed fence agents, never a program of the caller's choice.
         if !one.agent.starts_with('/') && !agents.contains_key(&one.agent) {
-            agents.insert(one.agent.clone(), fence_agent::describe(&one).await);
+            let late = |_| Err(format!("{} is slow to describe itself, so its parameters are not checked", one.agent));
+            agents.insert(
+                one.agent.clone(),
+                timeout_at(deadline, fence_agent::describe(&one)).await.unwrap_or_else(late),
+            );
         }
         let mut faults = match agents.get(&one.agent) {
             Some(Ok(Some(described))) => agent_faults(&one, described.clone()),
@@ -107,6 +114,9 @@ fn agent_faults(device: &v1::FenceDevice, mut described: v1::ServiceAgent) -> Ve
     let mut faults = metadata::faults(&v1::OcfAgent { agent: device.agent.clone(), parameters }, &described);
     if described.actions.iter().all(|action| action.name != "status") {
         faults.push(format!("{} has no action `status`, so it gives no proof", device.agent));
+    }
+    if device.power_on != Some(false) && described.actions.iter().all(|action| action.name != "reboot") {
+        faults.push(format!("{} has no action `reboot`, so a fenced node stays off", device.agent));
     }
     faults
 }

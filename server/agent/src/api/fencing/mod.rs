@@ -61,10 +61,10 @@ impl Fencing {
                 return self.0.change_fencing(database.epoch, vec![FenceChange::Test(target, true)]).await;
             }
             DepartureVerdict::Undecided | DepartureVerdict::Unknown => {
-                ("changing", "the cluster is changing: try again")
+                ("transition", "the cluster is changing: try again")
             }
             DepartureVerdict::EndsQuorum(_) | DepartureVerdict::Harmless => {
-                ("needed", "the cluster would have no quorum without the node")
+                ("ends_quorum", "the cluster would have no quorum without the node")
             }
         };
         Err(ApiError::ClusterState { state, text })

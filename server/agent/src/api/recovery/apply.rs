@@ -10,7 +10,7 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, Edit, Fault, MAX_SERVICES},
     },
-    recovery::{failover_times, storage_warning},
+    recovery::failover_times,
     types::{
         Duration, Features, ServiceName,
         service::{LossTimes, MAX_LOSS_TIME, Service},
@@ -21,7 +21,7 @@ use quorate_proto::{
     v1::{self, ApplyServicesRequest, ApplyServicesResponse, ServiceChange, service::Kind},
 };
 
-use super::{ApiError, Recoveries, TRIES, rights};
+use super::{ApiError, Recoveries, TRIES, rights, safeguards::fencing_warning};
 use crate::{consensus, definition, services::metadata};
 
 impl Recoveries {
@@ -59,11 +59,12 @@ impl Recoveries {
             }
             response.warnings = doubts(&edits, &mut described).await;
             response.warnings.extend(services.values().filter_map(|service| fencing_warning(&changed, service)));
+            response.warnings.extend(self.check_probes(catalog, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);
             }
             if database.rules.features.contains(Features::FENCING) {
-                edits.iter_mut().for_each(|edit| reuse_version(catalog, edit));
+                self.prepare_rollbacks(catalog, &mut edits).await?;
             }
             let change = CatalogChange {
                 expected_revision: catalog.revision,
@@ -98,49 +99,6 @@ impl Recoveries {
             }
         }
         Err(ApiError::Conflict("other clients are changing the services at the same time"))
-    }
-
-    /// Applies the previous definition of a service, and returns the new revision.
-    pub(super) async fn roll_back(&self, name: &ServiceName, expected_revision: u64) -> Result<u64, ApiError> {
-        let catalog = self.catalog().await?;
-        if !catalog.services.contains_key(name) {
-            return Err(ApiError::ServiceNotFound { name: name.to_string() });
-        } else if expected_revision != catalog.revision {
-            return Err(ApiError::Conflict("the service definitions are not at that revision"));
-        }
-        let previous = catalog
-            .previous
-            .get(name)
-            .ok_or(ApiError::ClusterState { state: "unchanged", text: "the service has no previous definition" })?;
-        let services = vec![definition::message(previous)];
-        Ok(self.apply(ApplyServicesRequest { services, expected_revision, ..<_>::default() }).await?.revision)
-    }
-}
-
-/// Makes the return to the previous definition keep the instances that still have it (U8).
-fn reuse_version(catalog: &Catalog, edit: &mut Edit) {
-    if let Edit::Put(service) = edit
-        && let Some(previous) = catalog.previous.get(&service.name)
-        && previous.version != 0
-        && !previous.task
-        && definition::message(previous) == definition::message(service)
-    {
-        *edit = Edit::Revert(previous.clone());
-    }
-}
-
-fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<String> {
-    let (name, devices) = (&service.name, &catalog.fencing.config.devices);
-    if catalog.requires_fencing(service) && devices.is_empty() {
-        Some(format!(
-            "service {name}: the cluster has no fence device, so its failover waits for the node or for `quorate fence confirm`"
-        ))
-    } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
-        Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))
-    } else if catalog.requires_fencing(service) && service.ticket.is_some() {
-        Some(format!("service {name}: fencing holds within this site; another site waits only for the ticket"))
-    } else {
-        storage_warning(catalog, service)
     }
 }
 

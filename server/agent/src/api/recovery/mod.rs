@@ -5,6 +5,8 @@ mod control;
 mod output;
 mod participate;
 mod rights;
+mod rollback;
+mod safeguards;
 mod watch;
 
 use std::{collections::BTreeSet, pin::Pin, sync::Arc};

@@ -39,6 +39,8 @@ pub(super) struct Checks {
     by_target: BTreeMap<NodeName, Vec<DeviceCheck>>,
     /// Members that a device has called off, and when.
     suspects: BTreeMap<(DeviceName, NodeName), Instant>,
+    /// Members that a power-off test may have switched off by mistake, and when.
+    unconfirmed: BTreeMap<NodeName, Instant>,
 }
 
 impl Checks {
@@ -93,12 +95,22 @@ impl Fencer {
         }
     }
 
-    /// Returns the members whose next report would convict a device.
+    /// Returns the members whose next report would show that a device has not switched them off.
     pub fn suspects(&self, now: Instant) -> impl Iterator<Item = &NodeName> {
-        self.checks.suspects.iter().filter(move |(_, since)| now.since(**since) >= IN_FLIGHT).map(|((_, node), _)| node)
+        let all = self.checks.suspects.iter().map(|((_, node), since)| (node, since)).chain(&self.checks.unconfirmed);
+        all.filter(move |(_, since)| now.since(**since) >= IN_FLIGHT).map(|(node, _)| node)
+    }
+
+    /// Returns whether a power-off test must stay open: its device may have hit another member, whose loss is not known yet.
+    pub fn awaits_reports(&self) -> bool {
+        !self.checks.unconfirmed.is_empty()
     }
 
     pub(super) fn on_sign_of_life(&mut self, now: Instant, from: &NodeName) {
+        self.checks.unconfirmed.retain(|node, since| node != from || now.since(*since) < IN_FLIGHT);
+        if self.awaits_reports() {
+            return;
+        }
         for ((device, node), since) in self.checks.suspects.clone() {
             if node == *from && now.since(since) >= IN_FLIGHT {
                 self.record(FenceChange::Trust(device, node, false));
@@ -107,6 +119,14 @@ impl Fencer {
     }
 
     pub(super) fn step_checks(&mut self, input: &Input<'_>) {
+        if self
+            .jobs
+            .open
+            .values()
+            .any(|(_, job, _)| job.action == FenceAction::Off && input.state.has_test(&job.target))
+        {
+            self.checks.unconfirmed = input.members.iter().map(|node| ((*node).clone(), input.now)).collect();
+        }
         self.checks.suspects.retain(|pair, _| !input.state.distrusted.contains(pair) || input.state.has_test(&pair.1));
         let mut by_target = core::mem::take(&mut self.checks.by_target);
         for (target, checks) in &mut by_target {
@@ -120,12 +140,13 @@ impl Fencer {
         let is_free = || {
             self.jobs.open.len() < AT_ONCE && self.jobs.open.values().all(|(_, job, _)| job.device.name != check.device)
         };
-        if check.job.is_none() && check.due <= input.now && is_free() {
+        let is_switching_on = self.attempts.get(target).is_some_and(|attempt| attempt.switches_on);
+        if check.job.is_none() && !is_switching_on && check.due <= input.now && is_free() {
             check.job = self.jobs.start(input, &check.executor, target, &(check.device.clone(), FenceAction::Status));
         }
         let Some(result) = check.job.and_then(|id| self.jobs.finish(input.now, id)) else { return };
         // A device that switches the wrong machine also says "on". So no check restores trust.
-        if result == FenceResult::Off {
+        if result == FenceResult::Off && !input.state.outlets.contains(&(check.device.clone(), target.clone())) {
             self.checks.suspect(input, &check.device, target);
         }
         (check.job, check.due, check.result) = (None, input.now + INTERVAL, Some(result));

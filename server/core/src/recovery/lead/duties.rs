@@ -70,8 +70,15 @@ impl Lead {
 
     /// Returns an instance of a removed service that may still run, if this service may be the same resource under a new name.
     pub(super) fn predecessor(&self, service: &Service) -> Option<&Slot> {
-        self.required_duty(service)?;
-        self.removals.iter().find(|(_, revision)| *revision <= service.version).map(|(slot, _)| slot)
+        let previous = self.catalog.previous.get(&service.name).map(|old| old.version).filter(|version| *version != 0);
+        let first_version = previous.map_or(service.version, |version| version.min(service.version));
+        // On a member, the probe finds the resource.
+        let is_lost = |duty: &Duty| duty.kind != DutyKind::Timed && self.heir(duty).is_none();
+        let conflicts = |slot: &&Slot| {
+            self.required_duty(service).is_some()
+                || service.safeguards.probe && self.catalog.fencing.duties.get(slot).is_some_and(is_lost)
+        };
+        self.removals.iter().filter(|(_, revision)| *revision <= first_version).map(|(slot, _)| slot).find(conflicts)
     }
 
     /// Computes the delays for ordered stops, and the changes of duties that follow from the reports.

@@ -151,6 +151,8 @@ impl Lead {
         let has_failed = self.fencer.has_failed(node);
         if let Some((level, executor)) = self.fencer.progress(node).filter(|_| !has_failed) {
             (FenceStage::Pending, format!("{executor} is switching it off with {}", listed(level)))
+        } else if post.is_none() && self.conditions.joiners.contains(node) && !lost.is_empty() {
+            (FenceStage::Pending, "it is connected again, and joins when its link has been stable".into())
         } else if !has_failed && post.is_none() && has(DutyKind::Fencing) && self.may_fence(node) {
             (FenceStage::Pending, format!("it is switched off unless it returns within {:.1?}", self.fence_delay(node)))
         } else if let Some(time) = expiries.into_iter().flatten().max() {

@@ -16,6 +16,8 @@ use crate::{
 
 /// Least time for a node that the primary has never met: after a power failure it may still be booting.
 const STARTUP_DELAY: Duration = Duration::from_secs(30);
+/// Longest extra time for a node that is connected again, and waits for the end of its flap damping.
+pub const RETURN_TIME: Duration = Duration::from_secs(35);
 /// Most changes in one entry of the log.
 const BATCH: usize = 256;
 
@@ -44,6 +46,8 @@ pub struct Conditions {
     pub expendable: BTreeSet<NodeName>,
     /// Lost holders of duties that this agent has never met.
     pub strangers: BTreeSet<NodeName>,
+    /// Lost holders of duties that are connected again, and about to join.
+    pub joiners: BTreeSet<NodeName>,
 }
 
 /// The nodes that [`Conditions`] are about.
@@ -121,7 +125,9 @@ impl Lead {
             .values()
             .filter(|duty| duty.holder.name == *node && duty.kind == DutyKind::Fencing);
         let startup = self.conditions.strangers.contains(node).then_some(STARTUP_DELAY);
-        duties.map(|duty| duty.loss_time).chain(startup).fold(self.catalog.fencing.config.delay, Duration::max)
+        let delay =
+            duties.map(|duty| duty.loss_time).chain(startup).fold(self.catalog.fencing.config.delay, Duration::max);
+        if self.conditions.joiners.contains(node) { delay + RETURN_TIME } else { delay }
     }
 
     /// Returns the time after which a duty ends by itself or by its watchdog (F7).
@@ -243,7 +249,7 @@ impl Lead {
 
     fn has_test_failed(&self, Identity { name, .. }: &Identity) -> bool {
         let is_spared = self.posts.contains_key(name) && !self.conditions.expendable.contains(name);
-        is_spared || !self.may_fence(name) || self.fencer.has_failed(name)
+        !self.fencer.awaits_reports() && (is_spared || !self.may_fence(name) || self.fencer.has_failed(name))
     }
 
     /// Returns the distrust of devices that may be swapped, or that called a node off whose agent has returned without a restart.

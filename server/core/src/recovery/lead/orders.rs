@@ -25,6 +25,8 @@ pub(super) struct Ending<'a> {
     /// For each service that any of them depends on, directly or indirectly: the highest level of its dependents among
     /// them.
     above: BTreeMap<&'a ServiceName, u32>,
+    /// The services that stay on a node, because a later member of their group fails to stop there.
+    pins: BTreeSet<(&'a ServiceName, &'a NodeName)>,
     /// The highest level of all of them.
     highest: Option<u32>,
     /// The highest level among the instances of services that were deleted.
@@ -80,7 +82,7 @@ impl Lead {
     fn with_what_is_below(&self, units: Units) -> Ending<'_> {
         let (mut deleted_services_level, mut highest) = (None, None);
         let mut own: BTreeMap<&ServiceName, u32> = BTreeMap::new();
-        // Instances that exceed their time to stop delay no other ones.
+        // Instances that exceed their time to stop delay only their group.
         for unit in units.iter().filter_map(|(slot, node)| self.unit(slot, node)).filter(|unit| !unit.late) {
             highest = highest.max(Some(unit.level));
             match self.catalog.services.get(&unit.slot.service) {
@@ -100,15 +102,35 @@ impl Lead {
                 *known = level.max(*known);
             }
         }
-        Ending { units, above, highest, deleted_services_level }
+        Ending { units, above, pins: self.pins(), highest, deleted_services_level }
+    }
+
+    /// Returns the earlier members of groups with a failed stop. A node that is about to go stops all that it can.
+    fn pins(&self) -> BTreeSet<(&ServiceName, &NodeName)> {
+        let mut pins = BTreeSet::new();
+        for (node, post) in self.posts.iter().filter(|(_, post)| !self.is_vacated(post) && !self.conditions.quorum_ends)
+        {
+            let stuck = post.units.values().filter(|unit| unit.state == UnitState::Stopping && unit.late);
+            for service in stuck.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)) {
+                let members = self.catalog.group_chain(service).skip(1);
+                // Another site does not wait for longer than the ticket says.
+                pins.extend(
+                    members
+                        .filter(|one| one.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket)))
+                        .map(|one| (&one.name, node)),
+                );
+            }
+        }
+        pins
     }
 
     /// Whether an instance must wait until its dependents have stopped. The dependencies of a deleted service are
     /// unknown, so its instances stop in the order of their levels.
-    fn is_held(&self, unit: &UnitReport, ending: &Ending<'_>) -> bool {
+    fn is_held(&self, unit: &UnitReport, node: &NodeName, ending: &Ending<'_>) -> bool {
         let known = self.catalog.services.contains_key(&unit.slot.service);
         let above = ending.above.get(&unit.slot.service).copied().max(ending.deleted_services_level);
-        Some(unit.level) < if known { above } else { ending.highest }
+        ending.pins.contains(&(&unit.slot.service, node))
+            || Some(unit.level) < if known { above } else { ending.highest }
     }
 
     /// Whether an instance may start on a node: its service is admitted, and everything that it requires is ready.
@@ -127,7 +149,7 @@ impl Lead {
         let is_restarted = |slot: &Slot| self.restarts.contains(&(slot.clone(), node.clone()));
         let is_failback = |slot: &Slot| self.failbacks.contains(&(slot.clone(), node.clone()));
         for unit in post.units.values().filter(|unit| unit.state.is_live()) {
-            let keeps = !ending.units.contains(&(unit.slot.clone(), node.clone())) || self.is_held(unit, ending);
+            let keeps = !ending.units.contains(&(unit.slot.clone(), node.clone())) || self.is_held(unit, node, ending);
             if keeps && unit.state != UnitState::Stopping {
                 let UnitReport { slot, level, version, generation, .. } = unit.clone();
                 let service = self.catalog.services.get(&slot.service).filter(|_| self.is_current(unit));

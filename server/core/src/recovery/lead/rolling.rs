@@ -26,6 +26,9 @@ pub struct Rollouts {
     turns: Units,
 }
 
+/// Instances below a queued dependent, by service and node, with the instance at which the dependent's change has halted.
+type Holds<'a> = BTreeMap<(&'a ServiceName, NodeName), Option<Slot>>;
+
 impl Rollouts {
     /// Returns whether an instance of the goal waits for a queued one.
     pub fn delays(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
@@ -51,9 +54,11 @@ impl Lead {
         }
         // Services whose dependents are still starting after the last step.
         let (mut rollouts, mut awaited) = (Rollouts::default(), BTreeSet::new());
+        let mut holds = Holds::new();
         for service in self.order.iter().rev().filter(|service| service.rolls()) {
             let Some(units) = reports.get(&service.name) else { continue };
-            self.roll(service, units, awaited.contains(&service.name), &mut rollouts);
+            self.roll(service, units, awaited.contains(&service.name), &holds, &mut rollouts);
+            self.hold_requirements(service, units, &rollouts, &mut holds);
             if awaited.contains(&service.name)
                 || units.iter().any(|(unit, _)| unit.state == UnitState::Starting && !unit.late)
             {
@@ -63,13 +68,61 @@ impl Lead {
         rollouts
     }
 
-    fn roll(&self, service: &Service, units: &[(&UnitReport, &NodeName)], must_wait: bool, rollouts: &mut Rollouts) {
+    /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of turn.
+    fn hold_requirements<'a>(
+        &self,
+        service: &'a Service,
+        units: &[(&UnitReport, &NodeName)],
+        rollouts: &Rollouts,
+        holds: &mut Holds<'a>,
+    ) {
+        for (unit, node) in units {
+            let at = (unit.slot.clone(), (*node).clone());
+            let failure = rollouts.halted.get(&service.name).cloned();
+            // An instance that moves may need its requirement to move first.
+            let has_failure = || {
+                units.iter().any(|(other, at)| {
+                    other.state != UnitState::Ready
+                        && self.has_failed(other)
+                        && self.goal.units.contains(&(other.slot.clone(), (*at).clone()))
+                })
+            };
+            let is_held = rollouts.queued.contains(&at)
+                && !self.is_current(unit)
+                && (self.goal.units.contains(&at) || has_failure());
+            let Some(failure) =
+                is_held.then_some(failure).or_else(|| holds.get(&(&service.name, at.1.clone())).cloned())
+            else {
+                continue;
+            };
+            for on in &service.requires {
+                let known = holds.entry((on, at.1.clone())).or_default();
+                *known = known.take().or_else(|| failure.clone());
+            }
+        }
+    }
+
+    fn has_failed(&self, unit: &UnitReport) -> bool {
+        unit.safety.is_stuck || self.is_current(unit) && (unit.late || unit.tries > 1)
+    }
+
+    fn roll(
+        &self,
+        service: &Service,
+        units: &[(&UnitReport, &NodeName)],
+        must_wait: bool,
+        holds: &Holds<'_>,
+        rollouts: &mut Rollouts,
+    ) {
         let due = units.iter().filter(|(unit, node)| self.is_due(service, unit, node));
         let due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
         let Some(first) = due.first() else { return };
         rollouts.queued.extend(due.iter().cloned());
-        let mut must_wait =
-            must_wait || units.iter().any(|(unit, _)| unit.state == UnitState::Stopping && !unit.safety.is_stuck);
+        let is_ending = |(unit, node): &(&UnitReport, &NodeName)| match unit.state {
+            UnitState::Ready => !unit.kept && self.is_vacated(&self.posts[*node]),
+            state => state == UnitState::Stopping && !unit.safety.is_stuck,
+        };
+        let mut must_wait = must_wait || units.iter().any(is_ending);
         let mut failure = None;
         for (slot, node) in
             of_service(&self.goal.units, &service.name).filter(|(slot, node)| !rollouts.delays(service, slot, node))
@@ -81,9 +134,9 @@ impl Lead {
                 continue;
             }
             must_wait = true;
-            let has_failed =
-                unit.is_some_and(|unit| unit.safety.is_stuck || self.is_current(unit) && (unit.late || unit.tries > 1));
-            if has_failed || service.requires.iter().any(|on| !self.serves(on, node, &Units::new())) {
+            if unit.is_some_and(|unit| self.has_failed(unit))
+                || service.requires.iter().any(|on| !self.serves(on, node, &Units::new()))
+            {
                 failure = Some(slot.clone());
             }
         }
@@ -94,8 +147,11 @@ impl Lead {
         {
             (must_wait, failure) = (true, Some(first.0.clone()));
         }
+        let hold = |(_, node): &(Slot, NodeName)| holds.get(&(&service.name, node.clone()));
+        let next = due.iter().find(|unit| !must_wait && hold(unit).is_none());
+        let failure = if must_wait { failure } else { hold(first).cloned().flatten() };
         // An order to stop may be on its way, so a turn is never taken back.
-        match due.iter().find(|unit| self.rollouts.turns.contains(*unit)).or((!must_wait).then_some(first)) {
+        match due.iter().find(|unit| self.rollouts.turns.contains(*unit)).or(next) {
             Some(turn) => {
                 rollouts.queued.remove(turn);
                 rollouts.turns.insert(turn.clone());
@@ -125,7 +181,11 @@ impl Lead {
         if self.goal.units.contains(&at) {
             !self.is_current(unit)
         } else {
-            moves() || self.goal.unplaced.get(&unit.slot).is_some_and(|whys| whys.iter().any(is_mistake))
+            let is_mid_change =
+                is_drained && !self.is_current(unit) && of_service(&self.goal.units, &service.name).next().is_some();
+            is_mid_change
+                || moves()
+                || self.goal.unplaced.get(&unit.slot).is_some_and(|whys| whys.iter().any(is_mistake))
         }
     }
 }

@@ -69,7 +69,9 @@ impl Member {
     fn on_run_fact(&mut self, now: Instant, ProcessFact { slot, run, kind }: ProcessFact, out: Out<'_>) {
         let lapsed = self.units.get(&slot).is_some_and(|unit| unit.inherits || self.is_over(unit, now));
         let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.run == run) else { return };
-        self.dirty.insert(slot.clone());
+        if !matches!(kind, ProcessFactKind::HealthPending(_)) {
+            self.dirty.insert(slot.clone());
+        }
         let (kind, is_unfit) = match kind {
             ProcessFactKind::Unfit(why) => (ProcessFactKind::Gone(why), true),
             kind => (kind, false),
@@ -118,6 +120,7 @@ impl Member {
                 // A runner also stops by itself: after a failed start, or when its right is over.
                 unit.stop_deadline = Some(now);
             }
+            ProcessFactKind::HealthPending(is_pending) => unit.awaits_health = is_pending,
             ProcessFactKind::Kept(kept) => unit.unattended = kept,
             ProcessFactKind::Lapsed => {
                 (unit.kept, unit.state) = (false, State::Waiting);
@@ -272,7 +275,7 @@ impl Member {
         self.runs += 1;
         unit.is_adoption = unit.state == State::Stray;
         unit.dependents.clear();
-        unit.inherits = false;
+        (unit.inherits, unit.awaits_health) = (false, false);
         unit.run = self.runs;
         unit.state = State::Starting(now + unit.service.start_timeout);
         self.dirty.insert(slot.clone());

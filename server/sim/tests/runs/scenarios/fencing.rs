@@ -91,6 +91,18 @@ fn f5_a_node_that_leaves_in_order_is_not_fenced() {
 }
 
 #[test]
+fn f5_a_node_that_is_connected_again_is_not_fenced_during_its_damping() {
+    for seed in 0..8 {
+        let mut world = with_storage(seed, 3, true, false);
+        Fault::Split(vec![0]).apply(&mut world);
+        world.run_for(S * 2);
+        world.heal();
+        world.run_for(S * 60);
+        assert_eq!((world.fences.power_offs, world.instances().len()), (0, 2));
+    }
+}
+
+#[test]
 fn f6_duties_outlast_all_agents() {
     let mut world = with_storage(6, 3, true, false);
     cut_off_stuck(&mut world);

@@ -92,6 +92,21 @@ fn u8_changes_and_drains_take_one_instance_at_a_time() {
 }
 
 #[test]
+fn u8_a_group_changes_on_one_node_at_a_time() {
+    for seed in 0..8 {
+        let mut world = quorate(seed, 3 + seed as usize % 3);
+        let mut group: Vec<_> = (0..3).map(|number| world.script_service(number, number.checked_sub(1))).collect();
+        group.iter_mut().for_each(|service| service.placement.count = Count::Exactly(3));
+        run_services(&mut world, group.clone(), 9);
+        let (old, edits) = (world.instances(), Vec::from_iter(group.iter().map(|one| Edit::Put(one.clone().into()))));
+        let broken = Edit::Put(Service { body: (*b"broken").into(), ..group[2].clone() }.into());
+        keeps_ready(&mut world, "U8", 6, vec![edits[0].clone(), broken]);
+        keeps_ready(&mut world, "U8", 6, edits);
+        assert_eq!(world.instances().iter().filter(|one| !old.contains(one)).count(), 9, "seed {seed}");
+    }
+}
+
+#[test]
 fn u9_a_definition_that_suits_no_node_stops_nothing() {
     let (mut world, mut service) = with_replicas(1);
     service.placement.selector = vec![("disk".into(), "none".into())];

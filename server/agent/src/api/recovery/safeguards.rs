@@ -1,0 +1,48 @@
+//! Checks of new definitions against the fence devices and the nodes of the cluster.
+
+use quorate_core::{
+    database::{catalog::Catalog, fencing::listed},
+    recovery::storage_warning,
+    types::service::{Fencing, Service},
+};
+
+use super::{ApiError, Recoveries};
+
+impl Recoveries {
+    /// Returns a warning if an absent voter cannot probe new resources. Refuses those that require fencing.
+    pub(super) async fn check_probes(&self, before: &Catalog, after: &Catalog) -> Result<Option<String>, ApiError> {
+        let new =
+            after.services.values().filter(|one| one.safeguards.probe && !before.services.contains_key(&one.name));
+        let Some(service) = new.max_by_key(|one| after.requires_fencing(one)) else { return Ok(None) };
+        let (voters, view) = (self.0.handle.quorum().await?.voters, self.0.handle.view().view);
+        let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
+        let absent = listed(voters.iter().map(|voter| &voter.name).filter(|name| is_absent(name)));
+        let text =
+            format!("service {} may already run on absent nodes, which cannot be probed: {absent}", service.name);
+        if absent.is_empty() {
+            Ok(None)
+        } else if after.requires_fencing(service) {
+            Err(ApiError::ServiceInvalid(format!("{text}; bring them back, or set probe = false if it runs nowhere")))
+        } else {
+            Ok(Some(text))
+        }
+    }
+}
+
+/// Returns a warning if the fencing of a service does less than its keys suggest.
+pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<String> {
+    let (name, devices) = (&service.name, &catalog.fencing.config.devices);
+    if service.safeguards.fencing == Fencing::None {
+        None
+    } else if catalog.requires_fencing(service) && devices.is_empty() {
+        Some(format!(
+            "service {name}: the cluster has no fence device, so its failover waits for the node or for `quorate fence confirm`"
+        ))
+    } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
+        Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))
+    } else if catalog.requires_fencing(service) && service.ticket.is_some() {
+        Some(format!("service {name}: fencing holds within this site; another site waits only for the ticket"))
+    } else {
+        storage_warning(catalog, service)
+    }
+}
