@@ -234,7 +234,7 @@ test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   q service remove r --yes
   says 'cannot be probed: n3; bring' apply <<<"services.s = { ocf.agent = 'lab:Resource', fencing = 'required' }"
   exits 0 'cannot be probed: n3' q service apply - --yes <<<"services.s.ocf.agent = 'lab:Resource'"
-  await says 'the removed service r/0 may still run' q service why s
+  await says 'the removed service r may still run' q service why s
   exits 10 'r/0 may still run on n3' q shutdown --yes
   not traced 'n[12] resource'
 }

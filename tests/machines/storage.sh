@@ -85,7 +85,7 @@ END
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -noenc -subj /CN=bmc -out "$R/redfish.pem" -keyout "$R/redfish.key"
   python3 "$HERE/redfish.py" "$R" 2>/dev/null &
   echo sesame >"$R/password"
-  says 'fs is storage, and requires fencing' q fence apply - --yes <<END
+  says 'fs uses storage, and requires fencing' q fence apply - --yes <<END
 [fencing.ipmi]
 agent = 'fence_ipmilan'
 nodes = ['n3']

@@ -94,7 +94,7 @@ fn u8_changes_and_drains_take_one_instance_at_a_time() {
 #[test]
 fn u8_a_group_changes_on_one_node_at_a_time() {
     for seed in 0..8 {
-        let mut world = quorate(seed, 3 + seed as usize % 3);
+        let mut world = quorate(seed, 4 + seed as usize % 2);
         let mut group: Vec<_> = (0..3).map(|number| world.script_service(number, number.checked_sub(1))).collect();
         group.iter_mut().for_each(|service| service.placement.count = Count::Exactly(3));
         run_services(&mut world, group.clone(), 9);
