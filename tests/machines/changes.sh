@@ -13,6 +13,7 @@ test_broken_version_halts_and_rolls_back() {
   count_is 1 'v1 stops'
   q service restart api/2 --wait=60s
   count_is 2 'v1 stops'
+  says 'all instances stop at once' q service apply - --dry-run <<<"services.api = { $(daemon v1), placement.every_member = true }"
   : >"$R/trace"
   q service restart api --wait=60s
   traced '^(n. v1 stops,n. v1 ended,n. v1 starts,?){3}$'

@@ -2415,6 +2415,9 @@ pub struct UnitSafety {
     /// Watchdog that guards it.
     #[prost(message, optional, tag = "6")]
     pub watchdog: ::core::option::Option<WatchdogTerm>,
+    /// The last `Guard.failed_change` of its orders.
+    #[prost(uint64, tag = "7")]
+    pub failed_change: u64,
 }
 impl ::prost::Name for UnitSafety {
     const NAME: &'static str = "UnitSafety";
@@ -2461,6 +2464,9 @@ pub struct Guard {
     /// True if the watchdog is to guard it.
     #[prost(bool, tag = "4")]
     pub watchdog: bool,
+    /// Number of a rolling change of its service that has failed; 0 if there is none.
+    #[prost(uint64, tag = "5")]
+    pub failed_change: u64,
 }
 impl ::prost::Name for Guard {
     const NAME: &'static str = "Guard";

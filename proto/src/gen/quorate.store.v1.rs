@@ -275,6 +275,9 @@ pub struct FenceState {
     /// Devices that were asked to switch a node off, and not yet to switch it on.
     #[prost(message, repeated, tag = "6")]
     pub outlets: ::prost::alloc::vec::Vec<DeviceNode>,
+    /// Names of new resources with fencing, which all voters must probe.
+    #[prost(string, repeated, tag = "7")]
+    pub unprobed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for FenceState {
     const NAME: &'static str = "FenceState";

@@ -61,7 +61,7 @@ async fn confirm_stopped(mut app: App, node: String, yes: bool) -> Result<(), Fa
     let decision = Decision { action: "confirm-stopped", node_name: Some(node), ..Decision::default() };
     app.report(
         &decision.answered(&answer, None),
-        &format!("{name} is confirmed as stopped; its services start on other nodes"),
+        &format!("{name} is confirmed as stopped; what it ran in maintenance may start on other nodes"),
     )
 }
 

@@ -1,6 +1,6 @@
 //! Waiting until everything is recovered and stays up, and telling what happens meanwhile.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use futures_util::StreamExt;
@@ -39,6 +39,8 @@ pub struct Goal<'a> {
     unattended: Option<&'a ScopeArgs>,
     /// The services with a ticket, which maintenance does not cover.
     uncovered: Vec<String>,
+    /// The earlier members of the group of a service in maintenance.
+    group: Vec<String>,
     /// What has to stay up.
     up: Up<'a>,
 }
@@ -121,7 +123,8 @@ impl<'a> Goal<'a> {
     fn is_kept_by(&self, one: &v1::ServiceInstance) -> bool {
         let needs_agent =
             one.state() == InstanceState::Ready && !one.unattended && !self.uncovered.contains(&one.service);
-        self.must_end(one) && !has_failed(one) || needs_agent && self.unattended.is_some_and(|scope| scope.has(one))
+        self.must_end(one) && !has_failed(one)
+            || needs_agent && self.unattended.is_some_and(|scope| scope.has(one) || self.group.contains(&one.service))
     }
 
     /// What it still waits for, in a few words.
@@ -170,8 +173,14 @@ impl<'a> Goal<'a> {
         let matters = |one: &&v1::Rollout| {
             one.halted && (self.up.has(&one.service) || one.queued_nodes.iter().any(|node| self.empty == Some(node)))
         };
-        // A change also halts for the change of a dependent.
-        recovery.rollouts.iter().find(|one| is_final(one))?;
+        // A change also halts for the change of a dependent, and stays halted when its failed instance is gone.
+        let is_calm = |instance: &v1::ServiceInstance| {
+            instance.state() == InstanceState::Ready && instance.tries == 0
+                || recovery.rollouts.iter().all(|one| one.service != instance.service)
+        };
+        if !recovery.rollouts.iter().any(is_final) && !recovery.instances.iter().all(is_calm) {
+            return None;
+        }
         let rollout = recovery
             .rollouts
             .iter()
@@ -222,8 +231,10 @@ pub async fn follow(app: &App, flags: FollowArgs, goal: Goal<'_>) -> Result<Opti
 
 async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
     let Some(limit) = flags.wait else { return Ok(None) };
-    if goal.unattended.is_some() {
+    if let Some(scope) = goal.unattended {
         let services = app.client.services().await?.services.into_iter().filter_map(|defined| defined.service);
+        let with: BTreeMap<_, _> = services.clone().filter_map(|one| Some((one.name, one.placement?.with))).collect();
+        goal.group = std::iter::successors(Some(&scope.service), |name| with.get(*name)).cloned().collect();
         goal.uncovered = services.filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect();
     }
     if goal.decided.is_some()

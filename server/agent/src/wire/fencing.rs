@@ -17,7 +17,7 @@ use quorate_proto::{
 use super::{
     bounds::{WireError, name, required},
     safety::{device, device_out, term, term_out},
-    words::{identity, identity_out, nanos, slot, slot_out},
+    words::{identity, identity_out, nanos, service_name, slot, slot_out},
 };
 
 fn all<T, U, C: FromIterator<U>>(items: Vec<T>, read: impl Fn(T) -> Result<U, WireError>) -> Result<C, WireError> {
@@ -66,6 +66,7 @@ pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
         proofs: state.proofs.values().map(record).collect(),
         distrusted: state.distrusted.iter().map(|(device, node)| pair_out(device, node)).collect(),
         outlets: state.outlets.iter().map(|(device, node)| pair_out(device, node)).collect(),
+        unprobed: state.unprobed.iter().map(ToString::to_string).collect(),
         tests: state.tests.iter().map(identity_out).collect(),
     }
 }
@@ -82,6 +83,7 @@ pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         proofs: all(from.proofs, record)?,
         distrusted: all(from.distrusted, pair)?,
         outlets: all(from.outlets, pair)?,
+        unprobed: all(from.unprobed, |service| service_name("fencing.unprobed", &service))?,
         tests: all(from.tests, |from| identity("fencing.tests", Some(from)))?,
     })
 }
@@ -190,5 +192,22 @@ fn proof(from: pb::Proof) -> Result<Proof, WireError> {
         pb::ProofKind::Node => Ok(Proof::Node),
         pb::ProofKind::Operator => Ok(Proof::Operator),
         pb::ProofKind::Unspecified => Err(WireError::Unknown { field: "proof.kind", value: from.kind.into() }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outlets_distrust_and_open_probes_are_stored() {
+        let pair = |device| (DeviceName::new(device).unwrap(), NodeName::new("n1").unwrap());
+        let stored = FenceState {
+            outlets: [pair("a")].into(),
+            distrusted: [pair("b")].into(),
+            unprobed: [service_name("service", "fs").unwrap()].into(),
+            ..FenceState::default()
+        };
+        assert_eq!(state(state_out(&stored)).unwrap(), stored);
     }
 }

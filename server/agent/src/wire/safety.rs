@@ -31,7 +31,7 @@ pub(super) fn device(from: pb::VersionedDevice) -> Result<Arc<Device>, WireError
 }
 
 pub(super) fn unit_out(
-    UnitSafety { serial, loss_time, is_stuck, is_stray, is_recent, watchdog }: UnitSafety,
+    UnitSafety { serial, loss_time, is_stuck, is_stray, is_recent, failed_change, watchdog }: UnitSafety,
 ) -> pb::UnitSafety {
     pb::UnitSafety {
         serial,
@@ -39,12 +39,13 @@ pub(super) fn unit_out(
         is_stuck,
         is_stray,
         is_recent,
+        failed_change,
         watchdog: watchdog.map(term_out),
     }
 }
 
 pub(super) fn unit(
-    pb::UnitSafety { serial, loss_nanos, is_stuck, is_stray, is_recent, watchdog }: pb::UnitSafety,
+    pb::UnitSafety { serial, loss_nanos, is_stuck, is_stray, is_recent, failed_change, watchdog }: pb::UnitSafety,
 ) -> UnitSafety {
     UnitSafety {
         serial,
@@ -52,16 +53,17 @@ pub(super) fn unit(
         is_stuck,
         is_stray,
         is_recent,
+        failed_change,
         watchdog: watchdog.map(term),
     }
 }
 
-pub(super) fn guard_out(Guard { needs_duty, duty, stop_delay, watchdog }: Guard) -> pb::Guard {
-    pb::Guard { needs_duty, duty, stop_delay_nanos: nanos(stop_delay), watchdog }
+pub(super) fn guard_out(Guard { needs_duty, duty, failed_change, stop_delay, watchdog }: Guard) -> pb::Guard {
+    pb::Guard { needs_duty, duty, failed_change, stop_delay_nanos: nanos(stop_delay), watchdog }
 }
 
-pub(super) fn guard(pb::Guard { needs_duty, duty, stop_delay_nanos, watchdog }: pb::Guard) -> Guard {
-    Guard { needs_duty, duty, stop_delay: Duration::from_nanos(stop_delay_nanos), watchdog }
+pub(super) fn guard(pb::Guard { needs_duty, duty, failed_change, stop_delay_nanos, watchdog }: pb::Guard) -> Guard {
+    Guard { needs_duty, duty, failed_change, stop_delay: Duration::from_nanos(stop_delay_nanos), watchdog }
 }
 
 pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {

@@ -253,12 +253,21 @@ impl Catalog {
         for (slot, duty) in &mut self.fencing.duties {
             duty.removal = (!self.services.contains_key(&slot.service)).then(|| duty.removal.unwrap_or(self.revision));
         }
+        let mut unprobed = core::mem::take(&mut self.fencing.unprobed);
+        // The takeover by a site must not depend on all its voters.
+        let needs_probes =
+            |one: &Arc<Service>| one.safeguards.probe && one.ticket.is_none() && self.requires_fencing(one);
+        unprobed.retain(|name| self.services.get(name).is_some_and(needs_probes));
+        self.fencing.unprobed = unprobed;
         // A stopped task runs again when it is started.
         let counts = |((slot, _), version): &(Finished, u64)| self.may_finish(&slot.service, *version);
         self.finished = finished.into_iter().filter(counts).collect();
     }
 
     fn put(&mut self, service: &Service, version: u64) {
+        if !self.services.contains_key(&service.name) {
+            self.fencing.unprobed.insert(service.name.clone());
+        }
         let new = Arc::new(Service { version, revision: self.revision, ..service.clone() });
         if let Some(old) = self.services.insert(service.name.clone(), new).filter(|old| !old.is_defined_as(service)) {
             self.previous.insert(service.name.clone(), old);
@@ -305,15 +314,22 @@ impl Catalog {
         }
     }
 
-    /// Whether instances of a service on a node are in maintenance.
+    /// Whether instances of a service on a node are in maintenance. That of a service covers the earlier members of its group.
     #[must_use]
     pub fn is_maintained(&self, service: &ServiceName, node: &NodeName) -> bool {
         let has = |scope: Scope| self.maintained.contains_key(&scope);
         // Without its ticket a service must stop, whatever else there is.
         let needs_ticket = || self.services.get(service).is_some_and(|service| service.ticket.is_some());
+        let covers = |scope: &Scope| {
+            let Scope::Service(name) = scope else { return false };
+            self.services.get(name).is_some_and(|member| self.group_chain(member).any(|one| one.name == *service))
+        };
         !self.maintained.is_empty()
             && !needs_ticket()
-            && (has(Scope::Cluster) || has(Scope::Node(node.clone())) || has(Scope::Service(service.clone())))
+            && (has(Scope::Cluster)
+                || has(Scope::Node(node.clone()))
+                || has(Scope::Service(service.clone()))
+                || self.maintained.keys().any(covers))
     }
 
     fn may_finish(&self, name: &ServiceName, version: u64) -> bool {

@@ -10,7 +10,7 @@ use alloc::{
 use core::fmt;
 
 use crate::types::{
-    DeviceName, Duration, Identity, NodeName, Slot, Token, WallTime,
+    DeviceName, Duration, Identity, NodeName, ServiceName, Slot, Token, WallTime,
     fencing::{FenceConfig, Level, WatchdogTerm},
     service::Units,
 };
@@ -29,6 +29,8 @@ pub struct FenceState {
     pub config: Arc<FenceConfig>,
     /// The instances that start nowhere else.
     pub duties: BTreeMap<Slot, Duty>,
+    /// New resources with fencing, until their first duty. All voters must probe them.
+    pub unprobed: BTreeSet<ServiceName>,
     /// The last proof for each node.
     pub proofs: BTreeMap<NodeName, ProofRecord>,
     /// Devices that may not be wired to a node. They give no proof for it.
@@ -189,6 +191,7 @@ impl FenceState {
     pub fn apply(&mut self, now: WallTime, change: FenceChange, kept: &mut Units) -> Option<String> {
         match change {
             FenceChange::Begin(slot, duty) => {
+                self.unprobed.remove(&slot.service);
                 if self.duties.get(&slot).is_none_or(|known| known.holder.name == duty.holder.name) {
                     self.duties.insert(slot, duty);
                 }

@@ -46,12 +46,18 @@ impl Node {
         let epoch = self.quorum.granted(now).map(|(epoch, ..)| epoch);
         Conditions {
             has_quorum: self.is_settled() && epoch == self.recovery.revision().map(|(epoch, _)| epoch),
+            has_all_voters: !self.recovery.catalog().fencing.unprobed.is_empty() && self.has_all_voters(now),
             duties,
             quorum_ends: !leaving.is_empty() && !lasts_without(&BTreeSet::new()),
             expendable: if targets.is_empty() || lasts_without(&targets) { targets } else { BTreeSet::new() },
             strangers: lost,
             joiners,
         }
+    }
+
+    fn has_all_voters(&self, now: Now) -> bool {
+        let members = self.member_features();
+        self.quorum_status(now).voters.iter().all(|voter| members.iter().any(|(name, _)| *name == voter.name))
     }
 
     fn duty_support(&self, now: Now) -> DutySupport {
@@ -63,10 +69,8 @@ impl Node {
             return DutySupport::None;
         }
         // A voter that is away with an earlier release could not return.
-        let members = self.member_features();
-        let has_voters =
-            self.quorum_status(now).voters.iter().all(|voter| members.iter().any(|(name, _)| *name == voter.name));
-        let is_possible = has_voters && members.iter().all(|(_, features)| features.contains(Features::FENCING));
+        let is_possible = self.has_all_voters(now)
+            && self.member_features().iter().all(|(_, features)| features.contains(Features::FENCING));
         if is_possible { DutySupport::OnDemand } else { DutySupport::None }
     }
 }

@@ -236,6 +236,10 @@ impl Fencer {
             && !input.state.outlets.contains(&(device.clone(), node.clone()))
         {
             self.record(FenceChange::Outlet(device.clone(), node.clone(), true));
+            // A test may switch this primary off. The next one must know of the call.
+            if input.state.has_test(node) {
+                return;
+            }
         }
         attempt.job = attempt.steps.front().and_then(|step| self.jobs.start(input, &executor, node, step));
     }

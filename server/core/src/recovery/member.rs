@@ -371,7 +371,7 @@ impl Member {
             (Some(known), defined) if known == (version, generation) => {
                 let Some(unit) = self.units.get_mut(&slot) else { return };
                 (unit.want, unit.level, unit.may_start, unit.keep) = (Want::Run, level, start, keep);
-                unit.guard = guard;
+                (unit.guard, unit.safety.failed_change) = (guard, guard.failed_change);
                 if let Some(service) =
                     defined.filter(|new| new.revision == revision && unit.service.revision != revision)
                 {

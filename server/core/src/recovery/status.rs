@@ -205,6 +205,9 @@ impl Lead {
         let why = match (duty, duty.and_then(|_| claims::path(slot))) {
             _ if self.rollouts.queued.contains(&(slot.clone(), node.clone())) => {
                 match self.rollouts.halted.get(&slot.service) {
+                    Some(failed) if failed.service == slot.service => {
+                        String::from("runs on unchanged, since the change has halted")
+                    }
                     Some(failed) => alloc::format!("runs on unchanged, since {failed:?} is not ready"),
                     None => String::from("waits for its turn in a rolling change"),
                 }

@@ -76,6 +76,8 @@ pub struct Unit {
     pub deferred_stop: Option<(Instant, Duration)>,
     /// The time after which its stop has failed.
     pub stop_deadline: Option<Instant>,
+    /// On a leaving node: the time until which its dependencies wait for a retry of its failed stop.
+    pub retry_end: Option<Instant>,
     /// Whether its run began as the adoption of a stray resource.
     pub is_adoption: bool,
     /// The dependents that its runner knows.
@@ -129,6 +131,7 @@ impl Unit {
             awaits_health: false,
             deferred_stop: None,
             stop_deadline: None,
+            retry_end: None,
             is_adoption: false,
             dependents: Vec::new(),
             service,

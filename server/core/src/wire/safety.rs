@@ -20,6 +20,8 @@ pub struct UnitSafety {
     pub is_stray: bool,
     /// Whether it became ready too recently for a rolling change to go on.
     pub is_recent: bool,
+    /// The last [`Guard::failed_change`] of its orders.
+    pub failed_change: u64,
     /// The watchdog that guards it.
     pub watchdog: Option<WatchdogTerm>,
 }
@@ -33,6 +35,8 @@ pub struct Guard {
     pub duty: u64,
     /// Time after its `grace` for which it may wait for its dependents (U7).
     pub stop_delay: Duration,
+    /// The number of a rolling change of its service that has failed; 0 if there is none.
+    pub failed_change: u64,
     /// Whether the watchdog is to guard it.
     pub watchdog: bool,
 }

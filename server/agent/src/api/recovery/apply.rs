@@ -21,7 +21,10 @@ use quorate_proto::{
     v1::{self, ApplyServicesRequest, ApplyServicesResponse, ServiceChange, service::Kind},
 };
 
-use super::{ApiError, Recoveries, TRIES, rights, safeguards::fencing_warning};
+use super::{
+    ApiError, Recoveries, TRIES, rights,
+    safeguards::{fencing_warning, rolling_warning},
+};
 use crate::{consensus, definition, services::metadata};
 
 impl Recoveries {
@@ -59,6 +62,9 @@ impl Recoveries {
             }
             response.warnings = doubts(&edits, &mut described).await;
             response.warnings.extend(services.values().filter_map(|service| fencing_warning(&changed, service)));
+            response
+                .warnings
+                .extend(services.values().filter_map(|service| rolling_warning(catalog, &changed, service)));
             response.warnings.extend(self.check_probes(catalog, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);

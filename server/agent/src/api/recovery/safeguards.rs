@@ -7,6 +7,7 @@ use quorate_core::{
 };
 
 use super::{ApiError, Recoveries};
+use crate::definition;
 
 impl Recoveries {
     /// Returns a warning if an absent voter cannot probe new resources. Refuses those that require fencing.
@@ -45,4 +46,17 @@ pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<St
     } else {
         storage_warning(catalog, service)
     }
+}
+
+/// Returns a warning if the change of a service cannot take one instance at a time.
+pub(super) fn rolling_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let old = before.services.get(&service.name).filter(|old| old.rolls())?;
+    let why = if old.is_exclusive() == service.is_exclusive() {
+        let removed =
+            old.requires.iter().find(|on| !after.services.contains_key(*on) && !definition::goes_on(old, service))?;
+        format!("{removed} is removed: remove it after this change")
+    } else {
+        "it changes between instances and every_member".into()
+    };
+    Some(format!("service {}: all instances stop at once, since {why}", service.name))
 }

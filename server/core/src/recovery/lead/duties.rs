@@ -164,6 +164,7 @@ impl Lead {
             needs_duty: required.is_some() || duty.is_some(),
             duty: own.map_or(0, |duty| duty.serial),
             stop_delay,
+            failed_change: self.rollouts.failures.get(&slot.service).copied().unwrap_or_default(),
             watchdog: required == Some(DutyKind::Fencing) || own.is_some_and(|duty| duty.kind == DutyKind::Fencing),
         }
     }

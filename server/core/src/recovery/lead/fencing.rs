@@ -38,6 +38,8 @@ pub enum DutySupport {
 pub struct Conditions {
     /// Whether the primary has the right to act under its grant (F2).
     pub has_quorum: bool,
+    /// Whether all voters are members. It is determined only while a new resource waits for that.
+    pub has_all_voters: bool,
     /// Whether duties can be recorded.
     pub duties: DutySupport,
     /// Whether quorum ends when the leaving members are gone.
@@ -248,14 +250,17 @@ impl Lead {
     }
 
     fn has_test_failed(&self, Identity { name, .. }: &Identity) -> bool {
-        let is_spared = self.posts.contains_key(name) && !self.conditions.expendable.contains(name);
+        let is_spared = self.posts.contains_key(name) && !self.conditions.expendable.contains(name)
+            || !self.miswired_nodes().is_empty();
         !self.fencer.awaits_reports() && (is_spared || !self.may_fence(name) || self.fencer.has_failed(name))
     }
 
     /// Returns the distrust of devices that may be swapped, or that called a node off whose agent has returned without a restart.
     fn false_proofs(&self) -> Vec<FenceChange> {
         let mut changes = Vec::new();
-        for node in self.miswired_nodes() {
+        let state = &self.catalog.fencing;
+        let was_called = state.outlets.iter().any(|(_, node)| state.has_test(node));
+        for node in self.miswired_nodes().into_iter().filter(|_| was_called) {
             let devices = self.catalog.fencing.config.levels_of(node).into_iter().flatten();
             changes.extend(devices.map(|device| FenceChange::Trust(device, node.clone(), false)));
         }

@@ -74,7 +74,9 @@ impl Lead {
 
     /// Returns the proof that an instance needs after the loss of its node; empty if it needs none.
     fn failover_condition(&self, slot: &Slot, node: &NodeName) -> String {
-        let is_manual = self.catalog.services.get(&slot.service).is_some_and(|one| one.failover == Failover::Manual);
+        let mut group =
+            self.catalog.services.get(&slot.service).into_iter().flat_map(|one| self.catalog.group_chain(one));
+        let is_manual = group.any(|one| one.failover == Failover::Manual);
         match self.catalog.fencing.duties.get(slot).filter(|duty| duty.kind != DutyKind::Timed) {
             Some(duty)
                 if duty.kind == DutyKind::Fencing && (self.may_fence(node) || self.expiry(slot, duty).is_some()) =>

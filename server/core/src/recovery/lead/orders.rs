@@ -81,19 +81,23 @@ impl Lead {
 
     fn with_what_is_below(&self, units: Units) -> Ending<'_> {
         let (mut deleted_services_level, mut highest) = (None, None);
+        let mut above: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         let mut own: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         // Instances that exceed their time to stop delay only their group.
         for unit in units.iter().filter_map(|(slot, node)| self.unit(slot, node)).filter(|unit| !unit.late) {
             highest = highest.max(Some(unit.level));
-            match self.catalog.services.get(&unit.slot.service) {
+            match self.catalog.definition(&unit.slot.service, unit.version) {
                 Some(service) => {
                     let level = own.entry(&service.name).or_default();
                     *level = unit.level.max(*level);
+                    // An old instance may have dependencies that its new definition lacks.
+                    for on in service.needs() {
+                        above.entry(on).and_modify(|level| *level = unit.level.max(*level)).or_insert(unit.level);
+                    }
                 }
                 None => deleted_services_level = deleted_services_level.max(Some(unit.level)),
             }
         }
-        let mut above: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         let order: &[Arc<Service>] = if own.is_empty() { &[] } else { &self.order };
         for service in order.iter().rev() {
             let level = own.get(&service.name).max(above.get(&service.name)).copied();
@@ -111,6 +115,11 @@ impl Lead {
         for (node, post) in self.posts.iter().filter(|(_, post)| !self.is_vacated(post) && !self.conditions.quorum_ends)
         {
             let stuck = post.units.values().filter(|unit| unit.state == UnitState::Stopping && unit.late);
+            // The groups of removed services are unknown, so their levels decide.
+            let is_removed = |unit: &&UnitReport| !self.catalog.services.contains_key(&unit.slot.service);
+            let level = stuck.clone().filter(is_removed).map(|unit| unit.level).max();
+            let below = post.units.values().filter(|unit| Some(unit.level) < level).filter(is_removed);
+            pins.extend(below.map(|unit| (&unit.slot.service, node)));
             for service in stuck.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)) {
                 let members = self.catalog.group_chain(service).skip(1);
                 // Another site does not wait for longer than the ticket says.

@@ -48,6 +48,11 @@ impl Lead {
         };
         let services: Vec<_> =
             self.order.iter().filter(|service| service.safeguards.probe && may_run(service)).collect();
+        // A node in maintenance probes only what is about to start on another one.
+        let is_exempt = |name: &ServiceName, node: &NodeName| {
+            self.catalog.is_maintained(name, node)
+                && (self.posts.keys().all(|other| self.catalog.is_maintained(name, other)) || self.is_live(name))
+        };
         for (node, post) in &self.posts {
             let strays = post.units.values().filter(|unit| unit.safety.is_stray && unit.safety.serial != 0);
             probes.strays.extend(strays.map(|unit| (unit.slot.clone(), node.clone())));
@@ -62,7 +67,7 @@ impl Lead {
             let mut stops =
                 post.units.values().filter(|unit| unit.state.is_live() && !unit.safety.is_stuck && !unit.kept);
             let is_busy = stops.any(|unit| !self.catalog.services.contains_key(&unit.slot.service));
-            for service in services.iter().filter(|service| !self.catalog.is_maintained(&service.name, node)) {
+            for service in services.iter().filter(|service| !is_exempt(&service.name, node)) {
                 let is_done = safety.probes.get(&service.name) == Some(&service.version);
                 if !is_done {
                     probes.missing.insert(service.name.clone(), node.clone());
@@ -97,6 +102,8 @@ impl Lead {
         let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
         if let Some(node) = self.probes.missing.get(&slot.service) {
             Some(format!("{node} has not probed it yet"))
+        } else if self.catalog.fencing.unprobed.contains(&slot.service) && !self.conditions.has_all_voters {
+            Some("an absent voter has not probed it: bring it back, or set probe = false".into())
         } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {
             Some(format!("it must stop on {node} first"))
         } else {

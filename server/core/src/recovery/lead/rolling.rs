@@ -22,6 +22,8 @@ pub struct Rollouts {
     pub queued: Units,
     /// Services whose change does not go on, with the instance that has failed or has no place.
     pub halted: BTreeMap<ServiceName, Slot>,
+    /// The numbers of the changes that have failed. Old instances remember them, for the node of the failure may go.
+    pub failures: BTreeMap<ServiceName, u64>,
     /// The instances whose turn it is.
     turns: Units,
 }
@@ -55,8 +57,21 @@ impl Lead {
         // Services whose dependents are still starting after the last step.
         let (mut rollouts, mut awaited) = (Rollouts::default(), BTreeSet::new());
         let mut holds = Holds::new();
-        for service in self.order.iter().rev().filter(|service| service.rolls()) {
-            let Some(units) = reports.get(&service.name) else { continue };
+        let mut order: Vec<_> = self
+            .order
+            .iter()
+            .filter(|one| one.rolls())
+            .filter_map(|one| Some((one, reports.get(&one.name)?)))
+            .collect();
+        // Old instances may have requirements that their new definition lacks.
+        order.sort_by_cached_key(|(one, units)| {
+            units
+                .iter()
+                .filter(|(unit, _)| !self.is_current(unit))
+                .map(|(unit, _)| unit.level)
+                .fold(self.level_of(&one.name), u32::max)
+        });
+        for (service, units) in order.into_iter().rev() {
             self.roll(service, units, awaited.contains(&service.name), &holds, &mut rollouts);
             self.hold_requirements(service, units, &rollouts, &mut holds);
             if awaited.contains(&service.name)
@@ -70,7 +85,7 @@ impl Lead {
 
     /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of turn.
     fn hold_requirements<'a>(
-        &self,
+        &'a self,
         service: &'a Service,
         units: &[(&UnitReport, &NodeName)],
         rollouts: &Rollouts,
@@ -95,11 +110,22 @@ impl Lead {
             else {
                 continue;
             };
-            for on in &service.requires {
+            for on in self.catalog.definition(&service.name, unit.version).into_iter().flat_map(|old| &old.requires) {
                 let known = holds.entry((on, at.1.clone())).or_default();
                 *known = known.take().or_else(|| failure.clone());
             }
         }
+    }
+
+    /// Returns the number of the present change, if it has failed and no instance runs well with it.
+    fn failed_change(&self, service: &Service, units: &[(&UnitReport, &NodeName)]) -> Option<u64> {
+        let change = service.revision + self.generations.get(&service.name).copied().unwrap_or_default();
+        let (mut has_failed, mut works) = (false, false);
+        for (unit, _) in units {
+            has_failed |= unit.safety.failed_change == change || self.is_current(unit) && unit.tries > 1;
+            works |= self.is_current(unit) && unit.state == UnitState::Ready && !unit.safety.is_recent;
+        }
+        (has_failed && !works).then_some(change)
     }
 
     fn has_failed(&self, unit: &UnitReport) -> bool {
@@ -140,6 +166,12 @@ impl Lead {
                 failure = Some(slot.clone());
             }
         }
+        if let Some(change) = self.failed_change(service, units) {
+            rollouts.failures.insert(service.name.clone(), change);
+            if !must_wait {
+                (must_wait, failure) = (true, Some(first.0.clone()));
+            }
+        }
         // A definition that suits no node must not end one instance after the other (U9).
         if self.goal.unplaced.contains_key(&first.0)
             && !self.catalog.drained.contains_key(&first.1)
@@ -163,8 +195,11 @@ impl Lead {
     /// Returns whether a ready instance must end for a reason that can wait.
     fn is_due(&self, service: &Service, unit: &UnitReport, node: &NodeName) -> bool {
         let (at, is_drained) = ((unit.slot.clone(), node.clone()), self.catalog.drained.contains_key(node));
+        let labels = &self.posts[node].site.labels;
+        let suits =
+            service.placement.allows(node) && service.placement.selector.iter().all(|label| labels.contains(label));
         if unit.state != UnitState::Ready
-            || self.is_current(unit) && !is_drained
+            || self.is_current(unit) && !is_drained && suits
             || unit.token.is_some() != service.is_exclusive()
             || self.is_vacated(&self.posts[node])
             || self.restarts.contains(&at)
@@ -181,9 +216,8 @@ impl Lead {
         if self.goal.units.contains(&at) {
             !self.is_current(unit)
         } else {
-            let is_mid_change =
-                is_drained && !self.is_current(unit) && of_service(&self.goal.units, &service.name).next().is_some();
-            is_mid_change
+            let is_needed = self.goal.unplaced.contains_key(&unit.slot) || !self.is_current(unit);
+            is_drained && is_needed && of_service(&self.goal.units, &service.name).next().is_some()
                 || moves()
                 || self.goal.unplaced.get(&unit.slot).is_some_and(|whys| whys.iter().any(is_mistake))
         }

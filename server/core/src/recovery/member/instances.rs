@@ -78,7 +78,7 @@ impl Member {
         };
         if matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed) {
             (unit.unattended, unit.inherits, unit.safety.is_stuck) = (false, false, false);
-            (unit.deferred_stop, unit.stop_deadline) = (None, None);
+            (unit.deferred_stop, unit.stop_deadline, unit.retry_end) = (None, None, None);
             // An adoption can end before its runner starts. The resource is then still there.
             if unit.safety.is_stray && unit.is_adoption {
                 unit.state = State::Stray;
@@ -116,7 +116,8 @@ impl Member {
             }
             ProcessFactKind::Stuck(why) => {
                 unit.say(&why);
-                unit.late = true;
+                unit.retry_end = unit.retry_end.or(unit.stop_deadline.filter(|_| self.leaving));
+                unit.late |= unit.retry_end.is_none();
                 // A runner also stops by itself: after a failed start, or when its right is over.
                 unit.stop_deadline = Some(now);
             }

@@ -138,6 +138,9 @@ impl Member {
                 self.unsaid = true;
                 out.push(Effect::Publish(News::Failure(unit.report(slot, None))));
             }
+            if unit.retry_end.is_some_and(|end| end <= now) {
+                self.unsaid |= !core::mem::replace(&mut unit.late, true);
+            }
             let dependents = all.get(&slot.service).cloned().unwrap_or_default();
             if unit.state == State::Ready && unit.dependents != dependents && !self.is_seat {
                 unit.dependents.clone_from(&dependents);

@@ -107,9 +107,41 @@ fn u8_a_group_changes_on_one_node_at_a_time() {
 }
 
 #[test]
+fn u8_a_change_stays_halted_when_the_node_of_its_failure_is_lost() {
+    let mut world = quorate(1, 4);
+    let mut service = world.script_service(0, None);
+    service.placement.count = Count::Exactly(3);
+    (service.placement.preferred, service.placement.only_preferred) = ((0..3).map(host::name).collect(), true);
+    run_services(&mut world, vec![service.clone()], 3);
+    keeps_ready(&mut world, "U8", 2, vec![Edit::Put(Service { body: (*b"broken").into(), ..service }.into())]);
+    let old = world.instances();
+    world.leave((0..3).find(|host| old.iter().all(|one| one.0 != *host)).unwrap());
+    world.run_for(S * 30);
+    assert_eq!(world.instances(), old);
+}
+
+#[test]
+fn u8_old_instances_keep_a_requirement_that_their_broken_successor_drops() {
+    let (mut world, base) = with_replicas(2);
+    let mut user = world.script_service(1, Some(0));
+    user.placement.count = Count::Exactly(3);
+    run_services(&mut world, vec![user.clone()], 6);
+    (user.requires, user.placement.with, user.body) = (Vec::new(), None, (*b"broken").into());
+    keeps_ready(&mut world, "U8", 4, vec![Edit::Put(base.into()), Edit::Put(user.into())]);
+}
+
+#[test]
+fn u8_an_instance_without_a_new_place_waits_for_its_turn_in_a_drain() {
+    let (mut world, _) = with_replicas(3);
+    let drains = world.instances().iter().map(|one| Edit::Drain(host::name(one.0), Some(String::new()))).collect();
+    keeps_ready(&mut world, "U8", 1, drains);
+}
+
+#[test]
 fn u9_a_definition_that_suits_no_node_stops_nothing() {
     let (mut world, mut service) = with_replicas(1);
     service.placement.selector = vec![("disk".into(), "none".into())];
+    keeps_ready(&mut world, "U9", 3, vec![Edit::Refine(service.clone().into())]);
     keeps_ready(&mut world, "U9", 3, vec![Edit::Put(service.into())]);
 }
 

@@ -1,0 +1,56 @@
+# shellcheck shell=bash
+# Groups and probes beside maintenance, failed stops and lost nodes (U6, U7).
+
+# Runs the group fs, r on n3. The stop of r fails.
+start_stuck_group() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'r']
+    services.fs = { $(daemon fs), placement.preferred = ['n3'] }
+    services.r = { ocf.agent = 'lab:Resource', stop_timeout = '5m' }"
+  on n3 touch /run/busy
+}
+
+waits_for_the_retry_after() {
+  start_stuck_group
+  "$@"
+  await says 'r/0 fails to stop on n3' q history
+  await says 'r/0' q fence list
+  not traced 'fs stops'
+  on n3 rm /run/busy
+  await traced 'n3 fs ended'
+}
+test_removed_group_waits_for_a_failed_stop() { waits_for_the_retry_after q service remove fs r --yes; }
+test_leaving_group_waits_for_a_failed_stop() { waits_for_the_retry_after signal_agent n3 TERM; }
+
+test_maintenance_covers_the_earlier_members_of_a_group() {
+  start_stuck_group
+  sentinel n3
+  q maintenance on --service r --reason test
+  signal_agent n3 KILL
+  has_not_moved
+  not traced 'fs stops'
+}
+
+test_node_in_maintenance_probes_a_new_resource() {
+  start_cluster
+  on n3 touch /run/resource
+  q maintenance on --node n3 --reason test
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n1'] }"
+  await says 'a probe found it' q service why r
+  q maintenance off --node n3
+  await runs_on r n3
+  not traced 'n[12] resource'
+}
+
+test_new_resource_waits_for_the_probe_of_a_lost_voter() {
+  start_cluster
+  on n3 touch /run/resource /run/slow
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
+  cable n3 down
+  await has_members 2
+  await says 'an absent voter has not probed it' q service why r
+  on n3 rm /run/slow
+  cable n3 up
+  await runs_on r n3
+  not traced 'n[12] resource'
+}
