@@ -124,10 +124,10 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   echo lies >"$R/a.fault"
   exits 10 'called the running node off' q fence test n3 --power-off --yes
   rm "$R/a.fault"
-  exits 10 'gives no proof' q fence test
+  exits 10 'gives no proof' q fence test n3
   q fence test n3 --power-off --yes
   await has_members 3
-  await q fence test
+  await q fence test n3
   power n2 off
   await has_members 2
   says 'no quorum without the node' q fence test n3 --power-off --yes
