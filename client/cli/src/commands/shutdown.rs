@@ -57,6 +57,10 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
                 if now.shutting_down && has_all_reports && now.instances.iter().all(has_ended) {
                     return Some(now);
                 }
+                // The request is lost if the members change before they have it.
+                if !now.shutting_down && now.stage() != v1::RecoveryStage::Prepare {
+                    let _ = app.client.shut_down_cluster().await;
+                }
                 (is_under_way, last) = (now.shutting_down, now);
             }
             Some(Message::NoRecovery(_)) => is_under_way = false,

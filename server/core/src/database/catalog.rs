@@ -201,7 +201,11 @@ impl Catalog {
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
         let Self { revision, mut services, finished, kept, mut fencing, .. } = core::mem::take(self);
-        fencing.configure(backup.fencing.config.clone());
+        // Devices describe the present cables. Those of a backup may switch the wrong machines.
+        if fencing.config.devices.is_empty() {
+            fencing.configure(backup.fencing.config.clone());
+            fencing.distrusted.clone_from(&backup.fencing.distrusted);
+        }
         services.retain(|name, service| backup.services.get(name).is_some_and(|other| service.is_defined_as(other)));
         let changed = backup.services.values().filter(|service| !services.contains_key(&service.name));
         let changed: Vec<Edit> = changed.cloned().map(Edit::Put).collect();

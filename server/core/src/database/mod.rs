@@ -228,7 +228,16 @@ impl Database {
         self.rules.policy = policy;
         self.rules.voter_grace = voter_grace;
         self.rules.longest_ttl = self.rules.longest_ttl.max(longest_ttl);
-        Arc::make_mut(&mut self.rules.catalog).restore(&catalog);
+        let present = Arc::make_mut(&mut self.rules.catalog);
+        let mut maintained = present.maintained.clone();
+        present.restore(&catalog);
+        // Earlier releases end the maintenance, and all voters must reach the same state.
+        if self.rules.features.contains(Features::FENCING) {
+            maintained.retain(
+                |scope, _| !matches!(scope, catalog::Scope::Service(name) if !present.services.contains_key(name)),
+            );
+            present.maintained.extend(maintained);
+        }
         Arc::make_mut(&mut self.rules.access).restore(&access, own);
         for entry in evictions.all() {
             self.rules.evictions.merge(entry);

@@ -256,9 +256,12 @@ impl Fencer {
             FenceResult::On | FenceResult::Off => {
                 if attempt.steps.is_empty() && !attempt.switches_on {
                     level.iter().for_each(|device| self.checks.suspect(input, device, node));
-                    self.failures.remove(node);
                 }
                 attempt.is_done = attempt.steps.is_empty();
+                // The failure of a test stays visible after its outlet is on again.
+                if attempt.is_done && (!attempt.switches_on || attempt.failures > 0) {
+                    self.failures.remove(node);
+                }
                 return;
             }
         };

@@ -49,7 +49,11 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
     let mut looks = 0;
     loop {
         let facts = folder.facts().map_err(AdoptError::Folder)?;
-        let Some(facts) = facts else { return Ok(Found::Nothing) };
+        let Some(facts) = facts else {
+            // Somebody may have removed the file of a runner that is still there.
+            let Ok((instance, events)) = connect(&folder.socket()).await else { return Ok(Found::Nothing) };
+            return Ok(found(instance, events).await);
+        };
         if !facts.has_runner() {
             let end = match folder.end() {
                 // Nothing of it is there, however it ended.

@@ -141,7 +141,9 @@ impl Lead {
         rollouts: &mut Rollouts,
     ) {
         let due = units.iter().filter(|(unit, node)| self.is_due(service, unit, node));
-        let due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
+        let mut due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
+        // Instances without a new place go last, so that they serve while the others move.
+        due.sort_by_key(|(slot, _)| self.goal.unplaced.contains_key(slot));
         let Some(first) = due.first() else { return };
         rollouts.queued.extend(due.iter().cloned());
         let is_ending = |(unit, node): &(&UnitReport, &NodeName)| match unit.state {
