@@ -54,3 +54,13 @@ test_new_resource_waits_for_the_probe_of_a_lost_voter() {
   await runs_on r n3
   not traced 'n[12] resource'
 }
+
+test_witness_stops_a_resource_before_it_starts_elsewhere() {
+  for node in n1 n2; do power $node on; done
+  boot n3
+  TIMING="$TIMING --vote=witness" start_agent n3
+  await has_members 3
+  on n3 touch /run/resource
+  apply <<<"services.r.ocf.agent = 'lab:Resource'"
+  not on n3 test -e /run/resource
+}

@@ -57,6 +57,7 @@ boot() {
     hostname $1; mount -t tmpfs none /run; mkdir /run/resource-agents /run/class; mount -t tmpfs none /dev/shm
     cp -a /sys/class/net /run/class; mount --bind /run/class /sys/class
     mkdir -p /sys/class/watchdog/watchdog9; echo $WATCHDOG_SECONDS >/sys/class/watchdog/watchdog9/timeout
+    cat /proc/sys/kernel/random/uuid >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
     touch /run/watchdog9; mount --bind $R/$1.watchdog /run/watchdog9
     touch $R/$1.up; sleep infinity & wait" &
   await test -e "$R/$1.up"

@@ -2505,6 +2505,9 @@ pub struct NodeSafety {
     /// True if it takes part in a shutdown of the cluster.
     #[prost(bool, tag = "8")]
     pub shuts_down: bool,
+    /// Ids that its data folder had before it was repaired.
+    #[prost(bytes = "vec", repeated, tag = "9")]
+    pub former_ids: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";

@@ -278,6 +278,9 @@ pub struct FenceState {
     /// Names of new resources with fencing, which all voters must probe.
     #[prost(string, repeated, tag = "7")]
     pub unprobed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Nodes of a lost cluster, which may run any instance.
+    #[prost(string, repeated, tag = "8")]
+    pub former_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for FenceState {
     const NAME: &'static str = "FenceState";
@@ -480,7 +483,7 @@ impl ::prost::Name for FenceChanges {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FenceChange {
     /// The kind.
-    #[prost(oneof = "fence_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "fence_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: ::core::option::Option<fence_change::Kind>,
 }
 /// Nested message and enum types in `FenceChange`.
@@ -518,6 +521,9 @@ pub mod fence_change {
         /// Ends the attempts to undo that.
         #[prost(message, tag = "10")]
         OutletOn(super::DeviceNode),
+        /// Ends the wait for this node of a lost cluster.
+        #[prost(string, tag = "11")]
+        ClearFormerNode(::prost::alloc::string::String),
     }
 }
 impl ::prost::Name for FenceChange {

@@ -129,7 +129,7 @@ impl Agent {
             Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
         }
         let mut node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
-        node.set_machine(services::machine());
+        node.set_machine(services::machine(), services::former_ids(&config.data_dir, identity.id));
         node.set_known_starts(store.known_starts());
         node.set_former_owners(store::peers::load_owners(&config.data_dir));
         tracing::info!(?identity, cluster = config.cluster, api = %config.api_listen, version = VERSION, "agent starts");
@@ -410,7 +410,7 @@ async fn supervisor(
     };
     let looked = place.clone();
     let found = runtimes.services.spawn(async move { services::look(&looked).await });
-    let found = found.await.map_err(AgentError::runtime)?;
+    let found = found.await.map_err(AgentError::runtime)?.map_err(AgentError::runtime)?;
     let _within = runtimes.services.enter();
     Ok(Supervisor::new(place, found))
 }

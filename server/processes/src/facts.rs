@@ -29,12 +29,14 @@ impl Facts {
     pub(crate) fn new(launch: &Launch) -> io::Result<Self> {
         let commands = matches!(launch.program.kind, Kind::Commands { .. });
         Ok(Self {
-            run: launch.run,
-            boot: boot()?,
-            runner: ProcessId::own()?,
-            service: None,
             launch: commands.then(|| Box::new(launch.clone())),
+            ..Self::of_runner(launch.run, ProcessId::own()?)?
         })
+    }
+
+    /// Returns the facts that are known of a runner without its folder.
+    pub(crate) fn of_runner(run: RunId, runner: ProcessId) -> io::Result<Self> {
+        Ok(Self { run, boot: boot()?, runner, service: None, launch: None })
     }
 
     /// Whether these processes can be there at all.

@@ -12,7 +12,7 @@
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},
     io,
-    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _},
+    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -21,8 +21,9 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
+    detached::runners_below,
     end::End,
-    facts::Facts,
+    facts::{Facts, boot},
     moment::Moment,
     whole::{self, write_whole},
     wire::MAX_LAUNCH,
@@ -32,6 +33,8 @@ use crate::{
 const MAX_PATH: usize = 95;
 /// Bytes of a file that is read: somewhat more than a launch.
 const MAX_FILE: u64 = MAX_LAUNCH as u64 + 64 * 1024;
+/// A symbolic link to the id of the boot in which the facts were written. A power cut does not tear a link, and it needs no clock.
+const BOOT: &str = "boot";
 
 /// The folder of an instance.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -98,20 +101,35 @@ impl Folder {
             Err(why) if why.kind() == io::ErrorKind::InvalidData => why,
             result => return result,
         };
-        if is_of_earlier_boot(&self.0.join("facts.json"))? { Ok(None) } else { Err(why) }
+        let is_old = match fs::read_link(self.0.join(BOOT)) {
+            Ok(id) => id != Path::new(&boot()?),
+            Err(_) => is_of_earlier_boot(&self.0.join("facts.json"))?,
+        };
+        if is_old { Ok(None) } else { Err(why) }
     }
 
     /// Returns whether something of the instance may be left. A folder that cannot be read may have anything.
     pub(crate) fn is_in_use(&self) -> bool {
         match self.facts() {
             Ok(Some(facts)) => facts.are_of_this_boot() && !matches!(self.end(), Ok(Some(end)) if end.run == facts.run),
-            Ok(None) => false,
+            Ok(None) => std::path::absolute(&self.0)
+                .is_ok_and(|own| own.parent().into_iter().flat_map(runners_below).any(|(path, _)| path == own)),
             Err(_) => true,
         }
     }
 
     pub(crate) fn write_facts(&self, facts: &Facts) -> io::Result<()> {
+        remove(&self.0.join(BOOT))?;
+        let _ = symlink(&facts.boot, self.0.join(BOOT));
         self.write("facts.json", facts)
+    }
+
+    /// Writes the facts of a runner again, unless the folder has them or those of another live runner.
+    pub(crate) fn repair(&self, facts: &Facts) -> io::Result<()> {
+        if matches!(self.facts(), Ok(Some(known)) if known.run == facts.run || known.has_runner()) {
+            return Ok(());
+        }
+        Self::make(&self.0)?.write_facts(facts)
     }
 
     /// Keeps room for the next files, for when the disk is full.

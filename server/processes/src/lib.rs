@@ -23,6 +23,7 @@ mod account;
 mod call;
 pub mod call_guard;
 pub mod check;
+mod detached;
 mod end;
 mod event;
 mod exit;

@@ -14,8 +14,10 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
+    detached::runners_below,
     end::End,
     event::Event,
+    folder::Folder,
     instance::{AdoptError, Found, Instance, adopt},
     remains::RemainsError,
 };
@@ -46,8 +48,11 @@ pub enum Swept {
 /// in which there never was an instance are left out.
 ///
 /// # Errors
-/// When `root` cannot be read; that it is not there is no error. Nothing was taken over then.
+/// When `root` cannot be read, or the lost folder of a runner cannot be made again. Nothing was taken over then.
 pub async fn sweep(root: &Path) -> io::Result<Vec<(PathBuf, Swept)>> {
+    for (path, facts) in runners_below(root) {
+        Folder::new(&path).repair(&facts)?;
+    }
     let turns = Arc::new(Semaphore::new(AT_ONCE));
     let begin = |entry: DirEntry| (entry.path(), AbortOnDropHandle::new(tokio::spawn(look(entry, turns.clone()))));
     let looks: Vec<_> = entries(root).await?.into_iter().map(begin).collect();

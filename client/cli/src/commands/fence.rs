@@ -199,7 +199,16 @@ async fn confirm_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure>
         )?;
     }
     let instances = app.client.confirm_fenced(name, now.epoch).await?.instances;
+    let is_awaited = |other: &&v1::NodeFencing| {
+        other.node_name != name
+            && other.stage() == FenceStage::Blocked
+            && other.instances.iter().any(|one| instances.contains(one))
+    };
+    let others: Vec<_> = now.fencing.iter().filter(is_awaited).map(|other| clean(&other.node_name)).collect();
     let text = match instances.as_slice() {
+        _ if !others.is_empty() => {
+            format!("{shown} is confirmed as off; the services still wait for {}", others.join(", "))
+        }
         [] => format!("nothing waits for {shown}"),
         _ => format!("{shown} is confirmed as off; {} may start elsewhere", clean(&instances.join(", "))),
     };

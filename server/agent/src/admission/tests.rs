@@ -125,7 +125,7 @@ fn a9_an_invitation_is_for_one_name_one_key_and_one_hour() {
     assert_eq!(cluster.apply(join("n4", 1, 7, 9 * HOUR)), Ok(()), "the answer was lost");
     cluster.apply(invite("n5", 2, HOUR)).unwrap();
     assert_eq!(cluster.apply(join("n5", 2, 7, HOUR)), Err(Refusal::KeyInUse));
-    cluster.keeper.begin_anew(&NodeName::new("n1").unwrap(), WallTime(0));
+    cluster.keeper.begin_anew(&NodeName::new("n1").unwrap(), Vec::new(), WallTime(0));
     assert_eq!(cluster.apply(join("n5", 2, 8, HOUR)), Err(Refusal::UnknownInvitation), "it may have been spent");
 }
 

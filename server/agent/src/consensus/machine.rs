@@ -83,7 +83,8 @@ impl Keeper {
     }
 
     /// The cluster is formed anew from this copy, which may lack what others had (Q2).
-    pub fn begin_anew(&mut self, by: &NodeName, wall: WallTime) {
+    pub fn begin_anew(&mut self, by: &NodeName, voters: Vec<NodeName>, wall: WallTime) {
+        self.database.await_former_nodes(voters);
         let known = self.database.epoch;
         self.database.skip_epochs(known, wall);
         // Members may have newer access rules than this copy, and take only higher revisions.

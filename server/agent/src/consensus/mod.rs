@@ -370,7 +370,11 @@ async fn carry(
         Order::Found { cluster, voters } => consensus.found(cluster, members(voters)).await,
         Order::Join { cluster } => consensus.join(cluster).await,
         Order::Forget => consensus.forget().await,
-        Order::Refound { cluster } => consensus.refound(cluster, |keeper| keeper.begin_anew(me, wall())).await,
+        Order::Refound { cluster } => {
+            let voters =
+                consensus.state().voters.iter().flatten().filter_map(|(_, name)| NodeName::new(name).ok()).collect();
+            consensus.refound(cluster, |keeper| keeper.begin_anew(me, voters, wall())).await
+        }
         Order::Propose { number, change } => {
             let (consensus, tell) = (consensus.clone(), tell.clone());
             tokio::spawn(async move {

@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     ffi::OsString,
+    io,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -97,16 +98,23 @@ pub struct Found {
 }
 
 /// Looks for what earlier starts of the agent have left, and returns all that may still run.
-pub async fn look(place: &Place) -> Vec<Found> {
-    let swept = match sweep(&place.root).await {
-        Ok(swept) => swept,
-        Err(why) => {
-            tracing::error!("cannot look for services of earlier starts in {}: {why}", place.root.display());
-            return Vec::new();
-        }
-    };
+///
+/// # Errors
+/// Those of the file system. The agent must not start then, since it would report that nothing is left (F1).
+pub async fn look(place: &Place) -> io::Result<Vec<Found>> {
+    let swept = sweep(&place.root).await.map_err(|why| {
+        io::Error::new(
+            why.kind(),
+            format!("cannot look for services of earlier starts in {}: {why}", place.root.display()),
+        )
+    })?;
     let mut found = Vec::new();
     for (folder, swept) in swept {
+        // A runner that cannot be reached may be in maintenance, so the primary decides when it ends.
+        if matches!(&swept, Swept::Silent(why) if why.unreachable_runner().is_some()) {
+            found.extend(unidentified(&folder));
+            continue;
+        }
         let runner = match swept {
             Swept::Running(instance, events) => Ok((instance, events)),
             Swept::Gone(_) => continue,
@@ -121,13 +129,13 @@ pub async fn look(place: &Place) -> Vec<Found> {
             runner.inspect_err(|why| tracing::error!(folder = %folder.display(), "a service may still run: {why}"));
         found.extend(identify(&folder, runner.ok()));
     }
-    found
+    Ok(found)
 }
 
 /// A runner that is connected, and what it tells.
 type Connected = (Box<Instance>, mpsc::Receiver<Event>);
 
-/// Returns the instance in a folder. Without a readable record, the name of the folder tells which instance must end.
+/// Returns the instance in a folder.
 fn identify(folder: &Path, runner: Option<Connected>) -> Option<Found> {
     let known = Record::read(folder).and_then(|record| {
         Some((record.slot()?, definition::stored(record.version, &record.definition()).ok()?, record))
@@ -135,6 +143,12 @@ fn identify(folder: &Path, runner: Option<Connected>) -> Option<Found> {
     if let Some((slot, service, Record { run, generation, level, .. })) = known {
         return Some(Found { slot, run, service: Arc::new(service), generation, level, runner });
     }
+    unidentified(folder)
+}
+
+/// Returns the instance that the name of a folder tells, with a definition of version 0.
+fn unidentified(folder: &Path) -> Option<Found> {
+    tracing::warn!(folder = %folder.display(), "files of an instance are lost or damaged, so it restarts, but not during maintenance");
     let (name, index) = folder.file_name()?.to_str()?.rsplit_once('.')?;
     let kind = Some(v1::service::Kind::Program(v1::Program { command: vec!["false".into()], ..<_>::default() }));
     let unknown = v1::Service { name: name.into(), kind, fencing: v1::Fencing::Required.into(), ..<_>::default() };
@@ -231,9 +245,12 @@ impl Supervisor {
                 (*instance, events)
             }
             runner => {
-                tracing::info!(%slot, "stopping a service of an earlier start");
                 let kind = ProcessFactKind::Leftover { service: service.clone(), level };
                 let _ = self.facts.try_send(ProcessFact { slot: slot.clone(), run, kind });
+                if service.version == 0 {
+                    return;
+                }
+                tracing::info!(%slot, "stopping a service of an earlier start");
                 tokio::spawn(
                     self.unit(slot, run, service, Right::Forever, None)
                         .0
@@ -308,6 +325,9 @@ impl Supervisor {
                 tokio::spawn(unit.start(start, told));
             }
             ProcessOrder::Probe(service) => self.probe(service),
+            ProcessOrder::Clean { slot, run, service } if service.version == 0 => {
+                tokio::spawn(self.unit(slot, run, service, right, None).0.end_leftover(None));
+            }
             ProcessOrder::Clean { slot, run, service } => {
                 let record = Record::new(&slot, run, service.version, 0, 0, &service.body);
                 let start = self.start(self.circumstances(&slot, Epoch(0), None), record);

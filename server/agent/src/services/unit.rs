@@ -217,7 +217,7 @@ impl Unit {
                         let _ = instance.bye();
                         return self.tell(end_fact(&end)).await;
                     }
-                    Event::Lost => match self.find().await {
+                    Event::Lost => match self.reconnect(&instance).await {
                         Ok(found) => {
                             (instance, events) = found;
                             told_kept = instance.kept();
@@ -242,6 +242,13 @@ impl Unit {
         }
     }
 
+    async fn reconnect(&self, instance: &Instance) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
+        if let Err(why) = instance.repair_folder(&self.folder) {
+            tracing::error!(folder = %self.folder.display(), "cannot make the folder of an instance again: {why}");
+        }
+        self.find().await
+    }
+
     /// The connection to its runner broke: it is there still, or what it left is killed.
     async fn find(&self) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
         loop {
@@ -253,6 +260,9 @@ impl Unit {
                     Ok(end) => return Err(end_fact(&end)),
                     Err(why) => self.tell(ProcessFactKind::Stuck(why.to_string())).await,
                 },
+                Err(why) if why.terminate_unreachable() => {
+                    self.unwell("the socket of its runner was deleted".into()).await
+                }
                 Err(why @ (AdoptError::Silent { .. } | AdoptError::Folder(_))) => {
                     self.tell(ProcessFactKind::Stuck(why.to_string())).await;
                 }

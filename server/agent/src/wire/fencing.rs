@@ -67,6 +67,7 @@ pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
         distrusted: state.distrusted.iter().map(|(device, node)| pair_out(device, node)).collect(),
         outlets: state.outlets.iter().map(|(device, node)| pair_out(device, node)).collect(),
         unprobed: state.unprobed.iter().map(ToString::to_string).collect(),
+        former_nodes: state.former_nodes.iter().map(ToString::to_string).collect(),
         tests: state.tests.iter().map(identity_out).collect(),
     }
 }
@@ -84,6 +85,7 @@ pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         distrusted: all(from.distrusted, pair)?,
         outlets: all(from.outlets, pair)?,
         unprobed: all(from.unprobed, |service| service_name("fencing.unprobed", &service))?,
+        former_nodes: all(from.former_nodes, |node| name("fencing.former_nodes", &node))?,
         tests: all(from.tests, |from| identity("fencing.tests", Some(from)))?,
     })
 }
@@ -103,6 +105,7 @@ pub(crate) fn change_out(change: &FenceChange) -> pb::FenceChange {
         FenceChange::Test(target, true) => Kind::BeginTest(identity_out(target)),
         FenceChange::Test(target, false) => Kind::AbandonTest(identity_out(target)),
         FenceChange::EndPowerOn(node) => Kind::EndPowerOn(node.to_string()),
+        FenceChange::ClearFormerNode(node) => Kind::ClearFormerNode(node.to_string()),
         FenceChange::Note(line) => Kind::Note(line.clone()),
     };
     pb::FenceChange { kind: Some(kind) }
@@ -123,6 +126,7 @@ pub(crate) fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
         Kind::BeginTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, true)),
         Kind::AbandonTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, false)),
         Kind::EndPowerOn(node) => name("fencing.end_power_on", &node).map(FenceChange::EndPowerOn),
+        Kind::ClearFormerNode(node) => name("fencing.clear_former_node", &node).map(FenceChange::ClearFormerNode),
         Kind::Note(line) => Ok(FenceChange::Note(line)),
     }
 }
@@ -205,6 +209,7 @@ mod tests {
         let stored = FenceState {
             outlets: [pair("a")].into(),
             distrusted: [pair("b")].into(),
+            former_nodes: [name("node", "n9").unwrap()].into(),
             unprobed: [service_name("service", "fs").unwrap()].into(),
             ..FenceState::default()
         };

@@ -3,13 +3,16 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
-    types::fencing::{Device, WatchdogTerm},
+    types::{
+        NodeId,
+        fencing::{Device, WatchdogTerm},
+    },
     wire::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafety, UnitSafety, Watchdog},
 };
 use quorate_proto::peer::v1 as pb;
 
 use super::{
-    bounds::{WireError, clip, list, name, required, text},
+    bounds::{WireError, clip, id, list, name, required, text},
     words::{identity, identity_out, nanos, service_name, slot, slot_out},
 };
 use crate::definition;
@@ -76,6 +79,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
     pb::NodeSafety {
         identity: Some(identity_out(&from.identity)),
         machine: from.machine,
+        former_ids: from.former_ids.iter().map(|id| id.0.to_vec()).collect(),
         probes: from
             .probes
             .iter()
@@ -99,6 +103,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
     Ok(NodeSafety {
         identity: identity("safety.identity", from.identity)?,
         machine: from.machine,
+        former_ids: list("safety.former_ids", from.former_ids, |bytes| id("safety.former_ids", &bytes).map(NodeId))?,
         probes: list("safety.probes", from.probes, probe)?.into_iter().collect(),
         results: list("safety.results", from.results, result)?.into_iter().collect(),
         watchdog: from

@@ -31,6 +31,8 @@ pub struct FenceState {
     pub duties: BTreeMap<Slot, Duty>,
     /// New resources with fencing, until their first duty. All voters must probe them.
     pub unprobed: BTreeSet<ServiceName>,
+    /// Nodes of a lost cluster. Its last duties are unknown, so each may run any instance until it joins or an operator confirms it.
+    pub former_nodes: BTreeSet<NodeName>,
     /// The last proof for each node.
     pub proofs: BTreeMap<NodeName, ProofRecord>,
     /// Devices that may not be wired to a node. They give no proof for it.
@@ -123,6 +125,8 @@ pub enum FenceChange {
     Test(Identity, bool),
     /// Ends the attempts to switch a node on.
     EndPowerOn(NodeName),
+    /// Ends the wait for a node of a lost cluster.
+    ClearFormerNode(NodeName),
     /// Adds a line to the history.
     Note(String),
 }
@@ -236,6 +240,9 @@ impl FenceState {
             FenceChange::EndPowerOn(node) => {
                 self.proofs.get_mut(&node)?.power_on = false;
                 None
+            }
+            FenceChange::ClearFormerNode(node) => {
+                self.former_nodes.remove(&node).then(|| format!("{node} of the lost cluster is accounted for"))
             }
             FenceChange::Note(line) => Some(line),
         }

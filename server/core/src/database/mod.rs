@@ -5,6 +5,7 @@ pub mod catalog;
 mod change;
 pub mod fencing;
 mod record;
+mod succession;
 
 use alloc::{format, sync::Arc, vec::Vec};
 
@@ -207,6 +208,7 @@ impl Database {
     /// Takes over a backup, and keeps the history. With a backup of this cluster (`own`) the present history continues
     /// that of the backup. Otherwise the history of the backup comes first, then the present one.
     pub fn restore(&mut self, wall: WallTime, backup: Self, made: WallTime, own: bool) {
+        let former_nodes = (!own && backup.uses_proofs()).then(|| backup.known_nodes());
         let Self {
             epoch,
             rules: Rules { policy, voter_grace, evictions, longest_ttl, catalog, access, .. },
@@ -236,7 +238,10 @@ impl Database {
             maintained.retain(
                 |scope, _| !matches!(scope, catalog::Scope::Service(name) if !present.services.contains_key(name)),
             );
-            present.maintained.extend(maintained);
+            let room = catalog::MAX_DRAINED.saturating_sub(maintained.len());
+            present.maintained =
+                core::mem::take(&mut present.maintained).into_iter().take(room).chain(maintained).collect();
+            present.fencing.former_nodes.extend(former_nodes.into_iter().flatten());
         }
         Arc::make_mut(&mut self.rules.access).restore(&access, own);
         for entry in evictions.all() {

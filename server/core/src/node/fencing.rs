@@ -6,16 +6,16 @@ use super::{Effect, Node};
 use crate::{
     database::ChangeKind,
     recovery::{Absences, Conditions, DutySupport, RETURN_TIME},
-    types::{Duration, Features, NodeName, Now},
+    types::{Duration, Features, NodeId, NodeName, Now},
 };
 
 /// Time for a node to join the view after its channel counts.
 const JOIN_TIME: Duration = Duration::from_secs(3);
 
 impl Node {
-    /// Sets the number that agents share which see the same resources. Call it before the first event.
-    pub fn set_machine(&mut self, machine: u64) {
-        self.recovery.set_machine(machine);
+    /// Sets the number that agents share which see the same resources, and the former ids of the data folder. Call it before the first event.
+    pub fn set_machine(&mut self, machine: u64, former_ids: Vec<NodeId>) {
+        self.recovery.set_machine(machine, former_ids);
     }
 
     /// Does the work of one heartbeat.

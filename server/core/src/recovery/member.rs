@@ -31,7 +31,7 @@ use crate::{
     database::catalog::MAX_SERVICES,
     settings::Settings,
     types::{
-        Duration, Epoch, Instant, Networks, NodeName, Path, ServiceName, Slot, ViewId,
+        Duration, Epoch, Instant, Networks, NodeId, NodeName, Path, ServiceName, Slot, ViewId,
         service::{Failover, InTransition, LossTimes, Service},
     },
     wire::{
@@ -114,6 +114,7 @@ impl Member {
             safety: NodeSafety {
                 identity: me.clone(),
                 machine: 0,
+                former_ids: Vec::new(),
                 probes: BTreeMap::new(),
                 results: BTreeMap::new(),
                 watchdog: None,
@@ -537,9 +538,9 @@ impl Member {
         news
     }
 
-    /// Sets the number that identifies the machine.
-    pub fn set_machine(&mut self, machine: u64) {
-        self.safety.machine = machine;
+    /// Sets the number that identifies the machine, and the former ids of the data folder.
+    pub fn set_machine(&mut self, machine: u64, former_ids: Vec<NodeId>) {
+        (self.safety.machine, self.safety.former_ids) = (machine, former_ids);
     }
 
     /// This node's name.

@@ -46,7 +46,7 @@ use crate::{
     coordination::{Holdings, Reply},
     database::{ChangeKind, catalog::Catalog},
     settings::Settings,
-    types::{Duration, Epoch, Grant, Instant, Networks, NodeName, Path, ServiceName, Slot, ViewId},
+    types::{Duration, Epoch, Grant, Instant, Networks, NodeId, NodeName, Path, ServiceName, Slot, ViewId},
     wire::{Phase, RecoveryTalk, Request, Stage, UnitReport},
 };
 pub use claims::path as instance_path;
@@ -247,9 +247,9 @@ impl Recovery {
         self.lead.as_ref().map(Lead::fence_status).unwrap_or_default()
     }
 
-    /// Sets the number that agents share which see the same resources.
-    pub fn set_machine(&mut self, machine: u64) {
-        self.member.set_machine(machine);
+    /// Sets the number that agents share which see the same resources, and the former ids of the data folder.
+    pub fn set_machine(&mut self, machine: u64, former_ids: Vec<NodeId>) {
+        self.member.set_machine(machine, former_ids);
     }
 
     /// Stops the instances of a leaving node, since the cluster does not work.
@@ -327,6 +327,10 @@ impl Recovery {
             Directive::CheckDevices => {
                 lead.fencer.check_now();
                 lead.review(now)
+            }
+            // A primary that gives no orders yet may be replaced, and would take the request with it.
+            Directive::ShutDown if lead.posts.values().any(|post| !post.reported) => {
+                return Err(NotDirected::NotLeader);
             }
             Directive::ShutDown => lead.shut_down(now),
             Directive::Move(slot, node) => {

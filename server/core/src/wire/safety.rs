@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 
 use crate::types::{
-    Duration, Identity, NodeName, ServiceName, Slot,
+    Duration, Identity, NodeId, NodeName, ServiceName, Slot,
     fencing::{Device, WatchdogTerm},
 };
 
@@ -48,6 +48,8 @@ pub struct NodeSafety {
     pub identity: Identity,
     /// A number that agents share which see the same resources; 0 if it is unknown.
     pub machine: u64,
+    /// The ids that its data folder had before it was repaired.
+    pub former_ids: Vec<NodeId>,
     /// The services that it has probed, with their versions.
     pub probes: BTreeMap<ServiceName, u64>,
     /// The results of its jobs, by id.
@@ -56,6 +58,14 @@ pub struct NodeSafety {
     pub watchdog: Option<Result<Watchdog, String>>,
     /// Whether it takes part in a shutdown of the cluster that is still under way.
     pub shuts_down: bool,
+}
+
+impl NodeSafety {
+    /// Returns whether the member knows what this start of an agent has left running.
+    #[must_use]
+    pub fn succeeds(&self, holder: &Identity) -> bool {
+        self.identity.name == holder.name && (self.identity.id == holder.id || self.former_ids.contains(&holder.id))
+    }
 }
 
 /// An armed watchdog.

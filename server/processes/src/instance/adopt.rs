@@ -5,7 +5,7 @@ use std::{io, path::Path, time::Duration};
 use tokio::{sync::mpsc, time::sleep};
 
 use super::{Instance, connect::connect};
-use crate::{end::End, event::Event, folder::Folder, process::ProcessId, remains::Remains};
+use crate::{end::End, event::Event, facts::Facts, folder::Folder, process::ProcessId, remains::Remains};
 
 /// How often a runner is looked for that is just beginning or leaving, and how long it is waited each time.
 const LOOKS: (u32, Duration) = (50, Duration::from_millis(100));
@@ -40,6 +40,32 @@ pub enum AdoptError {
     },
 }
 
+impl AdoptError {
+    /// Returns the runner if it is there without its socket.
+    #[must_use]
+    pub fn unreachable_runner(&self) -> Option<ProcessId> {
+        let Self::Silent { runner, why } = self else { return None };
+        matches!(why.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused).then_some(*runner)
+    }
+
+    /// Asks such a runner to end its instance. Returns whether there is one.
+    pub fn terminate_unreachable(&self) -> bool {
+        self.unreachable_runner().is_some_and(|runner| runner.signal(rustix::process::Signal::TERM).is_ok())
+    }
+}
+
+impl Instance {
+    /// Makes the folder of the instance again if it was lost, so that [`adopt`] finds what is left.
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn repair_folder(&self, folder: &Path) -> io::Result<()> {
+        let snapshot = self.snapshot();
+        Folder::new(folder)
+            .repair(&Facts { service: snapshot.service, ..Facts::of_runner(snapshot.run, snapshot.runner)? })
+    }
+}
+
 /// Connects to the runner in a folder, or says what is left of it.
 ///
 /// # Errors
@@ -67,7 +93,9 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
             Err(why) => why,
         };
         looks += 1;
-        if looks == LOOKS.0 || why.kind() == io::ErrorKind::TimedOut {
+        // A runner has its socket before its facts, and until after its end.
+        let has_lost_socket = why.kind() == io::ErrorKind::NotFound && looks > 1 && folder.is_in_use();
+        if looks == LOOKS.0 || has_lost_socket || why.kind() == io::ErrorKind::TimedOut {
             return Err(AdoptError::Silent { runner: facts.runner, why });
         }
         sleep(LOOKS.1).await;

@@ -15,11 +15,12 @@ use super::{
     connect::{connect, read_line},
 };
 use crate::{
+    detached::{FOLDER_VARIABLE, ID_VARIABLE},
     event::Event,
     facts::Facts,
     file_limit,
     folder::Folder,
-    launch::{Answer, Launch},
+    launch::{Answer, Launch, RunId},
     refusal::Refusal,
     wire::{self, MAX_LINE},
 };
@@ -75,7 +76,7 @@ impl Instance {
             }
         }
         folder.clear().map_err(|why| Refusal::System(why.to_string()))?;
-        let mut child = spawn(&folder, runner_command).map_err(LaunchError::Runner)?;
+        let mut child = spawn(&folder, runner_command, launch.run).map_err(LaunchError::Runner)?;
         // The runner starts nothing before it is asked.
         child.id().into_iter().for_each(file_limit::restore);
         let answer = timeout(ANSWER, ask(&mut child, &launch)).await;
@@ -105,7 +106,7 @@ fn is_live(folder: &Folder) -> Result<bool, AdoptError> {
     Ok(end.is_none_or(|end| end.run != facts.run))
 }
 
-fn spawn(folder: &Folder, runner_command: &[OsString]) -> io::Result<Child> {
+fn spawn(folder: &Folder, runner_command: &[OsString], run: RunId) -> io::Result<Child> {
     let [program, arguments @ ..] = runner_command else {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "there is no command for it"));
     };
@@ -115,6 +116,7 @@ fn spawn(folder: &Folder, runner_command: &[OsString]) -> io::Result<Child> {
         command.arg0(std::env::args_os().next().unwrap_or_default());
     }
     command.args(arguments).current_dir(folder.path());
+    command.env(FOLDER_VARIABLE, folder.path()).env(ID_VARIABLE, serde_json::to_string(&run)?);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(folder.complaints()?);
     command.spawn()
 }

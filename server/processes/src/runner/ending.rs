@@ -230,10 +230,14 @@ impl Machine {
         if let Some(Err(why)) = self.own_folder().map(|folder| folder.write_end(&end)) {
             complain(format_args!("the end cannot be written: {why}"));
         }
+        // Without the file, only the name of this process tells that nothing is left.
+        let _ = std::fs::write("/proc/self/comm", "quorate-ended");
         self.report_end(&end);
         self.phase = Phase::Gone(Box::new(end.clone()), Moment::now().after(LINGER));
         self.tell(Event::Gone(end));
-        if self.agent.bye {
+        let is_unreachable =
+            self.agent.connection().is_none() && self.own_folder().is_none_or(|folder| !folder.socket().exists());
+        if self.agent.bye || is_unreachable {
             self.phase = Phase::Left;
         }
     }

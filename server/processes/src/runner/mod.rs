@@ -67,7 +67,7 @@ use crate::{
 };
 
 /// What it is called among processes, so that whoever ends agents by name does not mean it.
-const NAME: &str = "quorate-runner";
+pub(crate) const NAME: &str = "quorate-runner";
 
 /// Is the runner: takes a launch from stdin, answers on stdout, and returns when nothing is left of the service.
 ///

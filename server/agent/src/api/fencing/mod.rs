@@ -78,12 +78,17 @@ impl Fencing {
                 "the members of the cluster have changed since that epoch: check the node again",
             ));
         }
-        let slots = self.0.confirm_duties(&database, |_, duty| duty.holder.name == node).await?;
+        let mut slots = self.0.confirm_duties(&database, |_, duty| duty.holder.name == node).await?;
         if slots.is_empty() && self.0.handle.view().view.is_some_and(|view| view.member(&node).is_some()) {
             return Err(ApiError::ClusterState { state: "member", text: "the node is a member, so it is not off" });
         }
         for path in slots.iter().filter_map(instance_path) {
             self.0.coordinate(None, None, Act::EndReservation { path: Some(path) }).await?;
+        }
+        let catalog = &database.rules.catalog;
+        if catalog.fencing.former_nodes.contains(&node) {
+            self.0.change_fencing(database.epoch, vec![FenceChange::ClearFormerNode(node)]).await?;
+            slots = catalog.proof_slots().chain(slots).collect::<BTreeSet<_>>().into_iter().collect();
         }
         Ok(slots.iter().map(|slot| format!("{slot:?}")).collect())
     }

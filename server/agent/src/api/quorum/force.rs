@@ -35,6 +35,7 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
     context.handle.may_refound().await?.map_err(refused)?;
+    let uses_proofs = context.stale_database().await?.uses_proofs();
     if !request.dry_run {
         sleep(delay_before_skip(context.stale_database().await?.epoch, wall())).await;
     }
@@ -75,7 +76,7 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         header: context.header(),
         cluster_uid: cluster.to_string(),
         members: members.into_iter().map(|(_, name)| name).collect(),
-        consequences: consequences(&lost_voters),
+        consequences: consequences(&lost_voters, uses_proofs),
         lost_voters: lost_voters.into_iter().collect(),
         quorum: Some(quorum::quorum(&now)),
     })
@@ -111,15 +112,18 @@ async fn formed(context: &Context, cluster: ClusterUid) -> Result<(), ApiError> 
 }
 
 /// The consequences of forming a new cluster.
-fn consequences(lost: &BTreeSet<String>) -> Vec<String> {
+fn consequences(lost: &BTreeSet<String>, uses_proofs: bool) -> Vec<String> {
     let lost: Vec<&str> = lost.iter().map(String::as_str).collect();
-    vec![
+    let mut lines = vec![
         format!("voters given up: {}", lost.join(", ")),
         "if most of these voters still run and are only unreachable, there will be two clusters with quorum".into(),
         "changes to the cluster database that only these voters had are lost".into(),
         "nodes outside the current view can join only after their data folder is removed".into(),
         "event streams start over, and epochs and revisions skip far ahead".into(),
-    ]
+    ];
+    let proofs = "services with fencing or manual failover wait until you switch each missing node off, and run `quorate fence confirm` for it";
+    lines.extend(uses_proofs.then(|| proofs.into()));
+    lines
 }
 
 fn refused(why: NotRefounded) -> ApiError {

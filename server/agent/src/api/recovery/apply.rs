@@ -70,7 +70,7 @@ impl Recoveries {
                 response.failover_times = new_failover_times(catalog, &changed);
             }
             if database.rules.features.contains(Features::FENCING) {
-                self.prepare_rollbacks(catalog, &mut edits).await?;
+                self.prepare_rollbacks(catalog, &mut edits, request.dry_run).await?;
             }
             let change = CatalogChange {
                 expected_revision: catalog.revision,

@@ -45,8 +45,9 @@ impl Recoveries {
             }
             Action::Drain(asked) => {
                 let why = reason("action.drain.reason", asked.reason)?;
-                self.check_members("action.drain.node_name", std::slice::from_ref(&asked.node_name))?;
-                self.drain(&node_name("action.drain.node_name", &asked.node_name)?, Some(why)).await
+                let node = node_name("action.drain.node_name", &asked.node_name)?;
+                self.check_known(&node).await?;
+                self.drain(&node, Some(why)).await
             }
             Action::Undrain(name) => self.drain(&node_name("action.undrain", &name)?, None).await,
             Action::Maintain(asked) => {
@@ -114,11 +115,18 @@ impl Recoveries {
         self.edit(decide).await
     }
 
+    /// Fails unless a node is a member, or an absent one that the cluster knows.
+    async fn check_known(&self, node: &NodeName) -> Result<(), ApiError> {
+        let Err(unknown) = self.check_members("action", &[node.to_string()]) else { return Ok(()) };
+        let is_voter = self.0.handle.quorum().await?.voters.iter().any(|voter| voter.name == *node);
+        if is_voter || self.0.database().await?.known_nodes().contains(node) { Ok(()) } else { Err(unknown) }
+    }
+
     /// What is to be in maintenance, if there is such a thing.
     async fn scope(&self, asked: &Maintenance) -> Result<Scope, ApiError> {
         let scope = scope(asked)?;
         match &scope {
-            Scope::Node(node) => self.check_members("action.maintain.node_name", &[node.to_string()])?,
+            Scope::Node(node) => self.check_known(node).await?,
             Scope::Service(name) if !self.catalog().await?.services.contains_key(name) => {
                 return Err(ApiError::ServiceNotFound { name: name.to_string() });
             }

@@ -13,7 +13,12 @@ use crate::definition;
 
 impl Recoveries {
     /// Recognises rollbacks among the edits. A change that replaces an unfinished one keeps the definition that still runs.
-    pub(super) async fn prepare_rollbacks(&self, catalog: &Catalog, edits: &mut Vec<Edit>) -> Result<(), ApiError> {
+    pub(super) async fn prepare_rollbacks(
+        &self,
+        catalog: &Catalog,
+        edits: &mut Vec<Edit>,
+        is_dry_run: bool,
+    ) -> Result<(), ApiError> {
         edits.iter_mut().for_each(|edit| reuse_version(catalog, edit));
         let previous = |edit: &Edit| {
             let (Edit::Put(service) | Edit::Refine(service)) = edit else { return None };
@@ -26,7 +31,7 @@ impl Recoveries {
         }
         let instances = match self.status().await {
             // A dry run needs no quorum.
-            Err(ApiError::QuorumLost) => return Ok(()),
+            Err(ApiError::QuorumLost) if is_dry_run => return Ok(()),
             status => status?.instances,
         };
         let ready = instances.iter().filter(|one| one.state() == InstanceState::Ready);

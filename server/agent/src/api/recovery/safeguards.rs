@@ -14,7 +14,7 @@ impl Recoveries {
     pub(super) async fn check_probes(&self, before: &Catalog, after: &Catalog) -> Result<Option<String>, ApiError> {
         let new =
             after.services.values().filter(|one| one.safeguards.probe && !before.services.contains_key(&one.name));
-        let Some(service) = new.max_by_key(|one| after.requires_fencing(one)) else { return Ok(None) };
+        let Some(service) = new.max_by_key(|one| after.fencing.unprobed.contains(&one.name)) else { return Ok(None) };
         let (voters, view) = (self.0.handle.quorum().await?.voters, self.0.handle.view().view);
         let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
         let absent = listed(voters.iter().map(|voter| &voter.name).filter(|name| is_absent(name)));
@@ -22,7 +22,7 @@ impl Recoveries {
             format!("service {} may already run on absent nodes, which cannot be probed: {absent}", service.name);
         if absent.is_empty() {
             Ok(None)
-        } else if after.requires_fencing(service) {
+        } else if after.fencing.unprobed.contains(&service.name) {
             Err(ApiError::ServiceInvalid(format!("{text}; bring them back, or set probe = false if it runs nowhere")))
         } else {
             Ok(Some(text))

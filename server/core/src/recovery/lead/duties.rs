@@ -1,6 +1,9 @@
 //! Duties at the primary: which instances need one, and when a member's own word ends it.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
 use core::cmp::Reverse;
 
 use super::{DutySupport, Lead, Post};
@@ -33,7 +36,7 @@ pub fn stop_delays<'a>(services: impl Iterator<Item = &'a Service>) -> BTreeMap<
 impl Lead {
     /// Returns the member that can speak for the holder of a duty: the same data folder, which knows what it has left running.
     pub(super) fn heir(&self, duty: &Duty) -> Option<&Post> {
-        let is_heir = |post: &&Post| post.safety.as_ref().is_none_or(|safety| safety.identity.id == duty.holder.id);
+        let is_heir = |post: &&Post| post.safety.as_ref().is_none_or(|safety| safety.succeeds(&duty.holder));
         self.posts.get(&duty.holder.name).filter(is_heir)
     }
 
@@ -49,10 +52,23 @@ impl Lead {
             DutyKind::Manual => false,
             DutyKind::FailedStop | DutyKind::Fencing => true,
         };
-        self.lost_duties()
+        let mut slots: BTreeMap<_, _> = self
+            .lost_duties()
             .filter(|(_, duty)| lasts(duty))
             .map(|(slot, duty)| (slot.clone(), duty.holder.name.clone()))
-            .collect()
+            .collect();
+        if let Some(node) = self.catalog.fencing.former_nodes.iter().find(|node| !self.posts.contains_key(*node)) {
+            slots.extend(self.idle_proof_slots().map(|slot| (slot, node.clone())));
+        }
+        slots
+    }
+
+    /// Returns the instances that need a proof to start, and that this cluster does not run.
+    pub(super) fn idle_proof_slots(&self) -> impl Iterator<Item = Slot> {
+        let units = self.posts.values().flat_map(|post| post.units.values());
+        let live: BTreeSet<_> =
+            units.filter(|unit| unit.state.is_live() && !unit.safety.is_stray).map(|unit| &unit.slot).collect();
+        self.catalog.proof_slots().filter(move |slot| !live.contains(slot))
     }
 
     /// Returns the kind of duty that a service needs before it starts.
@@ -105,6 +121,8 @@ impl Lead {
         changes.extend(state.releases(Some(&Proof::Node), |slot, duty| is_over(slot, duty) && is_proof(duty)));
         let new = wanted.into_iter().filter(|(slot, duty)| duties.get(*slot) != Some(duty));
         changes.extend(new.map(|(slot, duty)| FenceChange::Begin(slot.clone(), duty)));
+        let members = state.former_nodes.iter().filter(|node| self.posts.contains_key(*node));
+        changes.extend(members.cloned().map(FenceChange::ClearFormerNode));
         self.duty_changes = changes;
     }
 
@@ -117,11 +135,12 @@ impl Lead {
 
     /// Returns the duty that the cluster database should have for a reported instance.
     fn wanted_duty(&self, post: &Post, unit: &UnitReport) -> Option<Duty> {
-        let holder = &post.safety.as_ref().filter(|_| unit.safety.serial != 0 && !self.is_seat)?.identity;
+        let safety = post.safety.as_ref().filter(|_| unit.safety.serial != 0 && !self.is_seat)?;
+        let holder = &safety.identity;
         let known = self.catalog.fencing.duties.get(&unit.slot);
         let continues = |duty: &Duty| match duty.holder == *holder {
             true => duty.serial == unit.safety.serial || unit.state.is_live(),
-            false => duty.holder.name == holder.name && duty.holder.id == holder.id && unit.state.is_live(),
+            false => safety.succeeds(&duty.holder) && unit.state.is_live(),
         };
         if !known.map_or(unit.state.is_live() || unit.token.is_some(), continues) {
             return None;

@@ -1,7 +1,7 @@
 //! The status of fencing, for the API.
 
 use alloc::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     format,
     string::{String, ToString},
     vec::Vec,
@@ -82,7 +82,8 @@ impl Lead {
             .iter()
             .filter(|(_, post)| post.site.runs && !state.config.devices.is_empty())
             .map(|(node, _)| node);
-        let named = state.config.nodes().into_iter().chain(state.proofs.keys()).chain(members);
+        let named =
+            state.config.nodes().into_iter().chain(state.proofs.keys()).chain(&state.former_nodes).chain(members);
         let mut nodes: BTreeMap<&NodeName, Vec<(&Slot, &Duty)>> = named.map(|node| (node, Vec::new())).collect();
         let unfenced = self.unfenced();
         for (slot, duty) in
@@ -108,12 +109,18 @@ impl Lead {
         if is_exposed && levels.is_empty() && watchdog.is_none() {
             problems.push("it has no fence device and no watchdog, so its loss needs an operator".into());
         }
-        let (stage, reason) = self.fence_stage(node, duties);
+        let mut slots: BTreeSet<Slot> = duties.iter().map(|(slot, _)| (*slot).clone()).collect();
+        let (stage, reason) = if state.former_nodes.contains(node) && !self.posts.contains_key(node) {
+            slots.extend(self.idle_proof_slots());
+            (FenceStage::Blocked, "it belongs to the lost cluster, and may run any service".into())
+        } else {
+            self.fence_stage(node, duties)
+        };
         NodeFencing {
             node: node.clone(),
             stage,
             reason,
-            slots: duties.iter().map(|(slot, _)| (*slot).clone()).collect(),
+            slots: slots.into_iter().collect(),
             executor: levels.first().and_then(|_| self.fencer.executors(executors, node).first().copied().cloned()),
             levels,
             delay: self.fence_delay(node),

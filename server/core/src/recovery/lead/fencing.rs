@@ -98,7 +98,10 @@ impl Lead {
         let state = &self.catalog.fencing;
         let awaits_test =
             state.has_test(node) && self.posts.contains_key(node) && !state.config.levels_of(node).is_empty();
-        !self.is_in_maintenance(node) && (awaits_test || !state.usable_levels(node).is_empty())
+        // A node of a cluster that was given up by mistake may still be at work.
+        !state.former_nodes.contains(node)
+            && !self.is_in_maintenance(node)
+            && (awaits_test || !state.usable_levels(node).is_empty())
     }
 
     pub(super) fn is_in_maintenance(&self, node: &NodeName) -> bool {
@@ -137,6 +140,7 @@ impl Lead {
         let node = &duty.holder.name;
         let reset_time = match duty.kind {
             DutyKind::Timed => Duration::ZERO,
+            _ if self.catalog.fencing.former_nodes.contains(node) => return None,
             _ if self.catalog.kept.contains(&(slot.clone(), node.clone())) => return None,
             _ => {
                 let term = duty.watchdog?;

@@ -56,7 +56,7 @@ impl Lead {
         for (node, post) in &self.posts {
             let strays = post.units.values().filter(|unit| unit.safety.is_stray && unit.safety.serial != 0);
             probes.strays.extend(strays.map(|unit| (unit.slot.clone(), node.clone())));
-            let Some(safety) = post.safety.as_ref().filter(|_| post.site.runs && !services.is_empty()) else {
+            let Some(safety) = post.safety.as_ref().filter(|_| !services.is_empty()) else {
                 continue;
             };
             // Agents on one machine would find each other's resources.

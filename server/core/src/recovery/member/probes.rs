@@ -47,10 +47,15 @@ impl Member {
 
     pub(super) fn on_leftover(&mut self, now: Instant, slot: Slot, mut unit: Unit) {
         self.runs = self.runs.max(unit.run);
-        unit.state = State::Stopping { failed: false };
-        unit.stop_deadline = Some(now + unit.service.stop_timeout + STOP_SLACK);
         // Its duty may name the watchdog.
         unit.guard.watchdog = unit.service.safeguards.fencing != Fencing::None;
+        // An instance without a definition may be in maintenance, so the primary decides when it ends.
+        if unit.service.version == 0 {
+            (unit.state, unit.may_start) = (State::Stray, false);
+            return self.add_stray(slot, unit, "its files in the data folder are lost or damaged, so it must restart");
+        }
+        unit.state = State::Stopping { failed: false };
+        unit.stop_deadline = Some(now + unit.service.stop_timeout + STOP_SLACK);
         self.add_stray(slot, unit, "an earlier run of it has not ended");
     }
 

@@ -1,0 +1,26 @@
+//! The node ids under which a data folder has run services. A repaired node has a new id, but still knows what it has left running.
+
+use std::{fs, path::Path};
+
+use quorate_core::types::NodeId;
+
+use crate::store;
+
+/// Name of the file. It has the ids without separators, the newest first.
+const FILE: &str = "node-ids";
+/// Most ids that are kept.
+const MAX_IDS: usize = 8;
+
+/// Records the present id, and returns the former ones. If the file is lost, an operator must give the proof.
+pub fn former_ids(data_dir: &Path, present: NodeId) -> Vec<NodeId> {
+    let stored = fs::read(data_dir.join(FILE)).unwrap_or_default();
+    let ids = stored.as_chunks().0.iter().copied().map(NodeId);
+    let former: Vec<NodeId> = ids.filter(|id| *id != present).take(MAX_IDS - 1).collect();
+    let bytes: Vec<u8> = [present].iter().chain(&former).flat_map(|id| id.0).collect();
+    if bytes != stored
+        && let Err(why) = store::replace(data_dir, FILE, &bytes)
+    {
+        tracing::warn!("{why}");
+    }
+    former
+}

@@ -1,0 +1,53 @@
+//! Fencing in the successor of a lost cluster: a forced cluster, or a new one that restores its backup (F1).
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use super::{Database, RecordKind};
+use crate::types::{Features, NodeName, WallTime};
+
+/// A node that left longer than this before the last record is taken to be gone for good.
+const ABSENCE_MILLIS: u64 = 7 * 24 * 3600 * 1000;
+
+impl Database {
+    /// Returns whether a successor of this cluster must wait for its nodes.
+    #[must_use]
+    pub fn uses_proofs(&self) -> bool {
+        let catalog = &self.rules.catalog;
+        self.rules.features.contains(Features::FENCING)
+            && (catalog.proof_slots().next().is_some() || !catalog.fencing.config.devices.is_empty())
+    }
+
+    /// Returns the nodes on which the cluster may have started services after this copy was made.
+    #[must_use]
+    pub fn known_nodes(&self) -> BTreeSet<NodeName> {
+        let mut departures: BTreeMap<&NodeName, Option<WallTime>> = BTreeMap::new();
+        for record in self.history.iter() {
+            if let RecordKind::View { came, went, .. } = &record.kind {
+                departures.extend(went.iter().map(|node| (node, Some(record.time))));
+                departures.extend(came.iter().map(|node| (node, None)));
+            }
+        }
+        let end = self.history.iter().next_back().map_or(0, |record| record.time.0);
+        departures.retain(|_, time| time.is_none_or(|time| end.saturating_sub(time.0) < ABSENCE_MILLIS));
+        let (catalog, state) = (&self.rules.catalog, &self.rules.catalog.fencing);
+        let holders =
+            state.duties.values().map(|duty| &duty.holder).chain(self.grant.iter().map(|grant| &grant.primary));
+        let preferred = catalog.services.values().flat_map(|service| &service.placement.preferred);
+        let named = state.config.nodes().into_iter().chain(&state.former_nodes).chain(preferred);
+        departures.into_keys().chain(named).chain(holders.map(|holder| &holder.name)).cloned().collect()
+    }
+
+    /// Makes a forced cluster wait for the nodes of the old one. Its unfinished work on devices is dropped.
+    pub fn await_former_nodes(&mut self, voters: impl IntoIterator<Item = NodeName>) {
+        if self.uses_proofs() {
+            let nodes = self.known_nodes().into_iter().chain(voters).collect();
+            let state = &mut Arc::make_mut(&mut self.rules.catalog).fencing;
+            state.former_nodes = nodes;
+            state.tests.clear();
+            state.proofs.values_mut().for_each(|record| record.power_on = false);
+        }
+    }
+}

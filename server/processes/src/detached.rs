@@ -1,0 +1,53 @@
+//! Runners whose folders were deleted, moved or emptied. The process table still knows them.
+
+use std::{
+    ffi::OsStr,
+    fs,
+    os::unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
+    path::{Path, PathBuf},
+};
+
+use crate::{
+    facts::Facts,
+    launch::RunId,
+    process::{ProcessId, Table},
+    runner::NAME,
+};
+
+/// The variable in which a runner has the original path of its folder.
+pub(crate) const FOLDER_VARIABLE: &str = "QUORATE_RUNNER_FOLDER";
+/// The variable in which a runner has its run, as JSON.
+pub(crate) const ID_VARIABLE: &str = "QUORATE_RUNNER_RUN";
+
+/// Returns the runners of this user that were started in a folder directly below `root`. `root` need not exist.
+pub(crate) fn runners_below(root: &Path) -> Vec<(PathBuf, Facts)> {
+    let Some(parent) = root.parent().and_then(|parent| parent.canonicalize().ok()) else { return Vec::new() };
+    let real_root = root.canonicalize().unwrap_or_else(|_| parent.join(root.file_name().unwrap_or_default()));
+    let find = |runner: ProcessId| {
+        let (folder, run) = read_runner(runner).filter(|(folder, _)| folder.parent() == Some(&real_root))?;
+        // A container may use the same path for another folder.
+        let its_parent = Path::new(&format!("/proc/{}/root", runner.pid)).join(parent.strip_prefix("/").ok()?);
+        file_id(&its_parent).filter(|id| file_id(&parent) == Some(*id))?;
+        Some((root.join(folder.file_name()?), Facts::of_runner(run, runner).ok()?))
+    };
+    Table::read().iter().flat_map(Table::all).filter_map(|stat| find(stat.id())).collect()
+}
+
+fn file_id(path: &Path) -> Option<(u64, u64)> {
+    path.metadata().ok().map(|file| (file.dev(), file.ino()))
+}
+
+fn read_runner(process: ProcessId) -> Option<(PathBuf, RunId)> {
+    let entry = PathBuf::from(format!("/proc/{}", process.pid));
+    fs::read_to_string(entry.join("comm")).ok().filter(|name| name.trim_end() == NAME)?;
+    // Any user can give a process this name. The owner of the entry would not tell, since it is root for a setuid program.
+    let status = fs::read_to_string(entry.join("status")).ok()?;
+    let user =
+        status.lines().find_map(|line| line.strip_prefix("Uid:")?.split_whitespace().next()?.parse::<u32>().ok());
+    user.filter(|user| *user == rustix::process::getuid().as_raw())?;
+    let environment = fs::read(entry.join("environ")).ok()?;
+    let variable = |name: &str| {
+        environment.split(|byte| *byte == 0).find_map(|one| one.strip_prefix(name.as_bytes())?.strip_prefix(b"="))
+    };
+    Some((OsStr::from_bytes(variable(FOLDER_VARIABLE)?).into(), serde_json::from_slice(variable(ID_VARIABLE)?).ok()?))
+}
