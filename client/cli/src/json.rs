@@ -13,6 +13,7 @@ mod fencing;
 mod membership;
 mod quorum;
 mod recovery;
+mod services;
 mod sites;
 mod status;
 mod values;
@@ -25,9 +26,8 @@ pub use event::Event;
 pub use fencing::{Fencing, NodeFencing};
 pub use membership::{Agent, Change, Links, Members, Nodes};
 pub use quorum::{Explanation, QuorumAnswer, Voters};
-pub use recovery::{
-    Decision, OutputLine, Plan, RecoveryAnswer, ServiceAgents, ServiceShown, Services, Shifts, WhyAnswer,
-};
+pub use recovery::{Decision, Plan, RecoveryAnswer, Shifts};
+pub use services::{OutputLine, ServiceAgents, ServiceShown, Services, WhyAnswer};
 pub use sites::Sites;
 pub use status::Status;
 pub use values::{ChangedValues, Lease, Transferred, Value, ValueChange, ValueCount, ValuePaths, Values};

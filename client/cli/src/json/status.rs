@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::common::{ViewId, list, some_text};
 use super::membership::View;
 use super::quorum::Quorum;
-use super::recovery::{Drained, Maintained};
+use super::services::{Drained, Maintained};
 use crate::health::{Health, Problem, Report, short_error};
 
 /// `status`.
