@@ -506,6 +506,11 @@ impl World {
         self.handle(host, Event::Command(quorate_core::Command::Leave));
     }
 
+    /// Forces a new cluster from the data of a host.
+    pub fn force(&mut self, host: usize) {
+        self.handle(host, Event::Command(quorate_core::Command::Refound { ticket: u64::MAX }));
+    }
+
     /// Stops the process for a while (SIGSTOP), or suspends the machine with all clocks that stop then.
     pub fn pause(&mut self, host: usize, span: Duration, suspended: bool) {
         if self.hosts[host].node.is_some() && self.hosts[host].paused.is_none() {

@@ -252,6 +252,16 @@ mod tests {
     }
 
     #[test]
+    fn log_gives_up_the_requests_that_a_returning_member_never_got() {
+        let now = Now { at: Instant::from_nanos(1), wall: WallTime(1) };
+        let (mut quorum, mut out) = (Quorum::new(&Settings::new("c", node(1), Vec::new()), None), Vec::new());
+        (2..=3).for_each(|size| quorum.on_view(now, &view(size), true, &mut out));
+        quorum.on_stable(now, &view(3).id, &mut out);
+        out.retain(|effect| matches!(effect, Effect::Consensus(Order::Unreachable { .. })));
+        assert_eq!(out, [Effect::Consensus(Order::Unreachable { peer: node(3).id })]);
+    }
+
+    #[test]
     fn node_with_quorum_keeps_its_log_when_a_forced_cluster_is_announced() {
         let (from, now) = (ClusterUid([7; 16]), Now { at: Instant::from_nanos(1), wall: WallTime(1) });
         for has_quorum in [false, true] {

@@ -211,6 +211,11 @@ impl Quorum {
     pub fn on_stable(&mut self, now: Now, id: &ViewId, out: Out<'_>) {
         if self.view.as_ref().is_some_and(|view| view.id == *id) {
             self.stable = Some(now.at);
+            // Requests to nodes outside the view were dropped. The log would wait for their time limit (Q5).
+            let is_new = |peer: &&Identity| self.earlier.as_ref().is_some_and(|earlier| !earlier.contains(peer));
+            out.extend(
+                self.others().filter(is_new).map(|peer| Effect::Consensus(Order::Unreachable { peer: peer.id })),
+            );
             if self.state.leading {
                 // New members may have missed a change.
                 self.tell_voters(out);

@@ -212,6 +212,7 @@ impl World {
         let identity = self.hosts[host].identity.clone();
         let voters = vec![BTreeMap::from([(identity.id, identity.name)])];
         let mut database = old.database;
+        database.await_former_nodes(old.voters.into_iter().flat_map(BTreeMap::into_values));
         let epoch = database.epoch;
         database.skip_epochs(epoch, quorate_core::types::WallTime(0));
         let log = Log { database, voters: voters.clone(), index: 1, voters_index: 1, ..Log::default() };

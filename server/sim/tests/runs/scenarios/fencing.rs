@@ -46,6 +46,19 @@ fn f1_without_devices_only_the_node_ends_the_wait() {
 }
 
 #[test]
+fn f1_a_forced_cluster_neither_fences_nor_starts_storage() {
+    let mut world = with_storage(1, 3, true, false);
+    world.power_off(2);
+    cut_off_stuck(&mut world);
+    world.run_for(S * 10);
+    world.force(1);
+    world.run_for(S * 90);
+    let host = &world.hosts[1];
+    assert_eq!(host.node.as_ref().unwrap().quorum_status(host.now(world.time)).lack, None);
+    assert!(world.hosts[0].node.is_some() && world.runners.of(1).is_empty());
+}
+
+#[test]
 fn f2_an_executor_without_quorum_cancels_its_job() {
     let mut world = with_storage(2, 3, true, false);
     world.fences.fault = Some(DeviceFault::Hangs);
