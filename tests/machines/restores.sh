@@ -6,12 +6,14 @@ test_restore_keeps_devices_and_maintenance() {
   pdu old | q fence apply - --yes
   q backup "$R/backup"
   pdu new | q fence apply - --yes
-  q maintenance on --node n3 --reason repair
+  apply <<<"services.db = { $(daemon db) }"
+  q maintenance on --service db --reason repair
   q restore "$R/backup" --yes
   await says 'fencing.new' q fence show
   await says repair q -o json service list
   q fence apply - --yes <<<'[fencing]'
   await not says 'fencing.new' q fence show
+  not traced 'db stops'
 }
 
 test_runner_is_found_without_its_facts() {

@@ -2418,6 +2418,12 @@ pub struct UnitSafety {
     /// The last `Guard.failed_change` of its orders.
     #[prost(uint64, tag = "7")]
     pub failed_change: u64,
+    /// True if only a probe says that it runs.
+    #[prost(bool, tag = "8")]
+    pub is_from_probe: bool,
+    /// True if its definition has `fence_on_stop_failure`.
+    #[prost(bool, tag = "9")]
+    pub asks_for_fencing: bool,
 }
 impl ::prost::Name for UnitSafety {
     const NAME: &'static str = "UnitSafety";

@@ -281,6 +281,9 @@ pub struct FenceState {
     /// Nodes of a lost cluster, which may run any instance.
     #[prost(string, repeated, tag = "8")]
     pub former_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Resources that may be on a node without a duty.
+    #[prost(message, repeated, tag = "9")]
+    pub suspects: ::prost::alloc::vec::Vec<ServiceNode>,
 }
 impl ::prost::Name for FenceState {
     const NAME: &'static str = "FenceState";
@@ -483,7 +486,10 @@ impl ::prost::Name for FenceChanges {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FenceChange {
     /// The kind.
-    #[prost(oneof = "fence_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(
+        oneof = "fence_change::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
+    )]
     pub kind: ::core::option::Option<fence_change::Kind>,
 }
 /// Nested message and enum types in `FenceChange`.
@@ -524,6 +530,12 @@ pub mod fence_change {
         /// Ends the wait for this node of a lost cluster.
         #[prost(string, tag = "11")]
         ClearFormerNode(::prost::alloc::string::String),
+        /// Notes that a resource may be on a node.
+        #[prost(message, tag = "12")]
+        Suspect(super::ServiceNode),
+        /// Notes that it is not.
+        #[prost(message, tag = "13")]
+        ClearSuspect(super::ServiceNode),
     }
 }
 impl ::prost::Name for FenceChange {
@@ -557,6 +569,26 @@ impl ::prost::Name for DutyRelease {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.DutyRelease".into()
+    }
+}
+/// A service on a node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ServiceNode {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Name of the node.
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+}
+impl ::prost::Name for ServiceNode {
+    const NAME: &'static str = "ServiceNode";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.ServiceNode".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.ServiceNode".into()
     }
 }
 /// Reason for a duty.

@@ -35,6 +35,8 @@ const MAX_PATH: usize = 95;
 const MAX_FILE: u64 = MAX_LAUNCH as u64 + 64 * 1024;
 /// A symbolic link to the id of the boot in which the facts were written. A power cut does not tear a link, and it needs no clock.
 const BOOT: &str = "boot";
+/// The file that an operator creates after a stop by hand. It ends the attempts of a stop command that keeps failing.
+pub const CONFIRMATION_FILE: &str = "stopped";
 
 /// The folder of an instance.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -118,6 +120,11 @@ impl Folder {
         }
     }
 
+    /// Returns whether an operator has confirmed the end of the instance, and removes that confirmation.
+    pub(crate) fn take_confirmation(&self) -> bool {
+        fs::remove_file(self.0.join(CONFIRMATION_FILE)).is_ok()
+    }
+
     pub(crate) fn write_facts(&self, facts: &Facts) -> io::Result<()> {
         remove(&self.0.join(BOOT))?;
         let _ = symlink(&facts.boot, self.0.join(BOOT));
@@ -152,7 +159,9 @@ impl Folder {
 
     /// Removes what an earlier start left here, but not its log.
     pub(crate) fn clear(&self) -> io::Result<()> {
-        ["facts.json", "end.json", "runner.sock", "notify.sock"].iter().try_for_each(|name| remove(&self.0.join(name)))
+        ["facts.json", "end.json", "runner.sock", "notify.sock", CONFIRMATION_FILE]
+            .iter()
+            .try_for_each(|name| remove(&self.0.join(name)))
     }
 
     /// Removes the sockets.

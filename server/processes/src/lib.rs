@@ -54,6 +54,7 @@ pub use call::{CallOutput, call};
 pub use end::{End, StopOutcome, Why};
 pub use event::{Event, Health, Notice};
 pub use exit::Exit;
+pub use folder::CONFIRMATION_FILE;
 pub use instance::{AdoptError, Found, Instance, InstanceError, LaunchError, adopt};
 pub use launch::{Hook, Launch, RUN_VARIABLE, RunId};
 pub use moment::{Moment, Right};

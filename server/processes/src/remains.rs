@@ -124,6 +124,7 @@ impl Remains {
         let Kind::Commands { stop, kill, timeout: limit, .. } = &launch.program.kind else { return Ok(None) };
         let outcome = match self.execute(launch, kill.as_ref().unwrap_or(stop), *limit).await {
             Ok(()) => StopOutcome::Done,
+            Err(_) if self.folder.take_confirmation() => StopOutcome::Done,
             Err(why) if kill.is_some() => return Err(RemainsError::NotKilled(why)),
             Err(why) => StopOutcome::Failed(why),
         };

@@ -3,23 +3,32 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::form::Definition;
+use super::value::FlagOr;
 
 /// Makes each member of a group require the one before it, and run with it.
 pub(super) fn link(members: &[String], services: &mut BTreeMap<String, Definition>) -> Result<(), String> {
-    let (mut seen, mut previous) = (BTreeSet::new(), None);
+    let (mut seen, mut previous, mut last_daemon) = (BTreeSet::new(), None, None);
     for name in members {
         let service = services.get_mut(name).ok_or_else(|| format!("service {name:?} is not defined in this file"))?;
         if !seen.insert(name) {
             return Err(format!("service {name:?} is listed twice"));
         }
+        // A finished task counts as ready whatever becomes of the members before it.
+        let daemon = if matches!(service.task, None | Some(FlagOr::Flag(false))) {
+            last_daemon.replace(name)
+        } else {
+            last_daemon
+        };
         let Some(previous) = previous.replace(name) else { continue };
         let with = &mut service.placement.get_or_insert_default().with;
         if !with.is_empty() && with != previous {
             return Err(format!("service {name:?} cannot follow {previous:?}, since it already runs with {with:?}"));
         }
         with.clone_from(previous);
-        if !service.requires.contains(previous) {
-            service.requires.push(previous.clone());
+        for on in daemon.into_iter().chain([previous]) {
+            if !service.requires.contains(on) {
+                service.requires.push(on.clone());
+            }
         }
     }
     Ok(())
@@ -37,6 +46,15 @@ mod tests {
             services.b = { requires = ['a'], placement.with = 'a' }
             services.c = { requires = ['x', 'b'], placement.with = 'b' }";
         assert_eq!(of_toml("", &format!("{SERVICES}\ngroups.g = ['a', 'b', 'c']"))?, of_toml("", chain)?);
+        Ok(())
+    }
+
+    #[test]
+    fn u7_order_holds_across_a_task() -> Result<(), String> {
+        let file = |keys: &str| {
+            format!("groups.g = ['a', 'b', 'c']\nservices = {{ a = {{}}, b.task = true, c = {{ {keys} }} }}")
+        };
+        assert_eq!(of_toml("", &file(""))?, of_toml("", &file("requires = ['a', 'b']"))?);
         Ok(())
     }
 

@@ -313,6 +313,7 @@ fn refusal(why: &NotDirected) -> Option<Kind> {
     let (kind, text) = match why {
         NotDirected::NotLeader => return None,
         NotDirected::Unknown => (R::UnknownService, "there is no such service or instance".to_owned()),
+        NotDirected::Stopped => (R::CannotMove, "the service is stopped or disabled".to_owned()),
         NotDirected::NotMember => (R::UnknownNode, "the node is not a member of the cluster".to_owned()),
         NotDirected::Unfenced(node) => {
             (R::CannotMove, format!("the instance may still run on {node}, which is absent"))

@@ -9,11 +9,11 @@ use quorate_core::{
     recovery::ProcessFactKind,
     types::service::{Fencing, Service},
 };
-use quorate_processes::{Instance, Kind, Launch, Right, RunId, call};
+use quorate_processes::{Instance, Kind, Launch, Program, Right, RunId, call};
 use quorate_proto::v1::service::Kind as ServiceKind;
 use tokio::time::sleep;
 
-use super::unit::{LOOK_AGAIN, Start, Unit, prepare};
+use super::unit::{LOOK_AGAIN, Start, Unit, prepare, prepare_without_secrets};
 use crate::definition::{self, circumstances::Circumstances, program};
 
 /// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
@@ -28,10 +28,22 @@ pub fn machine() -> u64 {
     hasher.finish()
 }
 
+/// Returns the program of a resource, if need be without its secrets. A resource can run on a node that lacks their files.
+async fn prepare_anyway(
+    service: &Service,
+    about: &Circumstances,
+    users: Option<&[String]>,
+) -> Result<Program, ProcessFactKind> {
+    match prepare(service, about, users).await {
+        Err(_) => prepare_without_secrets(service, about, users).await,
+        program => program,
+    }
+}
+
 /// Returns whether the resource of a service is on this node. In doubt, storage and resources with fencing are.
 pub(super) async fn probe(service: &Service, about: &Circumstances, users: Option<&[String]>) -> bool {
     let message = definition::message(service);
-    let Ok(program) = prepare(service, about, users).await else { return false };
+    let Ok(program) = prepare_anyway(service, about, users).await else { return false };
     let Some((argv, limit)) = program::probe(&message, &program) else { return false };
     let code = call(&argv, &program.environment.variables, "", limit, None).await.ok().and_then(|output| output.code);
     let is_doubtful = matches!(code, None | Some(1)) && matches!(message.kind, Some(ServiceKind::Ocf(_)));
@@ -62,7 +74,7 @@ impl Unit {
 
     async fn launch_without_start(&self, start: &Start) -> Result<Instance, String> {
         let mut program =
-            prepare(&self.service, &start.about, start.users.as_deref()).await.map_err(|fact| match fact {
+            prepare_anyway(&self.service, &start.about, start.users.as_deref()).await.map_err(|fact| match fact {
                 ProcessFactKind::Unfit(why) | ProcessFactKind::Gone(why) => why,
                 _ => String::new(),
             })?;

@@ -1,14 +1,20 @@
 //! One start of one instance: launched, looked at, and ended.
 
-use std::{ffi::OsString, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+    pin::Pin,
+    sync::Arc,
+    time::Duration,
+};
 
 use quorate_core::{
-    recovery::{ProcessFact, ProcessFactKind},
+    recovery::{MAX_WHY, ProcessFact, ProcessFactKind},
     types::{Epoch, Slot, service::Service},
 };
 use quorate_processes::{
-    AdoptError, End, Event, Exit, Found, Health, Hook, Instance, InstanceError, Launch, LaunchError, Notice, Program,
-    Refusal, Right, RunId, SignalName, StopOutcome, UNAVAILABLE, Why, adopt, check::Check, kept_out,
+    AdoptError, CONFIRMATION_FILE, End, Event, Exit, Found, Health, Hook, Instance, InstanceError, Launch, LaunchError,
+    Notice, Program, Refusal, Right, RunId, SignalName, StopOutcome, UNAVAILABLE, Why, adopt, check::Check, kept_out,
 };
 use quorate_proto::v1::service::Kind;
 use tokio::{
@@ -279,7 +285,7 @@ impl Unit {
                 if matches!(event, Event::Gone(_) | Event::Lost) {
                     break;
                 }
-                if let Some(why) = stop_failure(&event) {
+                if let Some(why) = stop_failure(&event, &self.folder) {
                     self.tell(ProcessFactKind::Stuck(format!("{EARLIER}: {why}"))).await;
                 }
             }
@@ -306,7 +312,7 @@ impl Unit {
             }
             Event::Notify(Notice::Extend(more)) => self.tell(ProcessFactKind::Extended(more)).await,
             event => {
-                if let Some(why) = stop_failure(&event) {
+                if let Some(why) = stop_failure(&event, &self.folder) {
                     self.tell(ProcessFactKind::Stuck(why)).await;
                 }
             }
@@ -428,8 +434,8 @@ async fn obey(instance: &Instance, order: Order, signal: SignalName) {
     }
 }
 
-/// Returns the program of an instance, with the advice of its resource agent and with its secrets.
-pub(super) async fn prepare(
+/// Returns the program of an instance with the advice of its resource agent.
+pub(super) async fn prepare_without_secrets(
     service: &Service,
     about: &Circumstances,
     users: Option<&[String]>,
@@ -441,7 +447,16 @@ pub(super) async fn prepare(
         _ => ocf::Times::default(),
     };
     let program = program::program(&message, about, advice);
-    let mut program = program.map_err(|(field, why)| ProcessFactKind::Gone(format!("{field}: {why}")))?;
+    program.map_err(|(field, why)| ProcessFactKind::Gone(format!("{field}: {why}")))
+}
+
+/// Returns that program with its secrets.
+pub(super) async fn prepare(
+    service: &Service,
+    about: &Circumstances,
+    users: Option<&[String]>,
+) -> Result<Program, ProcessFactKind> {
+    let (mut program, message) = (prepare_without_secrets(service, about, users).await?, definition::message(service));
     if !message.secrets.is_empty() {
         let read = spawn_blocking(move || secrets::read(&message))
             .await
@@ -452,12 +467,18 @@ pub(super) async fn prepare(
 }
 
 /// Returns the reason why an instance does not end, if the event gives one.
-fn stop_failure(event: &Event) -> Option<String> {
+fn stop_failure(event: &Event, folder: &Path) -> Option<String> {
     match event {
-        Event::NotKilled(why) => Some(format!("it cannot be stopped: {why}")),
+        Event::NotKilled(why) => Some(with_hint(format!("it cannot be stopped: {why}"), folder)),
         Event::Stuck { pid } => Some(format!("process {pid} is still there although it was killed")),
         _ => None,
     }
+}
+
+/// Adds the remedy to the text of a failed stop, if a report has room for all of it.
+fn with_hint(text: String, folder: &Path) -> String {
+    let long = format!("{text}; after a stop by hand, create {} there", folder.join(CONFIRMATION_FILE).display());
+    if EARLIER.len() + ": ".len() + long.len() <= MAX_WHY { long } else { text }
 }
 
 /// Translates the end of an instance for the core.

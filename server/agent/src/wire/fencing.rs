@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use quorate_core::{
     database::fencing::{Duty, DutyKind, FenceChange, FenceState, Proof, ProofRecord},
     types::{
-        DeviceName, Epoch, NodeName, Slot, Token, WallTime,
+        DeviceName, Epoch, NodeName, ServiceName, Slot, Token, WallTime,
         fencing::{FenceConfig, Level},
     },
 };
@@ -68,6 +68,7 @@ pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
         outlets: state.outlets.iter().map(|(device, node)| pair_out(device, node)).collect(),
         unprobed: state.unprobed.iter().map(ToString::to_string).collect(),
         former_nodes: state.former_nodes.iter().map(ToString::to_string).collect(),
+        suspects: state.suspects.iter().map(suspect_out).collect(),
         tests: state.tests.iter().map(identity_out).collect(),
     }
 }
@@ -86,6 +87,7 @@ pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         outlets: all(from.outlets, pair)?,
         unprobed: all(from.unprobed, |service| service_name("fencing.unprobed", &service))?,
         former_nodes: all(from.former_nodes, |node| name("fencing.former_nodes", &node))?,
+        suspects: all(from.suspects, suspect)?,
         tests: all(from.tests, |from| identity("fencing.tests", Some(from)))?,
     })
 }
@@ -106,6 +108,8 @@ pub(crate) fn change_out(change: &FenceChange) -> pb::FenceChange {
         FenceChange::Test(target, false) => Kind::AbandonTest(identity_out(target)),
         FenceChange::EndPowerOn(node) => Kind::EndPowerOn(node.to_string()),
         FenceChange::ClearFormerNode(node) => Kind::ClearFormerNode(node.to_string()),
+        FenceChange::Suspect(pair, true) => Kind::Suspect(suspect_out(pair)),
+        FenceChange::Suspect(pair, false) => Kind::ClearSuspect(suspect_out(pair)),
         FenceChange::Note(line) => Kind::Note(line.clone()),
     };
     pb::FenceChange { kind: Some(kind) }
@@ -127,6 +131,8 @@ pub(crate) fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
         Kind::AbandonTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, false)),
         Kind::EndPowerOn(node) => name("fencing.end_power_on", &node).map(FenceChange::EndPowerOn),
         Kind::ClearFormerNode(node) => name("fencing.clear_former_node", &node).map(FenceChange::ClearFormerNode),
+        Kind::Suspect(from) => Ok(FenceChange::Suspect(suspect(from)?, true)),
+        Kind::ClearSuspect(from) => Ok(FenceChange::Suspect(suspect(from)?, false)),
         Kind::Note(line) => Ok(FenceChange::Note(line)),
     }
 }
@@ -137,6 +143,14 @@ fn pair_out(device: &DeviceName, node: &NodeName) -> pb::DeviceNode {
 
 fn pair(from: pb::DeviceNode) -> Result<(DeviceName, NodeName), WireError> {
     Ok((device_name(from.device)?, name("fencing.node", &from.node)?))
+}
+
+fn suspect_out((service, node): &(ServiceName, NodeName)) -> pb::ServiceNode {
+    pb::ServiceNode { service: service.to_string(), node: node.to_string() }
+}
+
+fn suspect(from: pb::ServiceNode) -> Result<(ServiceName, NodeName), WireError> {
+    Ok((service_name("suspect.service", &from.service)?, name("suspect.node", &from.node)?))
 }
 
 fn id_out(slot: &Slot, serial: u64) -> pb::DutyId {
@@ -210,6 +224,7 @@ mod tests {
             outlets: [pair("a")].into(),
             distrusted: [pair("b")].into(),
             former_nodes: [name("node", "n9").unwrap()].into(),
+            suspects: [(service_name("service", "fs").unwrap(), name("node", "n8").unwrap())].into(),
             unprobed: [service_name("service", "fs").unwrap()].into(),
             ..FenceState::default()
         };

@@ -34,13 +34,25 @@ pub(super) fn device(from: pb::VersionedDevice) -> Result<Arc<Device>, WireError
 }
 
 pub(super) fn unit_out(
-    UnitSafety { serial, loss_time, is_stuck, is_stray, is_recent, failed_change, watchdog }: UnitSafety,
+    UnitSafety {
+        serial,
+        loss_time,
+        is_stuck,
+        is_stray,
+        is_from_probe,
+        asks_for_fencing,
+        is_recent,
+        failed_change,
+        watchdog,
+    }: UnitSafety,
 ) -> pb::UnitSafety {
     pb::UnitSafety {
         serial,
         loss_nanos: nanos(loss_time),
         is_stuck,
         is_stray,
+        is_from_probe,
+        asks_for_fencing,
         is_recent,
         failed_change,
         watchdog: watchdog.map(term_out),
@@ -48,13 +60,25 @@ pub(super) fn unit_out(
 }
 
 pub(super) fn unit(
-    pb::UnitSafety { serial, loss_nanos, is_stuck, is_stray, is_recent, failed_change, watchdog }: pb::UnitSafety,
+    pb::UnitSafety {
+        serial,
+        loss_nanos,
+        is_stuck,
+        is_stray,
+        is_from_probe,
+        asks_for_fencing,
+        is_recent,
+        failed_change,
+        watchdog,
+    }: pb::UnitSafety,
 ) -> UnitSafety {
     UnitSafety {
         serial,
         loss_time: Duration::from_nanos(loss_nanos),
         is_stuck,
         is_stray,
+        is_from_probe,
+        asks_for_fencing,
         is_recent,
         failed_change,
         watchdog: watchdog.map(term),

@@ -207,10 +207,7 @@ impl Catalog {
             duty.removal = (!self.services.contains_key(&slot.service)).then(|| duty.removal.unwrap_or(self.revision));
         }
         let mut unprobed = core::mem::take(&mut self.fencing.unprobed);
-        // The takeover by a site must not depend on all its voters.
-        let needs_probes =
-            |one: &Arc<Service>| one.safeguards.probe && one.ticket.is_none() && self.requires_fencing(one);
-        unprobed.retain(|name| self.services.get(name).is_some_and(needs_probes));
+        unprobed.retain(|name| self.needs_all_probes(name));
         self.fencing.unprobed = unprobed;
         // A stopped task runs again when it is started.
         let counts = |((slot, _), version): &(Finished, u64)| self.may_finish(&slot.service, *version);
@@ -250,6 +247,14 @@ impl Catalog {
         })
     }
 
+    /// Returns whether a service waits for the probes of absent nodes. The takeover by a site must not depend on them.
+    #[must_use]
+    pub fn needs_all_probes(&self, name: &ServiceName) -> bool {
+        self.services
+            .get(name)
+            .is_some_and(|one| one.safeguards.probe && one.ticket.is_none() && self.requires_fencing(one))
+    }
+
     /// Returns the instances for whose failover time is not enough.
     pub fn proof_slots(&self) -> impl Iterator<Item = Slot> {
         let services =
@@ -258,6 +263,11 @@ impl Catalog {
             let count = if let Count::Exactly(count) = service.placement.count { count } else { 0 };
             (0..count).map(|index| Slot { service: service.name.clone(), index })
         })
+    }
+
+    /// Returns those of them that a node may run although no duty says so.
+    pub fn doubtful_slots(&self, node: &NodeName) -> impl Iterator<Item = Slot> {
+        self.proof_slots().filter(move |slot| self.fencing.doubtful_nodes(&slot.service).any(|one| one == node))
     }
 
     /// A task has done its work, as it was defined by then. That is no decision, so the revision stays.

@@ -33,6 +33,8 @@ pub struct FenceState {
     pub unprobed: BTreeSet<ServiceName>,
     /// Nodes of a lost cluster. Its last duties are unknown, so each may run any instance until it joins or an operator confirms it.
     pub former_nodes: BTreeSet<NodeName>,
+    /// Resources with fencing that may be on a node without a duty: a probe has found them, or is due after maintenance.
+    pub suspects: BTreeSet<(ServiceName, NodeName)>,
     /// The last proof for each node.
     pub proofs: BTreeMap<NodeName, ProofRecord>,
     /// Devices that may not be wired to a node. They give no proof for it.
@@ -69,7 +71,7 @@ pub enum DutyKind {
     Timed,
     /// The service has manual failover.
     Manual,
-    /// The instance has failed to stop.
+    /// The instance has failed to stop, or its agent has left it running in maintenance.
     FailedStop,
     /// The service requires fencing. A device or a watchdog ends the duty.
     Fencing,
@@ -127,6 +129,8 @@ pub enum FenceChange {
     EndPowerOn(NodeName),
     /// Ends the wait for a node of a lost cluster.
     ClearFormerNode(NodeName),
+    /// Sets whether a resource may be on a node without a duty.
+    Suspect((ServiceName, NodeName), bool),
     /// Adds a line to the history.
     Note(String),
 }
@@ -158,6 +162,21 @@ impl FenceState {
         self.distrusted.retain(|(name, _)| config.devices.get(name) == self.config.devices.get(name));
         self.outlets.retain(|(name, node)| config.devices.get(name).is_some_and(|one| one.nodes.contains(node)));
         self.config = config;
+    }
+
+    /// Returns the nodes that may run a service although no duty says so.
+    pub fn doubtful_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
+        let suspects =
+            self.suspects.range((service.clone(), NodeName::least())..).take_while(move |(name, _)| name == service);
+        self.former_nodes.iter().chain(suspects.map(|(_, node)| node))
+    }
+
+    /// Returns the changes that end those doubts about a node.
+    #[must_use]
+    pub fn clearances(&self, node: &NodeName) -> Vec<FenceChange> {
+        let suspects =
+            self.suspects.iter().filter(|(_, at)| at == node).map(|pair| FenceChange::Suspect(pair.clone(), false));
+        suspects.chain(self.former_nodes.get(node).cloned().map(FenceChange::ClearFormerNode)).collect()
     }
 
     /// Returns whether an operator wants a node switched off as a test.
@@ -244,6 +263,14 @@ impl FenceState {
             FenceChange::ClearFormerNode(node) => {
                 self.former_nodes.remove(&node).then(|| format!("{node} of the lost cluster is accounted for"))
             }
+            FenceChange::Suspect(pair, true) => {
+                self.suspects.insert(pair);
+                None
+            }
+            FenceChange::Suspect(pair, false) => {
+                self.suspects.remove(&pair);
+                None
+            }
             FenceChange::Note(line) => Some(line),
         }
     }
@@ -260,6 +287,10 @@ impl FenceState {
         if slots.is_empty() && !is_test {
             return None;
         }
+        // A watchdog guards only instances with a duty, and an agent that has not probed knows only its own instances.
+        let is_guarded =
+            |service: &ServiceName| proof == Proof::Watchdog && slots.iter().any(|(slot, _)| slot.service == *service);
+        self.suspects.retain(|(service, at)| at != node || !is_off && !is_guarded(service));
         let before = self.proofs.get(node).and_then(|record| record.last_off);
         let counts = is_off && !is_test;
         let stays_off = counts && before.is_some_and(|before| time.0.abs_diff(before.0) < REPEAT_MILLIS);

@@ -231,13 +231,10 @@ impl Database {
         self.rules.voter_grace = voter_grace;
         self.rules.longest_ttl = self.rules.longest_ttl.max(longest_ttl);
         let present = Arc::make_mut(&mut self.rules.catalog);
-        let mut maintained = present.maintained.clone();
+        let maintained = present.maintained.clone();
         present.restore(&catalog);
         // Earlier releases end the maintenance, and all voters must reach the same state.
         if self.rules.features.contains(Features::FENCING) {
-            maintained.retain(
-                |scope, _| !matches!(scope, catalog::Scope::Service(name) if !present.services.contains_key(name)),
-            );
             let room = catalog::MAX_DRAINED.saturating_sub(maintained.len());
             present.maintained =
                 core::mem::take(&mut present.maintained).into_iter().take(room).chain(maintained).collect();

@@ -25,6 +25,8 @@ pub enum NotDirected {
     NotLeader,
     /// There is no such service or instance.
     Unknown,
+    /// The service is stopped or disabled.
+    Stopped,
     /// The node is not a member.
     NotMember,
     /// The instance may still run on this absent node.

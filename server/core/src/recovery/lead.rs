@@ -11,7 +11,7 @@
 //!
 //! The stage applies to participants, to status queries, and to services with a level of their own. Every other service
 //! is admitted, once in each grant, when all its dependencies are finished, so only its dependencies can keep it down
-//! (U1). After its admission a service waits only for the services that it requires (U2). A failed service counts as
+//! (U1). Later starts keep that order (`starts`), but a failed service waits only for what it requires (U2). It counts as
 //! finished, or its dependents would wait for ever.
 //!
 //! The primary keeps no plan: after each change it evaluates everything that it knows, and orders what must run *now*.
@@ -27,6 +27,7 @@ mod forecast;
 mod orders;
 mod probes;
 mod rolling;
+mod starts;
 
 use alloc::{
     boxed::Box,
@@ -108,6 +109,12 @@ pub struct Lead {
     /// The holders and serial numbers of the duties that were lost in the last grant of this primary.
     earlier_losses: BTreeSet<(Identity, u64)>,
     probes: Probes,
+    /// Resources whose maintenance has ended, until all members have probed them.
+    rechecks: BTreeSet<ServiceName>,
+    /// The services that are still starting, or wait for one that is.
+    unsettled: BTreeSet<ServiceName>,
+    /// The instances that are leaving their nodes.
+    misplaced: Units,
     pub(super) rollouts: Rollouts,
     /// Single instances that an operator restarts, until they stop.
     restarts: Units,
@@ -206,6 +213,9 @@ impl Lead {
             lost_since: BTreeMap::new(),
             earlier_losses: BTreeSet::new(),
             probes: Probes::default(),
+            rechecks: BTreeSet::new(),
+            unsettled: BTreeSet::new(),
+            misplaced: Units::new(),
             rollouts: Rollouts::default(),
             restarts: Units::new(),
             busy: BTreeSet::new(),
@@ -238,6 +248,7 @@ impl Lead {
         if catalog.fencing.config != self.catalog.fencing.config {
             self.fencer.reset();
         }
+        self.note_end_of_maintenance(&catalog);
         self.levels = catalog.levels();
         self.order = in_order(&catalog, &self.levels);
         self.catalog = catalog;
@@ -406,10 +417,11 @@ impl Lead {
             return Say::new();
         }
         self.review_duties();
-        self.probes = self.find_probes();
+        self.review_probes();
         self.decide();
         self.rollouts = self.find_rollouts();
         self.failbacks = self.find_failbacks();
+        self.misplaced = self.find_misplaced();
         self.admit();
         if self.stage == Stage::Recovered {
             self.recovered.get_or_insert(now);

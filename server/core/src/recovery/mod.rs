@@ -41,6 +41,7 @@ pub use participants::MAX_PARTICIPANTS;
 pub use placement::{Facts, Goal, Obstacle, Site, place};
 pub use status::{Post as PostStatus, Question, RecoveryStatus, Shift, UnitStatus, Wait};
 pub use tickets::{TicketRight, TicketRights};
+pub use unit::MAX_WHY;
 
 use crate::{
     coordination::{Holdings, Reply},

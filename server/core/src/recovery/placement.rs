@@ -106,6 +106,8 @@ pub enum Obstacle {
     Apart(ServiceName),
     /// This service, which it requires, runs nowhere.
     Lacks(ServiceName),
+    /// This service, after which it starts, waits for a proof.
+    After(ServiceName),
     /// This cluster does not have this ticket.
     Ticket(ServiceName),
     /// It runs only on the nodes that its definition names.
@@ -133,6 +135,9 @@ impl fmt::Display for Obstacle {
             Self::Without(service) => write!(f, "{service} does not run there"),
             Self::Apart(service) => write!(f, "{service} runs there, and the two must run apart"),
             Self::Lacks(service) => write!(f, "the required service {service} runs nowhere"),
+            Self::After(service) => {
+                write!(f, "it starts after {service}, which waits for a lost node (see `quorate fence list`)")
+            }
             Self::Ticket(ticket) => write!(f, "this cluster does not have the ticket {ticket}"),
             Self::Unlisted => f.write_str("not among the nodes of the service"),
         }
@@ -388,7 +393,22 @@ impl<'a> Places<'a> {
         let shunned = self.shunned.get(&service.name).into_iter().flatten().copied();
         let apart = placement.apart.iter().chain(shunned).find(|other| self.runs(other, site));
         let apart = apart.map(|other| Obstacle::Apart(other.clone()));
-        apart.or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
+        apart
+            .or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
+            .or_else(|| self.awaited_proof(service))
+    }
+
+    /// Returns the obstacle of a service that does not run, and starts after one that waits for a proof.
+    fn awaited_proof(&self, service: &Service) -> Option<Obstacle> {
+        let waits = |on: &&ServiceName| {
+            let obstacles = self.goal.unplaced.get(&Slot { service: (*on).clone(), index: 0 });
+            !self.hosts.contains_key(*on)
+                && obstacles.is_some_and(|all| {
+                    all.iter().any(|(_, why)| matches!(why, Obstacle::Unfenced | Obstacle::After(_)))
+                })
+        };
+        let on = service.after.iter().find(waits)?;
+        of_service(&self.facts.running, &service.name).next().is_none().then(|| Obstacle::After(on.clone()))
     }
 
     /// Returns a label or a network that a service needs and a node lacks.

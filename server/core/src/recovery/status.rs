@@ -322,10 +322,19 @@ impl Lead {
         if !self.posts.contains_key(node) {
             return Err(NotDirected::NotMember);
         }
+        if !self.catalog.is_wanted(&slot.service) {
+            return Err(NotDirected::Stopped);
+        }
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
         if let Some([(lost, Obstacle::Unfenced | Obstacle::Kept)]) = goal.unplaced.get(slot).map(AsRef::as_ref) {
+            return Err(NotDirected::Unfenced(lost.clone()));
+        }
+        // The instance would stop, and then wait for a proof (U9).
+        let mut doubtful =
+            self.catalog.fencing.doubtful_nodes(&slot.service).filter(|node| !self.posts.contains_key(*node));
+        if let Some(lost) = doubtful.next().filter(|_| self.catalog.proof_slots().any(|one| one == *slot)) {
             return Err(NotDirected::Unfenced(lost.clone()));
         }
         let has_failed = facts.failed.contains_key(&(slot.service.clone(), node.clone()));
@@ -339,6 +348,9 @@ impl Lead {
             return Err(match unplaced {
                 Some((_, obstacle)) => NotDirected::Obstacle(obstacle.clone()),
                 None if goal.units.contains(&at) => would_return,
+                None if goal.units.iter().any(|(other, _)| other == slot) => {
+                    NotDirected::Obstacle(Obstacle::Maintenance)
+                }
                 None => NotDirected::Unknown,
             });
         }

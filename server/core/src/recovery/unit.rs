@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Most bytes of the reason that is kept for an instance.
-const MAX_WHY: usize = 256;
+pub const MAX_WHY: usize = 256;
 /// The pause after the last of the tries that a definition allows; it doubles each time, up to [`RETRY_MAX`].
 const RETRY: Duration = Duration::from_secs(5);
 /// Longest pause: whatever was wrong, it runs again within a minute when that is over (U3).
@@ -180,7 +180,7 @@ impl Unit {
         self.ready_since.get_or_insert(now);
         self.probation_end = now + if self.late { PROBATION.1.min(self.service.restart.window) } else { PROBATION.0 };
         (self.safety.is_recent, self.safety.is_stray) = (self.service.rolls(), false);
-        (self.stop_deadline, self.safety.is_stuck) = (None, false);
+        (self.stop_deadline, self.safety.is_stuck, self.safety.is_from_probe) = (None, false, false);
         (self.late, self.failback) = (false, false);
         self.unready.clear();
         self.say("");
@@ -241,7 +241,7 @@ impl Unit {
             unattended: self.kept && self.unattended && self.safety.watchdog.is_none(),
             token,
             why: self.why.clone(),
-            safety: self.safety,
+            safety: UnitSafety { asks_for_fencing: self.service.safeguards.fence_on_stop_failure, ..self.safety },
         }
     }
 }

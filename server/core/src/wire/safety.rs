@@ -18,6 +18,10 @@ pub struct UnitSafety {
     pub is_stuck: bool,
     /// Whether this start of the agent has found it running, and has not adopted it.
     pub is_stray: bool,
+    /// Whether only a probe says that it runs. A probe that fails says so too.
+    pub is_from_probe: bool,
+    /// Whether its definition has `fence_on_stop_failure`.
+    pub asks_for_fencing: bool,
     /// Whether it became ready too recently for a rolling change to go on.
     pub is_recent: bool,
     /// The last [`Guard::failed_change`] of its orders.

@@ -130,6 +130,9 @@ impl Machine {
     pub(super) fn on_kill_ended(&mut self, outcome: StopOutcome) {
         match outcome {
             StopOutcome::Done => self.on_ended_by_command(outcome),
+            StopOutcome::Failed(_) if self.spawner.folder().take_confirmation() => {
+                self.on_ended_by_command(StopOutcome::Done)
+            }
             StopOutcome::Failed(why) => {
                 self.set_stage(Stage::Again { at: Moment::now().after(AGAIN) });
                 let Phase::Ending(ending) = &mut self.phase else { return };

@@ -10,7 +10,7 @@ use quorate_core::{
     database::fencing::FenceChange,
     recovery::instance_path,
     types::{Features, NodeName},
-    wire::Act,
+    wire::{Act, Denial},
 };
 use quorate_proto::{
     store::v1::recovery_request::Kind as RecoveryRequest,
@@ -79,18 +79,22 @@ impl Fencing {
             ));
         }
         let mut slots = self.0.confirm_duties(&database, |_, duty| duty.holder.name == node).await?;
-        if slots.is_empty() && self.0.handle.view().view.is_some_and(|view| view.member(&node).is_some()) {
+        let paths: Vec<_> = slots.iter().filter_map(instance_path).collect();
+        let catalog = &database.rules.catalog;
+        if self.0.handle.view().view.is_none_or(|view| view.member(&node).is_none()) {
+            self.0.change_fencing(database.epoch, catalog.fencing.clearances(&node)).await?;
+            slots.extend(catalog.doubtful_slots(&node));
+        } else if slots.is_empty() {
             return Err(ApiError::ClusterState { state: "member", text: "the node is a member, so it is not off" });
         }
-        for path in slots.iter().filter_map(instance_path) {
-            self.0.coordinate(None, None, Act::EndReservation { path: Some(path) }).await?;
+        for path in paths {
+            match self.0.coordinate(None, None, Act::EndReservation { path: Some(path) }).await {
+                // A new cluster reserves all names for a short time, which ends by itself.
+                Ok(_) | Err(ApiError::Denied(Denial::Delayed)) => {}
+                Err(why) => return Err(why),
+            }
         }
-        let catalog = &database.rules.catalog;
-        if catalog.fencing.former_nodes.contains(&node) {
-            self.0.change_fencing(database.epoch, vec![FenceChange::ClearFormerNode(node)]).await?;
-            slots = catalog.proof_slots().chain(slots).collect::<BTreeSet<_>>().into_iter().collect();
-        }
-        Ok(slots.iter().map(|slot| format!("{slot:?}")).collect())
+        Ok(BTreeSet::from_iter(slots).iter().map(|slot| format!("{slot:?}")).collect())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
-use super::Lead;
+use super::{Lead, duties::is_unmanaged};
 use crate::{
     recovery::placement::of_service,
     types::{
@@ -23,6 +23,7 @@ impl Lead {
             reached && service.needs().all(|on| settled.contains(on))
         };
         let new: Vec<_> = self.catalog.services.values().filter(first).map(|one| self.present(one)).collect();
+        self.unsettled = self.catalog.services.keys().filter(|name| !settled.contains(name)).cloned().collect();
         (self.stage, self.prepared) = (stage, prepared);
         self.admitted.extend(new);
     }
@@ -44,9 +45,12 @@ impl Lead {
             }
             let is_done = |(slot, node): &(Slot, NodeName)| {
                 self.is_finished(slot, node)
-                    || self.unit(slot, node).is_some_and(|unit| unit.late || unit.kept)
+                    || self
+                        .unit(slot, node)
+                        .is_some_and(|unit| unit.late || unit.kept || is_unmanaged(&self.catalog, unit, node))
                     || self.rollouts.delays(service, slot, node)
                     || self.lacks(&service.requires, node, &settled)
+                    || self.lacks_storage(service, node, &Units::new())
             };
             if of_service(&self.goal.units, &service.name).all(is_done) {
                 settled.insert(&service.name);

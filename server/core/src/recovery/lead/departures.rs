@@ -1,6 +1,6 @@
 //! Departures of members. A leaving member keeps its vote until the stops that need quorum are over (U7).
 
-use super::{Lead, Post, Say};
+use super::{Lead, Post, Say, duties::is_unmanaged};
 use crate::types::{Duration, Instant, NodeName, service::stop_time};
 
 impl Lead {
@@ -35,8 +35,12 @@ impl Lead {
         let mut has_changed = false;
         for (node, post) in &mut self.posts {
             let has_duty = |slot| self.catalog.fencing.duties.get(slot).is_some_and(|duty| duty.holder.name == *node);
-            let may_go =
-                post.site.leaving && may_go(node) && post.units.values().all(|unit| unit.kept || !has_duty(&unit.slot));
+            let may_go = post.site.leaving
+                && may_go(node)
+                && post
+                    .units
+                    .values()
+                    .all(|unit| unit.kept || is_unmanaged(&self.catalog, unit, node) || !has_duty(&unit.slot));
             has_changed |= core::mem::replace(&mut post.may_go, may_go) != may_go;
         }
         has_changed

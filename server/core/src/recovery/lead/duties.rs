@@ -8,12 +8,15 @@ use core::cmp::Reverse;
 
 use super::{DutySupport, Lead, Post};
 use crate::{
-    database::fencing::{Duty, DutyKind, FenceChange, Proof},
+    database::{
+        catalog::Catalog,
+        fencing::{Duty, DutyKind, FenceChange, Proof},
+    },
     types::{
         Duration, NodeName, ServiceName, Slot,
         service::{Failover, LossTimes, MAX_LOSS_TIME, Service, WithoutQuorum},
     },
-    wire::{Guard, UnitReport},
+    wire::{Guard, UnitReport, UnitState},
 };
 
 /// Time between the kill of a dependent and the stop of the service below it.
@@ -31,6 +34,11 @@ pub fn stop_delays<'a>(services: impl Iterator<Item = &'a Service>) -> BTreeMap<
         }
     }
     delays
+}
+
+/// Returns whether an instance was found in maintenance, so that it is neither adopted nor stopped.
+pub(super) fn is_unmanaged(catalog: &Catalog, unit: &UnitReport, node: &NodeName) -> bool {
+    unit.safety.is_stray && unit.state == UnitState::Starting && catalog.is_maintained(&unit.slot.service, node)
 }
 
 impl Lead {
@@ -57,14 +65,17 @@ impl Lead {
             .filter(|(_, duty)| lasts(duty))
             .map(|(slot, duty)| (slot.clone(), duty.holder.name.clone()))
             .collect();
-        if let Some(node) = self.catalog.fencing.former_nodes.iter().find(|node| !self.posts.contains_key(*node)) {
-            slots.extend(self.idle_proof_slots().map(|slot| (slot, node.clone())));
+        let state = &self.catalog.fencing;
+        if !state.former_nodes.is_empty() || !state.suspects.is_empty() {
+            let absent =
+                |slot: &Slot| state.doubtful_nodes(&slot.service).find(|node| !self.posts.contains_key(*node)).cloned();
+            slots.extend(self.idle_proof_slots().filter_map(|slot| absent(&slot).map(|node| (slot, node))));
         }
         slots
     }
 
     /// Returns the instances that need a proof to start, and that this cluster does not run.
-    pub(super) fn idle_proof_slots(&self) -> impl Iterator<Item = Slot> {
+    fn idle_proof_slots(&self) -> impl Iterator<Item = Slot> {
         let units = self.posts.values().flat_map(|post| post.units.values());
         let live: BTreeSet<_> =
             units.filter(|unit| unit.state.is_live() && !unit.safety.is_stray).map(|unit| &unit.slot).collect();
@@ -150,6 +161,12 @@ impl Lead {
             self.catalog.definition(&unit.slot.service, unit.version).filter(|one| one.version == unit.version);
         let required = service.map_or(known.map(|duty| duty.kind), |service| self.required_duty(service));
         let kind = match required {
+            // No device switches a node off that has left in order (F5).
+            Some(DutyKind::Fencing)
+                if post.site.leaving && (unit.kept || is_unmanaged(&self.catalog, unit, &post.site.name)) =>
+            {
+                DutyKind::FailedStop
+            }
             None | Some(DutyKind::Timed) if unit.safety.is_stuck && self.conditions.duties != DutySupport::None => {
                 DutyKind::FailedStop
             }

@@ -82,8 +82,14 @@ impl Lead {
             .iter()
             .filter(|(_, post)| post.site.runs && !state.config.devices.is_empty())
             .map(|(node, _)| node);
-        let named =
-            state.config.nodes().into_iter().chain(state.proofs.keys()).chain(&state.former_nodes).chain(members);
+        let named = state
+            .config
+            .nodes()
+            .into_iter()
+            .chain(state.proofs.keys())
+            .chain(&state.former_nodes)
+            .chain(state.suspects.iter().map(|(_, node)| node))
+            .chain(members);
         let mut nodes: BTreeMap<&NodeName, Vec<(&Slot, &Duty)>> = named.map(|node| (node, Vec::new())).collect();
         let unfenced = self.unfenced();
         for (slot, duty) in
@@ -110,11 +116,18 @@ impl Lead {
             problems.push("it has no fence device and no watchdog, so its loss needs an operator".into());
         }
         let mut slots: BTreeSet<Slot> = duties.iter().map(|(slot, _)| (*slot).clone()).collect();
-        let (stage, reason) = if state.former_nodes.contains(node) && !self.posts.contains_key(node) {
-            slots.extend(self.idle_proof_slots());
-            (FenceStage::Blocked, "it belongs to the lost cluster, and may run any service".into())
-        } else {
-            self.fence_stage(node, duties)
+        let is_doubtful = !self.posts.contains_key(node) && !state.clearances(node).is_empty();
+        if is_doubtful {
+            slots.extend(self.catalog.doubtful_slots(node));
+        }
+        let (stage, reason) = match self.fence_stage(node, duties) {
+            _ if is_doubtful && state.former_nodes.contains(node) => {
+                (FenceStage::Blocked, "it belongs to the lost cluster, and may run any service".into())
+            }
+            (FenceStage::Absent, _) if is_doubtful => {
+                (FenceStage::Blocked, "a probe has found a resource there, or did not end after maintenance".into())
+            }
+            stage => stage,
         };
         NodeFencing {
             node: node.clone(),
@@ -179,6 +192,8 @@ impl Lead {
             blocked("it is in maintenance, so it is not fenced")
         } else if has(DutyKind::Fencing) {
             blocked("no trusted device and no watchdog can fence it")
+        } else if lost.iter().any(|(slot, _)| self.catalog.kept.contains(&((*slot).clone(), node.clone()))) {
+            blocked("it has left during maintenance: start its agent")
         } else {
             blocked(if has(DutyKind::Manual) { "failover is manual" } else { "a stop had failed there" })
         }

@@ -84,8 +84,12 @@ impl Lead {
     pub(super) fn is_target(&self, post: &Post) -> bool {
         let (state, node) = (&self.catalog.fencing, &post.site.name);
         let asks = |unit: &UnitReport| {
+            let service = self.catalog.services.get(&unit.slot.service);
+            // A wrong parameter makes the probe fail on all nodes, and would switch one after the other off.
             unit.safety.is_stuck
-                && self.catalog.services.get(&unit.slot.service).is_some_and(|one| one.safeguards.fence_on_stop_failure)
+                && !unit.safety.is_from_probe
+                && state.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == *node)
+                && service.map_or(unit.safety.asks_for_fencing, |one| one.safeguards.fence_on_stop_failure)
         };
         !state.config.devices.is_empty()
             && (post.safety.as_ref().is_some_and(|safety| state.tests.contains(&safety.identity))

@@ -118,7 +118,13 @@ impl Lead {
             // The groups of removed services are unknown, so their levels decide.
             let is_removed = |unit: &&UnitReport| !self.catalog.services.contains_key(&unit.slot.service);
             let level = stuck.clone().filter(is_removed).map(|unit| unit.level).max();
-            let below = post.units.values().filter(|unit| Some(unit.level) < level).filter(is_removed);
+            let may_be_below = |unit: &&UnitReport| {
+                self.catalog
+                    .services
+                    .get(&unit.slot.service)
+                    .is_none_or(|one| one.ticket.is_none() && self.catalog.requires_fencing(one))
+            };
+            let below = post.units.values().filter(|unit| Some(unit.level) < level).filter(may_be_below);
             pins.extend(below.map(|unit| (&unit.slot.service, node)));
             for service in stuck.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)) {
                 let members = self.catalog.group_chain(service).skip(1);
@@ -149,6 +155,8 @@ impl Lead {
             && self.start_obstacle(slot, node).is_none()
             && !self.rollouts.delays(service, slot, node)
             && service.requires.iter().all(|on| self.serves(on, node, &ending.units))
+            && !self.awaits_earlier_starts(service, slot, node)
+            && !self.lacks_storage(service, node, &ending.units)
     }
 
     /// The present orders for a member.

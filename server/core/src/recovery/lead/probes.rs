@@ -9,10 +9,11 @@ use alloc::{
 
 use super::Lead;
 use crate::{
+    database::{catalog::Catalog, fencing::FenceChange},
     recovery::placement::{Facts, of_service},
     types::{
         NodeName, ServiceName, Slot,
-        service::{Service, Units},
+        service::{Count, Service, Units},
     },
     wire::UnitState,
 };
@@ -28,6 +29,10 @@ pub(super) struct Probes {
     busy: BTreeSet<NodeName>,
     /// The stray copies of single instances.
     strays: Units,
+    /// The resources that a probe has found on a member, or must look for after maintenance.
+    suspects: BTreeSet<(ServiceName, NodeName)>,
+    /// The recorded suspects whose probe is done.
+    clean: BTreeSet<(ServiceName, NodeName)>,
 }
 
 impl Probes {
@@ -37,13 +42,57 @@ impl Probes {
 }
 
 impl Lead {
-    pub(super) fn find_probes(&self) -> Probes {
+    /// Notes the storage whose maintenance ends with the next catalog. An operator may have left it mounted anywhere.
+    pub(super) fn note_end_of_maintenance(&mut self, next: &Catalog) {
+        let ends = |name: &&ServiceName| {
+            next.needs_all_probes(name)
+                && self
+                    .posts
+                    .keys()
+                    .any(|node| self.catalog.is_maintained(name, node) && !next.is_maintained(name, node))
+        };
+        if self.catalog.maintained != next.maintained {
+            self.rechecks.extend(next.services.keys().filter(ends).cloned());
+        }
+    }
+
+    /// Determines the probes, and records their doubts, so that these outlast the loss of the node (F1).
+    pub(super) fn review_probes(&mut self) {
+        self.probes = self.find_probes();
+        self.rechecks.retain(|name| self.probes.missing.contains_key(name));
+        let (Probes { suspects, clean, .. }, catalog) = (&self.probes, &self.catalog);
+        let new = suspects.difference(&catalog.fencing.suspects).filter(|(name, _)| catalog.needs_all_probes(name));
+        let is_over = |pair: &&(ServiceName, NodeName)| {
+            !catalog.needs_all_probes(&pair.0) || clean.contains(*pair) && !suspects.contains(*pair)
+        };
+        self.duty_changes.extend(new.map(|pair| FenceChange::Suspect(pair.clone(), true)));
+        self.duty_changes.extend(
+            catalog.fencing.suspects.iter().filter(is_over).map(|pair| FenceChange::Suspect(pair.clone(), false)),
+        );
+    }
+
+    /// Returns whether all instances of a service are in maintenance. An operator may move them to any node.
+    fn is_all_kept(&self, service: &Service) -> bool {
+        let kept = of_service(&self.catalog.kept, &service.name)
+            .filter(|(_, node)| self.catalog.is_maintained(&service.name, node));
+        matches!(service.placement.count, Count::Exactly(count) if kept.count() >= count as usize)
+    }
+
+    fn find_probes(&self) -> Probes {
         let (mut probes, mut machines) = (Probes::default(), BTreeMap::<u64, usize>::new());
         for safety in self.posts.values().filter_map(|post| post.safety.as_ref()) {
             *machines.entry(safety.machine).or_default() += 1;
         }
+        let recorded = &self.catalog.fencing.suspects;
+        let doubts: BTreeSet<_> = recorded
+            .iter()
+            .filter(|(_, node)| self.posts.contains_key(node))
+            .map(|(name, _)| name)
+            .chain(&self.rechecks)
+            .collect();
         let may_run = |service: &Service| {
-            self.catalog.is_wanted(&service.name)
+            (self.catalog.is_wanted(&service.name) || doubts.contains(&service.name))
+                && !self.is_all_kept(service)
                 && service.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket))
         };
         let services: Vec<_> =
@@ -56,6 +105,8 @@ impl Lead {
         for (node, post) in &self.posts {
             let strays = post.units.values().filter(|unit| unit.safety.is_stray && unit.safety.serial != 0);
             probes.strays.extend(strays.map(|unit| (unit.slot.clone(), node.clone())));
+            let found = post.units.values().filter(|unit| unit.safety.is_from_probe);
+            probes.suspects.extend(found.map(|unit| (unit.slot.service.clone(), node.clone())));
             let Some(safety) = post.safety.as_ref().filter(|_| !services.is_empty()) else {
                 continue;
             };
@@ -69,6 +120,12 @@ impl Lead {
             let is_busy = stops.any(|unit| !self.catalog.services.contains_key(&unit.slot.service));
             for service in services.iter().filter(|service| !is_exempt(&service.name, node)) {
                 let is_done = safety.probes.get(&service.name) == Some(&service.version);
+                let pair = (service.name.clone(), node.clone());
+                if is_done && recorded.contains(&pair) {
+                    probes.clean.insert(pair);
+                } else if !is_done && self.rechecks.contains(&service.name) {
+                    probes.suspects.insert(pair);
+                }
                 if !is_done {
                     probes.missing.insert(service.name.clone(), node.clone());
                 }
@@ -107,8 +164,11 @@ impl Lead {
         } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {
             Some(format!("it must stop on {node} first"))
         } else {
-            let old = self.predecessor(self.catalog.services.get(&slot.service)?)?;
-            Some(format!("the removed service {old} may still run (see `quorate fence list`)"))
+            let service = self.catalog.services.get(&slot.service)?;
+            let old = self
+                .predecessor(service)
+                .map(|old| format!("the removed service {old} may still run (see `quorate fence list`)"));
+            old.or_else(|| self.awaited_stop(service, node))
         }
     }
 }

@@ -15,6 +15,8 @@ use crate::{
 /// For how long it is remembered that an instance has failed here, while it runs elsewhere: only then may it come back
 /// for a preference.
 const FORGET: Duration = Duration::from_secs(600);
+/// Longest time for which a leaving node repeats a failed stop, before it stops the earlier members of the group.
+const MAX_RETRY_TIME: Duration = Duration::from_secs(30);
 
 impl Unit {
     /// Whether it may run only with the right to act.
@@ -84,7 +86,7 @@ impl Member {
                 unit.state = State::Stray;
                 return self.stop(now, &slot, Duration::ZERO, false, out);
             }
-            unit.safety.is_stray = false;
+            (unit.safety.is_stray, unit.safety.is_from_probe) = (false, false);
         }
         let was_live = unit.is_live();
         match kind {
@@ -116,7 +118,9 @@ impl Member {
             }
             ProcessFactKind::Stuck(why) => {
                 unit.say(&why);
-                unit.retry_end = unit.retry_end.or(unit.stop_deadline.filter(|_| self.leaving));
+                unit.retry_end = unit
+                    .retry_end
+                    .or(unit.stop_deadline.filter(|_| self.leaving).map(|end| end.min(now + MAX_RETRY_TIME)));
                 unit.late |= unit.retry_end.is_none();
                 // A runner also stops by itself: after a failed start, or when its right is over.
                 unit.stop_deadline = Some(now);

@@ -40,6 +40,7 @@ impl Member {
             }
             let mut unit = known.unwrap_or_else(|| Unit::new(service, 0, 0));
             (unit.state, unit.may_start) = (State::Stray, false);
+            unit.safety.is_from_probe = true;
             self.add_stray(slot, unit, "a probe found it running");
         }
         self.probe(out);

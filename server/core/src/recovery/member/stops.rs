@@ -1,6 +1,7 @@
 //! The stops of instances on this node. Dependents stop first, also without orders of the primary (U7).
 
 use alloc::{collections::BTreeMap, vec::Vec};
+use core::iter::successors;
 
 use super::Member;
 use crate::{
@@ -38,6 +39,25 @@ impl Member {
         self.dependents(slot).any(|unit| !unit.is_up() || unit.service.requires.contains(&slot.service))
     }
 
+    /// Returns whether a failed instance stays, because a later member of its group fails to stop. It needs its name and quorum for that.
+    fn is_pinned(&self, now: Instant, slot: &Slot) -> bool {
+        let earlier = |unit: &&Unit| {
+            let with = unit.service.placement.with.as_ref()?;
+            self.units.values().find(|other| other.service.name == *with)
+        };
+        let mut stuck =
+            self.units.values().filter(|unit| unit.safety.is_stuck && !unit.service.safeguards.fence_on_stop_failure);
+        !self.leaving
+            && self.claims.token(slot).is_some()
+            && self.units.get(slot).is_some_and(|unit| !self.is_over(unit, now))
+            && stuck.any(|unit| {
+                successors(Some(unit), earlier)
+                    .skip(1)
+                    .take(self.units.len())
+                    .any(|one| one.service.name == slot.service)
+            })
+    }
+
     /// Stops an instance that has lost its name, within its `loss_timeout`.
     pub(super) fn lose(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
         let has_dependents = self.dependents(slot).next().is_some();
@@ -58,7 +78,7 @@ impl Member {
 
     /// Stops an instance that has failed. All its processes must end before it starts again.
     pub(super) fn fail_live(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
-        let delay = self.own_stop_time().filter(|_| self.awaits_dependents(slot));
+        let delay = self.own_stop_time().filter(|_| self.awaits_dependents(slot) || self.is_pinned(now, slot));
         let Some(unit) = self.units.get_mut(slot) else { return };
         unit.say(why);
         let within = unit.service.stop_timeout;
@@ -73,7 +93,7 @@ impl Member {
     /// Stops or pauses the instances whose right to run has expired, and those whose dependents have ended.
     pub fn check_rights(&mut self, now: Instant, out: Out<'_>) {
         let is_due = |(slot, unit): &(&Slot, &Unit)| match unit.deferred_stop {
-            Some((until, _)) => until <= now || !self.awaits_dependents(slot),
+            Some((until, _)) => (until <= now || !self.awaits_dependents(slot)) && !self.is_pinned(now, slot),
             None => {
                 let lacks_quorum =
                     unit.needs_right() && !unit.inherits && self.right_of(unit) + unit.service.grace <= now;
@@ -131,6 +151,9 @@ impl Member {
         for (slot, unit) in self.units.iter().filter(|(_, unit)| unit.holds_dependencies() && unit.needs_right()) {
             unit.service.needs().for_each(|on| all.entry(on.clone()).or_default().push(slot.clone()));
         }
+        let deferred =
+            self.units.iter().filter(|(slot, unit)| unit.deferred_stop.is_some() && self.is_pinned(now, slot));
+        let pinned: Vec<Slot> = deferred.map(|(slot, _)| slot.clone()).collect();
         for (slot, unit) in &mut self.units {
             if unit.stop_deadline.is_some_and(|deadline| deadline <= now)
                 && !core::mem::replace(&mut unit.safety.is_stuck, true)
@@ -138,7 +161,7 @@ impl Member {
                 self.unsaid = true;
                 out.push(Effect::Publish(News::Failure(unit.report(slot, None))));
             }
-            if unit.retry_end.is_some_and(|end| end <= now) {
+            if unit.retry_end.is_some_and(|end| end <= now) || pinned.contains(slot) {
                 self.unsaid |= !core::mem::replace(&mut unit.late, true);
             }
             let dependents = all.get(&slot.service).cloned().unwrap_or_default();
@@ -169,7 +192,10 @@ impl Member {
 
     fn own_stop_time(&self) -> Option<Duration> {
         stop_time(
-            self.units.values().filter(|unit| unit.is_live() && !unit.kept).map(|unit| (unit.level, &*unit.service)),
+            self.units
+                .values()
+                .filter(|unit| unit.is_live() && !unit.kept && (unit.state, unit.want) != (State::Stray, Want::Run))
+                .map(|unit| (unit.level, &*unit.service)),
         )
     }
 

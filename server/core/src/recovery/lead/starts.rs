@@ -1,0 +1,61 @@
+//! The order of starts after the admission of a service: in moves, in drains, and after a proof (R1, U6).
+
+use alloc::{format, string::String};
+
+use super::Lead;
+use crate::{
+    database::fencing::DutyKind,
+    types::{
+        NodeName, ServiceName, Slot,
+        service::{Count, Fencing, Service, Units},
+    },
+};
+
+impl Lead {
+    /// Returns whether a new instance waits for services that are starting. One that has failed waits only for its group (U2).
+    pub(super) fn awaits_earlier_starts(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
+        if self.unit(slot, node).is_some_and(|unit| unit.state.is_live() || unit.tries > 0) {
+            return false;
+        }
+        let is_open = |on: &ServiceName| self.unsettled.contains(on);
+        let has_failed = || self.failures.keys().any(|(name, _)| *name == service.name);
+        let awaits_level = service.level > 0 && self.unsettled.iter().any(|other| self.level_of(other) < service.level);
+        service.placement.with.iter().any(is_open)
+            || (awaits_level || service.after.iter().any(is_open)) && !has_failed()
+    }
+
+    /// Returns whether a service follows storage that is not ready on a node. It would write into the empty mount point.
+    pub(super) fn lacks_storage(&self, service: &Service, node: &NodeName, ending: &Units) -> bool {
+        let mut earlier = self.catalog.group_chain(service).skip(1);
+        earlier.any(|one| one.safeguards.fencing != Fencing::None && !self.serves(&one.name, node, ending))
+    }
+
+    /// Returns the instances that must leave their nodes, and those on lost nodes that need a proof.
+    pub(super) fn find_misplaced(&self) -> Units {
+        let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
+        let live = units.filter(|(unit, _)| unit.state.is_live()).map(|(unit, node)| (unit.slot.clone(), node.clone()));
+        let lost = self.lost_duties().filter(|(_, duty)| matches!(duty.kind, DutyKind::Fencing | DutyKind::FailedStop));
+        live.filter(|unit| !self.goal.units.contains(unit) && !self.rollouts.queued.contains(unit))
+            .chain(lost.map(|(slot, duty)| (slot.clone(), duty.holder.name.clone())))
+            .collect()
+    }
+
+    /// Returns the reason why another service must stop before this one starts on a node.
+    pub(super) fn awaited_stop(&self, service: &Service, node: &NodeName) -> Option<String> {
+        let definition = |slot: &Slot| self.catalog.services.get(&slot.service);
+        let is_apart = |(slot, at): &&(Slot, NodeName)| {
+            at == node
+                && (service.placement.apart.contains(&slot.service)
+                    || definition(slot).is_some_and(|other| other.placement.apart.contains(&service.name)))
+        };
+        let is_storage = service.placement.count == Count::Exactly(1) && self.catalog.requires_fencing(service);
+        let uses_it = |(slot, at): &&(Slot, NodeName)| {
+            at != node
+                && is_storage
+                && definition(slot)
+                    .is_some_and(|later| self.catalog.group_chain(later).skip(1).any(|one| one.name == service.name))
+        };
+        let (slot, at) = self.misplaced.iter().find(|unit| is_apart(unit) || uses_it(unit))?;
+        Some(format!("{slot} must stop on {at} first"))
+    }
+}

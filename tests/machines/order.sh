@@ -1,0 +1,165 @@
+# shellcheck shell=bash
+# The order of starts and stops in moves, and resources that operators handle themselves (R1, U6, U7).
+
+test_moves_and_fencing_keep_the_order_of_starts() {
+  start_cluster
+  stuck_resource "fencing = 'required', ocf.parameters.delay = '2'"
+  apply <<<"services.with = { $(daemon with), placement.with = 'r' }
+    services.after = { $(daemon after), after = ['r'], placement.preferred = ['n3'] }"
+  sentinel n3
+  power n3 off
+  has_not_moved
+  : >"$R/trace"
+  q fence confirm n3 --yes
+  await traced '^n. resource starts(,n. (with|after) starts){2}$'
+  power n3 on
+  await has_members 3
+  q service move r n3 --wait=60s
+  traced 'n3 resource starts,n3 with starts'
+}
+
+test_service_waits_for_the_end_of_one_that_runs_apart() {
+  start_cluster
+  apply <<<"services.a = { $(daemon a 3), placement.preferred = ['n3'] }
+    services.b = { $(daemon b), placement = { apart = ['a'], preferred = ['n2'] } }"
+  q service move a n1
+  q service move b n3 --wait=60s
+  traced 'n3 a ended.*n3 b starts'
+  q maintenance on --service a --reason test
+  exits 5 'in maintenance' q service move a n2
+}
+
+test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
+  start_cluster
+  apply <<<"services.vg = { $(daemon vg), placement.preferred = ['n3'], health = { command = ['test', '!', '-e', '/run/ill'], interval = '300ms', timeout = '20s' } }"
+  stuck_resource "requires = ['vg'], placement.with = 'vg'"
+  on n3 touch /run/ill
+  await says 'r/0 fails to stop on n3' q history
+  await says "create $R/n3/services/r.0/stopped" q -o json recovery
+  sentinel n3
+  not traced 'vg stops'
+  on n3 rm /run/resource /run/ill
+  touch "$R/n3/services/r.0/stopped"
+  await traced 'n3 vg ended.*resource starts'
+}
+
+test_end_of_maintenance_probes_all_nodes() {
+  start_cluster
+  stuck_resource
+  q maintenance on --node n3 --reason test
+  on n3 rm /run/resource /run/busy
+  on n2 touch /run/resource
+  q maintenance off --node n3
+  await traced 'starts,n. resource starts'
+  not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
+  q service stop r --wait=60s
+  q maintenance on --reason test
+  on n2 touch /run/resource
+  q maintenance off
+  await not on n2 test -e /run/resource
+}
+
+test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  on n3 cp "$R/password" /run
+  on n2 touch /run/resource /run/busy
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', secrets.key = '/run/password', fencing = 'required', fence_on_stop_failure = true }"
+  await says 'r/0 fails to stop on n2' q history
+  sentinel n2
+  runs_on sentinel n2
+  not traced 'resource starts'
+  on n2 rm /run/busy
+  await runs_on r n3
+  not test -s "$R/power-cuts"
+}
+
+test_node_that_has_left_in_maintenance_is_not_fenced_after_it() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  stuck_resource
+  q maintenance on --reason test
+  signal_agent n3 TERM
+  await has_members 2
+  q maintenance off
+  await says 'it has left during maintenance' q fence list
+  await test -e "$R/n3.exit"
+  start_agent n3
+  await runs_on r n3
+  traced '^n3 resource starts$'
+}
+
+test_failed_stop_of_a_removed_service_fences() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  stuck_resource "fencing = 'required', fence_on_stop_failure = true"
+  q service remove r --yes
+  await says 'n3: switched off by a' q history
+}
+
+test_shutdown_gives_up_a_failed_stop() {
+  start_stuck_group
+  q shutdown --yes &
+  await traced 'n3 fs ended'
+}
+
+start_fenced_group() {
+  start_cluster
+  apply <<<"services.vg = { $(daemon vg), fencing = 'required', placement.preferred = ['n3'] }"
+  stuck_resource "requires = ['vg'], placement.with = 'vg'"
+  sentinel n3
+}
+
+test_group_starts_elsewhere_only_after_its_last_member_has_ended() {
+  start_fenced_group
+  signal_agent n3 KILL
+  await traced 'n3 vg ended'
+  has_not_moved
+  on n3 rm /run/busy
+  await runs_on r 'n[12]'
+}
+
+test_storage_stays_below_a_removed_service_that_fails_to_stop() {
+  start_fenced_group
+  q service remove r --yes
+  await says 'r/0 fails to stop on n3' q history
+  q drain n3 --reason test
+  has_not_moved
+  not traced 'vg stops'
+}
+
+# waits_for_the_loss_of_a_prober FILE...: n2 has these files when maintenance ends, and is cut off then.
+waits_for_the_loss_of_a_prober() {
+  start_cluster
+  sentinel n2
+  stuck_resource
+  q maintenance on --service r --reason test
+  on n2 touch "$@"
+  on n3 rm /run/busy
+  q maintenance off --service r
+  await stage_is n2 member
+  cable n2 down
+  await stage_is n2 blocked
+  exits 5 'may still run on n2' q service move r n1
+  q drain n3 --reason test
+  await says 'n2: lost' q service why r
+  await runs_on sentinel n1
+  traced '^n3 resource starts$'
+  q fence confirm n2 --yes
+  await runs_on r n1
+}
+test_second_copy_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/resource /run/busy; }
+test_unfinished_probe_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/slow; }
+
+test_agent_leaves_a_resource_that_it_has_found_in_maintenance() {
+  start_cluster
+  on n3 touch /run/resource
+  q maintenance on --node n3 --reason test
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
+  await says 'a probe found it' q service why r
+  q maintenance on --reason test
+  signal_agent n3 TERM
+  await test -e "$R/n3.exit"
+  await stage_is n3 blocked
+  on n3 test -e /run/resource
+}
