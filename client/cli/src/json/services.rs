@@ -65,7 +65,7 @@ pub struct Services {
     maintenance: Vec<Maintained>,
 }
 
-/// What is in maintenance: the cluster, if it is neither a node nor a service.
+/// Scope of a maintenance: a node, a service, or the cluster if it names neither.
 #[derive(Debug, Serialize)]
 pub struct Maintained {
     node_name: Option<String>,
