@@ -43,6 +43,19 @@ test_rollback_skips_a_second_broken_version() {
   count_is 1 'v1 stops'
 }
 
+test_resource_runs_on_with_new_limits_for_its_monitor() {
+  start_cluster
+  local keys="ocf.agent = 'lab:Resource', placement.preferred = ['n3']"
+  apply <<<"services.r = { $keys, health = { interval = '1h', timeout = '1h' }, secrets.key = '$R/daemon' }"
+  exits 0 'health.interval' apply <<<"services.r = { $keys, health = { interval = '200ms', timeout = '20s' }, secrets.key = '$R/daemon' }"
+  traced '^n3 resource starts$'
+  on n3 rm /run/resource
+  await traced 'starts,n3 resource starts'
+  grep -rq OCF_RESKEY_key "$R/n3/services"
+  q service stop r --wait=60s
+  await not grep -rq OCF_RESKEY_key "$R/n3/services"
+}
+
 test_wrong_health_check_costs_one_instance() {
   start_cluster
   apply <<<"services.api = { $(daemon api), placement.instances = 3, health = { command = ['true'], timeout = '20s' } }"

@@ -133,6 +133,30 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   says 'no quorum without the node' q fence test n3 --power-off --yes
 }
 
+test_power_on_is_repeated_and_its_failure_fails_the_test() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  echo busy >"$R/a.fault"
+  q fence test n3 --power-off --yes &
+  await says 'n3: a failed on n2: .*busy' q history
+  rm "$R/a.fault"
+  wait $!
+  await has_members 3
+  echo busy >"$R/a.fault"
+  exits 10 'n3 was switched off, but not on again' q fence test n3 --power-off --yes
+}
+
+test_plans_and_shutdown_announce_resets_by_the_watchdog() {
+  local devices="fencing.w = { watchdog = '/run/watchdog9', nodes = ['n3'] }"
+  start_cluster
+  watchdog n3 &
+  q fence apply - --yes <<<"$devices"
+  exits 0 'a frozen instance' apply <<<"services.db = { $(daemon db), fencing = 'required', without_quorum = 'freeze' }"
+  exits 0 'a frozen instance' q fence apply - --dry-run <<<"$devices"
+  stuck_resource
+  exits 10 'its watchdog resets the machine' q shutdown --yes
+}
+
 test_power_off_test_with_swapped_plugs_restarts_one_node() {
   start_cluster
   pdu a | sed "s/n2 = 'n2', n3 = 'n3'/n2 = 'n3', n3 = 'n2'/" | q fence apply - --yes
@@ -223,6 +247,18 @@ test_call_ends_beside_a_frozen_agent_and_the_outlet_is_switched_on_again() {
   await says 'asks a to switch it on' q history
 }
 
+test_instance_on_a_lost_node_has_not_stopped_and_is_not_renamed() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), fencing = 'required', placement.preferred = ['n3'] }"
+  signal_all n3 STOP
+  await stage_is n3 blocked
+  exits 10 'db/0 may still run on n3' q service stop db --wait=60s
+  exits 10 'db/0 may still run on n3' q drain n3 --reason test --wait=60s
+  q service apply - --yes --prune <<<"services.new = { $(daemon db) }"
+  await says 'the removed service db may still run' q service why new
+  traced '^n3 db starts$'
+}
+
 test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   start_cluster
   stuck_resource "fencing = 'none'"
@@ -235,6 +271,8 @@ test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   says 'cannot be probed: n3; bring' apply <<<"services.s = { ocf.agent = 'lab:Resource', fencing = 'required' }"
   exits 0 'cannot be probed: n3' q service apply - --yes <<<"services.s.ocf.agent = 'lab:Resource'"
   await says 'the removed service r may still run' q service why s
+  q service apply - --yes <<<"services.t = { ocf.agent = 'lab:Resource', probe = false }"
+  await says 'the removed service r may still run' q service why t
   exits 10 'r/0 may still run on n3' q shutdown --yes
   not traced 'n[12] resource'
 }

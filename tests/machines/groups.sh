@@ -22,6 +22,18 @@ waits_for_the_retry_after() {
 test_removed_group_waits_for_a_failed_stop() { waits_for_the_retry_after q service remove fs r --yes; }
 test_leaving_group_waits_for_a_failed_stop() { waits_for_the_retry_after signal_agent n3 TERM; }
 
+test_group_stays_after_the_removal_of_the_member_that_fails_to_stop() {
+  start_stuck_group
+  q service move fs n1
+  await says 'r/0 fails to stop on n3' q service why fs
+  says 'still runs on n3, where r fails to stop' q service list
+  q service remove r --yes
+  says 'r/0 fails to stop on n3' q recovery --wait=3s
+  not traced 'fs stops'
+  on n3 rm /run/busy
+  await runs_on fs n1
+}
+
 test_maintenance_covers_the_earlier_members_of_a_group() {
   start_stuck_group
   sentinel n3

@@ -18,6 +18,24 @@ test_moves_and_fencing_keep_the_order_of_starts() {
   traced 'n3 resource starts,n3 with starts'
 }
 
+test_move_outlasts_the_loss_of_another_node() {
+  start_stuck_group
+  q service move fs n1
+  await says 'r/0 fails to stop on n3' q history
+  signal_agent n2 KILL
+  await has_members 2
+  on n3 rm /run/busy
+  await runs_on r n1
+}
+
+test_service_with_a_level_stops_before_lower_levels() {
+  start_cluster
+  apply <<<"services.store = { $(daemon store), placement.preferred = ['n2'] }
+    services.app = { $(daemon app 2), level = 5, placement.preferred = ['n3'] }"
+  q shutdown --yes
+  traced 'app ended,n2 store stops'
+}
+
 test_service_waits_for_the_end_of_one_that_runs_apart() {
   start_cluster
   apply <<<"services.a = { $(daemon a 3), placement.preferred = ['n3'] }

@@ -35,6 +35,8 @@ pub struct Standing<'a> {
     pub unfenced: Vec<&'a v1::NodeFencing>,
     /// Its instances that fail to stop.
     pub failed_stops: Vec<&'a v1::ServiceInstance>,
+    /// The failed stops of other services on nodes that it is to leave.
+    pub other_failed_stops: Vec<&'a v1::ServiceInstance>,
     /// Its rolling change.
     pub rollout: Option<&'a v1::Rollout>,
     /// Whether it does not run here because another site has its ticket, or none.
@@ -55,7 +57,14 @@ impl<'a> Standing<'a> {
         let is_standby = recovery.standby.iter().any(|standby| standby == name);
         let is_wanted = defined.intent() == ServiceIntent::Run && !is_standby;
         let lost = recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member);
+        let is_to_stop = |own: &&&v1::ServiceInstance| {
+            own.state() == InstanceState::Ready && (!own.wanted || own.version != defined.version)
+        };
+        let may_delay = |stuck: &&v1::ServiceInstance| {
+            instances.iter().filter(is_to_stop).any(|own| own.node_name == stuck.node_name && own.level < stuck.level)
+        };
         let mut standing = Self {
+            other_failed_stops: recovery.failed_stops.iter().filter(may_delay).collect(),
             unfenced: lost
                 .filter(|node| node.instances.iter().any(|one| one.split('/').next() == Some(name)))
                 .collect(),
@@ -203,6 +212,13 @@ fn explain<'a>(
 ) {
     let name = standing.name();
     let cause = |kind, text: String| Cause { kind, service: name.to_owned(), instance: None, node_name: None, text };
+    for one in standing.failed_stops.iter().chain(&standing.other_failed_stops) {
+        let (service, instance, node_name) = (one.service.clone(), Some(one.instance), Some(one.node_name.clone()));
+        let cause = Cause { kind: "failed_stop", service, instance, node_name, text: failed_stop(one) };
+        if !why.causes.contains(&cause) {
+            why.causes.push(cause);
+        }
+    }
     match standing.defined.intent() {
         ServiceIntent::Disabled => {
             let reason = &standing.defined.reason;

@@ -2424,6 +2424,9 @@ pub struct UnitSafety {
     /// True if its definition has `fence_on_stop_failure`.
     #[prost(bool, tag = "9")]
     pub asks_for_fencing: bool,
+    /// True if a later member of its group has failed to stop.
+    #[prost(bool, tag = "10")]
+    pub precedes_failed_stop: bool,
 }
 impl ::prost::Name for UnitSafety {
     const NAME: &'static str = "UnitSafety";

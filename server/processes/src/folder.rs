@@ -154,7 +154,15 @@ impl Folder {
 
     /// How it ended. When that cannot be written, nothing is known of it any more, for nothing is left of it.
     pub(crate) fn write_end(&self, end: &End) -> io::Result<()> {
-        self.write("end.json", end).or_else(|_| remove(&self.0.join("facts.json")))
+        self.write("end.json", end).or_else(|_| remove(&self.0.join("facts.json")))?;
+        // The launch may have secrets, which only a stop needs.
+        if let Ok(Some(facts)) = self.facts()
+            && facts.run == end.run
+            && facts.launch.is_some()
+        {
+            let _ = self.write("facts.json", &Facts { launch: None, ..facts });
+        }
+        Ok(())
     }
 
     /// Removes what an earlier start left here, but not its log.

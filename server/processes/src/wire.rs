@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{event::Event, moment::Right, signal::SignalName, snapshot::Snapshot};
 
 /// The version of what is said here.
-pub(crate) const VERSION: u32 = 3;
+pub(crate) const VERSION: u32 = 4;
+/// The first version whose monitor command can change.
+pub(crate) const CHANGES_MONITOR: u32 = 4;
 /// The first version that waits for dependents.
 pub(crate) const AWAITS_DEPENDENTS: u32 = 3;
 /// From this version on a runner knows of maintenance.
@@ -37,6 +39,12 @@ pub(crate) enum Order {
     Keep(bool),
     /// The names of neighbouring folders whose instances end first when the agent is gone.
     Dependents(Vec<String>),
+    /// Replaces the monitor command and its times.
+    Monitor {
+        command: Vec<String>,
+        interval: Duration,
+        timeout: Option<Duration>,
+    },
     /// Nothing more is to be said: leave as soon as nothing is left.
     Bye,
 }

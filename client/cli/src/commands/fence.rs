@@ -181,7 +181,7 @@ async fn power_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
         )));
     };
     if !node.reason.is_empty() {
-        app.out.warn("power_on", &clean(&format!("{name} was not switched on again: {}", node.reason)));
+        return Err(Failure::Unsound(clean(&format!("{name} was switched off, but not on again: {}", node.reason))));
     }
     app.report(&crate::json::NodeFencing::from(&node), &format!("{shown} was {}", clean(&proof.text)))
 }

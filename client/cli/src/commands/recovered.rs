@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::app::App;
 use crate::args::{FollowArgs, ScopeArgs};
 use crate::failure::Failure;
-use crate::standing::{Standing, stage, why};
+use crate::standing::{Standing, failed_stop, stage, why};
 use crate::text::recovery as text;
 use crate::text::services::scope;
 use crate::words::{clean, count, short_duration};
@@ -131,7 +131,11 @@ impl<'a> Goal<'a> {
     fn waits_for(&self, recovery: &v1::Recovery) -> String {
         let more = |number: usize| if number > 0 { format!(" and {}", count(number, "other")) } else { String::new() };
         if let [first, others @ ..] = recovery.waits.as_slice() {
-            return format!("{}{}", crate::standing::wait(first), more(others.len()));
+            let stuck = recovery.failed_stops.first().map(|one| format!("; {}", clean(&failed_stop(one))));
+            return format!("{}{}{}", crate::standing::wait(first), more(others.len()), stuck.unwrap_or_default());
+        }
+        if let Some((instance, node)) = self.unproven(recovery) {
+            return clean(&format!("a proof that {instance} has ended on {}", node.node_name));
         }
         let holds = |one: &&v1::ServiceInstance| {
             self.is_kept_by(one) || one.wanted && self.up.has(&one.service) && is_open(one.state())
@@ -164,8 +168,28 @@ impl<'a> Goal<'a> {
             .any(|service| self.up.has(service))
     }
 
-    /// Returns the reason why waiting is in vain: a rolling change has halted at an instance that keeps failing or has no place.
+    /// Returns an instance that is to end, and the lost node on which it may still run.
+    fn unproven<'r>(&self, recovery: &'r v1::Recovery) -> Option<(&'r String, &'r v1::NodeFencing)> {
+        let is_to_end = |service: &str| {
+            self.there.is_none() && !self.up.has(service) && self.decided.as_ref().is_some_and(|all| all.has(service))
+        };
+        let lost = recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member);
+        lost.flat_map(|node| node.instances.iter().map(move |instance| (instance, node))).find(|(instance, node)| {
+            self.empty == Some(&node.node_name) || instance.split('/').next().is_some_and(is_to_end)
+        })
+    }
+
+    /// Returns the reason why waiting is in vain: a proof needs an operator, or a rolling change has halted at an instance that keeps
+    /// failing or has no place.
     fn halt(&self, recovery: &v1::Recovery) -> Option<String> {
+        if let Some((instance, node)) = self.unproven(recovery)
+            && node.stage() == v1::FenceStage::Blocked
+        {
+            let name = &node.node_name;
+            return Some(clean(&format!(
+                "{instance} may still run on {name}, which is lost; see `quorate fence list`"
+            )));
+        }
         let is_final = |one: &v1::Rollout| {
             let instances = || recovery.instances.iter().filter(|instance| instance.service == one.service);
             one.halted && (instances().any(has_failed) || instances().all(|instance| !instance.wanted))
@@ -200,6 +224,7 @@ impl<'a> Goal<'a> {
         recovery.stage() == RecoveryStage::Recovered
             && recovery.revision >= self.revision
             && !self.awaits_fencing(recovery)
+            && self.unproven(recovery).is_none()
             && !recovery.rollouts.iter().any(|one| self.up.has(&one.service))
             && !recovery.instances.iter().any(|one| self.is_kept_by(one))
             && self.there.as_ref().is_none_or(is_there)

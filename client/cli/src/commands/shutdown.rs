@@ -26,7 +26,10 @@ pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
     let unknown = "the shutdown was requested, but its end was not seen: check the logs of the agents";
     let end = follow(&app, before).await.ok_or_else(|| Failure::NotRecovered(unknown.into()))?;
     if let Some(stuck) = end.failed_stops.first() {
-        return Err(Failure::Unsound(clean(&format!("{}; its agent stays until it has ended", failed_stop(stuck)))));
+        let is_guarded = end.fencing.iter().any(|node| node.node_name == stuck.node_name && node.watchdog.is_some());
+        let reset = if is_guarded { ", or its watchdog resets the machine" } else { "" };
+        let text = format!("{}; its agent stays until it has ended{reset}", failed_stop(stuck));
+        return Err(Failure::Unsound(clean(&text)));
     }
     if let Some(node) =
         end.fencing.iter().find(|node| node.stage() != v1::FenceStage::Member && !node.instances.is_empty())

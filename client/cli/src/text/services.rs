@@ -24,6 +24,9 @@ pub fn list(all: &Services, paint: Paint) -> String {
             ServiceIntent::Disabled => one.defined.reason.clone(),
             _ if one.is_standby => "another site has its ticket, or none".to_owned(),
             _ if !one.failed_stops.is_empty() => "it fails to stop".to_owned(),
+            _ if let Some(stuck) = one.other_failed_stops.first() => {
+                format!("still runs on {}, where {} fails to stop", stuck.node_name, stuck.service)
+            }
             _ if !one.unfenced.is_empty() => "waits for a proof: see `quorate fence list`".to_owned(),
             _ if one.rollout.is_some() => one.rollout.map(crate::standing::rollout).unwrap_or_default(),
             _ if !blocked.is_empty() => format!("requires {blocked}"),

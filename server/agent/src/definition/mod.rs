@@ -62,11 +62,14 @@ pub fn stored(version: u64, definition: &[u8]) -> Result<Service, DefinitionErro
 #[must_use]
 pub fn goes_on(known: &Service, new: &Service) -> bool {
     let run = |service: &Service| {
-        let message = message(service);
+        let mut message = message(service);
         // A wrong health check would end all instances at once (U8).
-        let health =
-            program::looks(&message).ok().and_then(|looks| looks.health).filter(|_| known.rolls() && new.rolls());
-        (program::as_run(&message).ok(), message.secrets, health.map(|(check, ..)| check))
+        let rolls = known.rolls() && new.rolls();
+        let health = program::looks(&message).ok().and_then(|looks| looks.health).filter(|_| rolls);
+        if service.safeguards.is_resource && !rolls {
+            (message.health, message.monitor_timeout) = (None, None);
+        }
+        (program::as_run(&message, ocf::Times::default()).ok(), message.secrets, health.map(|(check, ..)| check))
     };
     known.may_become(new) && run(known) == run(new)
 }
@@ -201,8 +204,9 @@ fn safeguards(from: &v1::Service) -> Result<Safeguards, Fault> {
         v1::Fencing::Unspecified | v1::Fencing::None => Fencing::None,
         v1::Fencing::Required => Fencing::Required,
     };
-    let probe = is_single && matches!(from.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))) && from.probe != Some(false);
-    Ok(Safeguards { fencing, fence_on_stop_failure: from.fence_on_stop_failure, probe })
+    let is_resource = matches!(from.kind, Some(Kind::Ocf(_) | Kind::Systemd(_)));
+    let probe = is_single && is_resource && from.probe != Some(false);
+    Ok(Safeguards { fencing, fence_on_stop_failure: from.fence_on_stop_failure, is_resource, probe })
 }
 
 fn in_transition(from: &v1::Service) -> Result<InTransition, Fault> {

@@ -79,17 +79,17 @@ pub(crate) fn check(from: &v1::Service) -> Result<(), Fault> {
     if matches!(from.kind, Some(Kind::SiteGroup(_))) {
         return suits_groups(from);
     }
-    as_run(from)?;
+    as_run(from, ocf::Times::default())?;
     looks(from)?;
     transition_signal(from)?;
     Ok(())
 }
 
-/// What any instance's runner is told, apart from where and when it is started.
+/// What any instance's runner is told, apart from where and when it is started. `advice` is as for [`program`].
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
-pub(crate) fn as_run(from: &v1::Service) -> Result<Program, Fault> {
+pub(crate) fn as_run(from: &v1::Service, advice: ocf::Times) -> Result<Program, Fault> {
     let nobody = Circumstances {
         slot: Slot {
             service: quorate_core::types::ServiceName::new("x").map_err(|why| ("name", why.to_string()))?,
@@ -101,7 +101,7 @@ pub(crate) fn as_run(from: &v1::Service) -> Result<Program, Fault> {
         endpoint: String::new(),
         bus: None,
     };
-    program(from, &nobody, ocf::Times::default())
+    program(from, &nobody, advice)
 }
 
 /// What a service's runner is told. `advice` is what a resource agent advises, where the definition says nothing.

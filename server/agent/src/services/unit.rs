@@ -13,10 +13,11 @@ use quorate_core::{
     types::{Epoch, Slot, service::Service},
 };
 use quorate_processes::{
-    AdoptError, CONFIRMATION_FILE, End, Event, Exit, Found, Health, Hook, Instance, InstanceError, Launch, LaunchError,
-    Notice, Program, Refusal, Right, RunId, SignalName, StopOutcome, UNAVAILABLE, Why, adopt, check::Check, kept_out,
+    AdoptError, CONFIRMATION_FILE, End, Event, Exit, Found, Health, Hook, Instance, InstanceError, Kind as RunKind,
+    Launch, LaunchError, Notice, Program, Refusal, Right, RunId, SignalName, StopOutcome, UNAVAILABLE, Why, adopt,
+    check::Check, kept_out,
 };
-use quorate_proto::v1::service::Kind;
+use quorate_proto::v1::{self, service::Kind};
 use tokio::{
     sync::{Semaphore, mpsc, watch},
     task::spawn_blocking,
@@ -61,6 +62,8 @@ pub(super) enum Order {
     Keep(bool),
     /// The folders of the instances that end first when the agent is gone.
     Dependents(Vec<String>),
+    /// The runner takes the monitor command of this program.
+    Monitor(RunKind),
     /// It is looked at by this definition from now on.
     Define(Arc<Service>),
 }
@@ -202,10 +205,15 @@ impl Unit {
         {
             self.tell(ProcessFactKind::Unready(why)).await;
         }
+        // Reading the metadata of a resource agent takes time, and renewals must not wait for that.
+        let mut new_monitor = None;
         loop {
             tokio::select! {
                 order = told.orders.recv() => match order {
-                    Some(Order::Define(service)) => watch.define(&service),
+                    Some(Order::Define(service)) => {
+                        watch.define(&service);
+                        new_monitor = service.safeguards.is_resource.then(|| Box::pin(monitor_order(service)));
+                    }
                     Some(order) => {
                         if let Order::Keep(keep) = order {
                             watch.kept = keep;
@@ -243,7 +251,14 @@ impl Unit {
                     let kept = *told_kept.borrow_and_update();
                     self.tell(ProcessFactKind::Kept(kept)).await;
                 }
-                seen = seen(&mut watch.look) => self.on_seen(&mut watch, seen).await,
+                seen = result_of(&mut watch.look) => self.on_seen(&mut watch, seen).await,
+                order = result_of(&mut new_monitor) => {
+                    new_monitor = None;
+                    match order {
+                        Ok(order) => obey(&instance, order, watch.signal).await,
+                        Err(why) => tracing::warn!(instance = %self.slot, why, "`monitor` keeps its times until the next start"),
+                    }
+                }
             }
         }
     }
@@ -409,9 +424,10 @@ async fn look(check: Check, limit: Duration, every: Duration) -> Result<(), Stri
     check.probe(limit).await.map_err(|why| format!("{check}: {why}"))
 }
 
-async fn seen(look: &mut Option<Look>) -> Result<(), String> {
-    match look {
-        Some(look) => look.await,
+/// Waits for a future, or for ever if there is none.
+async fn result_of<F: Future + Unpin>(future: &mut Option<F>) -> F::Output {
+    match future {
+        Some(future) => future.await,
         None => std::future::pending().await,
     }
 }
@@ -426,12 +442,27 @@ async fn obey(instance: &Instance, order: Order, signal: SignalName) {
         Order::Renew(right) => instance.renew(right),
         Order::Keep(keep) => instance.keep(keep),
         Order::Dependents(ref folders) => instance.set_dependents(folders),
+        Order::Monitor(ref kind) => instance.set_monitor(kind),
         // That is no matter of its runner.
         Order::Define(_) => Ok(()),
     };
     while told() == Err(InstanceError::Busy) {
         sleep(TELL_AGAIN).await;
     }
+}
+
+async fn advice(service: &v1::Service) -> Result<ocf::Times, String> {
+    match &service.kind {
+        Some(Kind::Ocf(agent)) => metadata::advice(&agent.agent).await,
+        _ => Ok(ocf::Times::default()),
+    }
+}
+
+/// Returns the order that gives a runner the monitor command of a definition.
+async fn monitor_order(service: Arc<Service>) -> Result<Order, String> {
+    let message = definition::message(&service);
+    let program = program::as_run(&message, advice(&message).await?).map_err(|(_, why)| why)?;
+    Ok(Order::Monitor(program.kind))
 }
 
 /// Returns the program of an instance with the advice of its resource agent.
@@ -442,11 +473,7 @@ pub(super) async fn prepare_without_secrets(
 ) -> Result<Program, ProcessFactKind> {
     let message = definition::message(service);
     program::check_user(&message, users).map_err(ProcessFactKind::Unfit)?;
-    let advice = match &message.kind {
-        Some(Kind::Ocf(agent)) => metadata::advice(&agent.agent).await.map_err(ProcessFactKind::Unfit)?,
-        _ => ocf::Times::default(),
-    };
-    let program = program::program(&message, about, advice);
+    let program = program::program(&message, about, advice(&message).await.map_err(ProcessFactKind::Unfit)?);
     program.map_err(|(field, why)| ProcessFactKind::Gone(format!("{field}: {why}")))
 }
 

@@ -26,6 +26,8 @@ use crate::{
 const EXECUTORS: usize = 2;
 /// Pause after all levels have failed: the first, and the longest.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
+/// Rounds in which members try to switch a node on. A controller may be busy directly after `off`.
+const POWER_ON_ROUNDS: usize = 3;
 /// Time beyond the timeout of a device after which its executor counts as silent.
 const SLACK: Duration = Duration::from_secs(5);
 /// Most changes that wait for the cluster database (L1).
@@ -194,7 +196,7 @@ impl Fencer {
                 Attempt { switches_on, levels, executors, ..Attempt::default() }
             });
             self.finish_job(input, &node, &mut attempt);
-            if switches_on && (attempt.is_done || attempt.rounds > 0 || attempt.current().is_none()) {
+            if switches_on && (attempt.is_done || attempt.rounds >= POWER_ON_ROUNDS || attempt.current().is_none()) {
                 self.record(FenceChange::EndPowerOn(node.clone()));
                 let outlets = attempt
                     .levels
@@ -259,7 +261,7 @@ impl Fencer {
                 }
                 attempt.is_done = attempt.steps.is_empty();
                 // The failure of a test stays visible after its outlet is on again.
-                if attempt.is_done && (!attempt.switches_on || attempt.failures > 0) {
+                if attempt.is_done && (!attempt.switches_on || attempt.failures + attempt.rounds > 0) {
                     self.failures.remove(node);
                 }
                 return;

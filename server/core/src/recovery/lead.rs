@@ -37,7 +37,7 @@ use alloc::{
 };
 
 pub use self::{
-    fence_status::{FenceStage, NodeFencing, storage_warning},
+    fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
     fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
     forecast::failover_times,
 };

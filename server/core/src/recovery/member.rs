@@ -161,7 +161,14 @@ impl Member {
 
     /// The status of the instances on this node.
     pub fn units(&self) -> Vec<UnitReport> {
-        self.units.iter().map(|(slot, unit)| unit.report(slot, self.claims.token(slot))).collect()
+        let mut reports: Vec<_> =
+            self.units.iter().map(|(slot, unit)| unit.report(slot, self.claims.token(slot))).collect();
+        let stuck = self.units.values().filter(|unit| unit.late && matches!(unit.state, State::Stopping { .. }));
+        let earlier: BTreeSet<_> = stuck.flat_map(|unit| self.earlier_members(unit)).collect();
+        for report in &mut reports {
+            report.safety.precedes_failed_stop = earlier.contains(&report.slot.service);
+        }
+        reports
     }
 
     /// Until when each run may continue without an extension. Paused instances are left out, instances that stop because

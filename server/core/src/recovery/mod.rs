@@ -54,7 +54,8 @@ pub use claims::path as instance_path;
 use effect::Out;
 pub use fencer::DeviceCheck;
 pub use lead::{
-    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, storage_warning,
+    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, freeze_warning,
+    storage_warning,
 };
 use lead::{Lead, Say};
 use member::Member;

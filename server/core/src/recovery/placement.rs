@@ -149,7 +149,7 @@ impl fmt::Display for Obstacle {
 /// Services are placed in order of their levels, then of their names, so one that is to be `with` another finds that
 /// one placed. What requires a service that runs nowhere has no place, and takes none from others (U1). Of the nodes
 /// that suit, one is taken by what comes first here: where an operator wants it; where nothing runs from which it is to
-/// be apart (U1); where nothing is down that it requires there, directly or by way of others (U2); where it has not
+/// be apart, or else only services of the lowest rank (U1); where nothing is down that it requires there, directly or by way of others (U2); where it has not
 /// failed, or, when it has everywhere, where it was not tried again, or else where that was longest ago; where most
 /// of its group can run (U2, U6); where those have not failed; where it runs, if it stays; the preferred ones in
 /// their order; where the label to spread over has the fewest instances; where it runs, whatever else runs there (U1);
@@ -173,9 +173,11 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Fac
             followers.entry(with).or_default().push(service);
         }
     }
+    let pending = order.iter().rev().enumerate().map(|(rank, service)| (&service.name, (rank, *service))).collect();
     let (goal, hosts, load, unable) = (Goal::default(), BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-    let mut places = Places { catalog, facts, shunned, followers, goal, hosts, load, unable };
+    let mut places = Places { catalog, facts, shunned, followers, pending, goal, hosts, load, unable };
     for service in order {
+        places.pending.remove(&service.name);
         places.place(service);
         places.note_unable(service);
     }
@@ -186,7 +188,7 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Fac
 type Suits<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
 
 /// How badly a node suits an instance.
-type Cost = (bool, bool, bool, (bool, u64), (Reverse<usize>, usize), bool, usize, usize, bool, usize, u64);
+type Cost = (bool, Option<usize>, bool, (bool, u64), (Reverse<usize>, usize), bool, usize, usize, bool, usize, u64);
 
 struct Places<'a> {
     catalog: &'a Catalog,
@@ -195,6 +197,8 @@ struct Places<'a> {
     shunned: BTreeMap<&'a ServiceName, Vec<&'a ServiceName>>,
     /// Which services must be with each.
     followers: BTreeMap<&'a ServiceName, Vec<&'a Service>>,
+    /// The services that are not placed yet, with their ranks. The one that is placed last has rank 0.
+    pending: BTreeMap<&'a ServiceName, (usize, &'a Service)>,
     goal: Goal,
     /// Where the instances of each service are to run.
     hosts: BTreeMap<&'a ServiceName, BTreeSet<&'a NodeName>>,
@@ -459,7 +463,7 @@ impl<'a> Places<'a> {
         let preferred = placement.preferred.iter().position(|name| *name == site.name);
         (
             !wanted,
-            self.displaces(service, site),
+            self.displaced_rank(service, site, runs),
             self.misses(service, &site.name),
             self.facts.failed.get(&(service.name.clone(), site.name.clone())).copied().unwrap_or_default(),
             self.group_cost(&service.name, site),
@@ -472,13 +476,23 @@ impl<'a> Places<'a> {
         )
     }
 
-    /// Whether a service is on a node that would have to go for this one.
-    fn displaces(&self, service: &Service, site: &Site) -> bool {
+    /// Returns the services on a node that must run apart from this one.
+    fn conflicts<'b>(&'b self, service: &'b Service, site: &'b Site) -> impl Iterator<Item = &'b ServiceName> {
         let shunned = self.shunned.get(&service.name).into_iter().flatten().copied();
-        let is_there = |other: &ServiceName| {
+        let is_there = |other: &&ServiceName| {
             self.catalog.is_wanted(other) && of_service(&self.facts.running, other).any(|(_, node)| *node == site.name)
         };
-        service.placement.apart.iter().chain(shunned).any(is_there)
+        service.placement.apart.iter().chain(shunned).filter(is_there)
+    }
+
+    /// Returns the highest rank among the services that would have to leave a node for this one. Where this one `runs` already,
+    /// only services without another place count.
+    fn displaced_rank(&self, service: &Service, site: &Site, runs: bool) -> Option<usize> {
+        let has_other_place = |other: &Service| {
+            self.facts.sites.iter().any(|to| to.name != site.name && self.obstacle(other, &[], to).is_none())
+        };
+        let displaced = self.conflicts(service, site).filter_map(|other| self.pending.get(other));
+        displaced.filter(|(_, other)| !runs || !has_other_place(other)).map(|(rank, _)| *rank).max()
     }
 
     /// Counts the services that can follow this one to a node, directly or in a chain (U6), and those of them that have failed there.
@@ -487,7 +501,7 @@ impl<'a> Places<'a> {
     fn group_cost(&self, service: &ServiceName, site: &Site) -> (Reverse<usize>, usize) {
         let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
         let can_run = |other: &&Service| {
-            let is_excluded = !runs && self.displaces(other, site);
+            let is_excluded = !runs && self.conflicts(other, site).next().is_some();
             !is_excluded && other.placement.allows(&site.name) && self.unmet_need(other, site).is_none()
         };
         let followers = |name: &ServiceName| self.followers.get(name).into_iter().flatten().copied().filter(can_run);

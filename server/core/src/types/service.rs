@@ -110,6 +110,8 @@ pub struct Safeguards {
     pub fencing: Fencing,
     /// Whether a member is fenced on which the instance fails to stop.
     pub fence_on_stop_failure: bool,
+    /// Whether the service controls something that exists outside its processes: an OCF resource or a systemd unit.
+    pub is_resource: bool,
     /// Whether all members look for the resource before it starts.
     pub probe: bool,
 }

@@ -22,6 +22,8 @@ pub struct UnitSafety {
     pub is_from_probe: bool,
     /// Whether its definition has `fence_on_stop_failure`.
     pub asks_for_fencing: bool,
+    /// Whether a later member of its group has failed to stop.
+    pub precedes_failed_stop: bool,
     /// Whether it became ready too recently for a rolling change to go on.
     pub is_recent: bool,
     /// The last [`Guard::failed_change`] of its orders.

@@ -14,7 +14,10 @@ use tokio::sync::{
     watch,
 };
 
-use crate::{launch::RunId, moment::Right, process::ProcessId, signal::SignalName, snapshot::Snapshot, wire::Order};
+use crate::{
+    launch::RunId, moment::Right, process::ProcessId, program::Kind, signal::SignalName, snapshot::Snapshot,
+    wire::Order,
+};
 
 /// Most dependents that fit into one line.
 const MAX_DEPENDENTS: usize = 400;
@@ -122,6 +125,15 @@ impl Instance {
     /// [`InstanceError`].
     pub fn set_dependents(&self, folders: &[String]) -> Result<(), InstanceError> {
         self.order(Order::Dependents(folders.iter().take(MAX_DEPENDENTS).cloned().collect()))
+    }
+
+    /// Makes the runner monitor the instance as this program says. Other kinds than commands have no monitor.
+    ///
+    /// # Errors
+    /// [`InstanceError`].
+    pub fn set_monitor(&self, kind: &Kind) -> Result<(), InstanceError> {
+        let Kind::Commands { monitor, interval, monitor_timeout, .. } = kind else { return Ok(()) };
+        self.order(Order::Monitor { command: monitor.clone(), interval: *interval, timeout: *monitor_timeout })
     }
 
     /// The runner need not wait for anybody once nothing is left.

@@ -157,6 +157,14 @@ impl Machine {
         }
     }
 
+    /// Replaces the monitor command. A call that is under way keeps its time limit.
+    pub(super) fn set_monitor(&mut self, command: Vec<String>, pause: Duration, timeout: Option<Duration>) {
+        if let Kind::Commands { monitor, interval, monitor_timeout, .. } = &mut self.launch.program.kind {
+            (*monitor, *interval, *monitor_timeout) = (command, pause, timeout);
+            self.look_at = self.look_at.map(|due| due.min(Moment::now().after(pause)));
+        }
+    }
+
     fn on_looked(&mut self, health: Health) {
         self.tell(Event::Monitor(health));
         self.look_later();

@@ -10,7 +10,7 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, Edit},
     },
-    recovery::storage_warning,
+    recovery::{freeze_warning, storage_warning},
     types::{Features, fencing::FenceConfig},
 };
 use quorate_proto::v1::{self, ConfigureFencingRequest, ConfigureFencingResponse};
@@ -44,6 +44,7 @@ pub(super) async fn configure(
     let changes = changes(&before, &after);
     let mut warnings = warnings(context, &after.fencing.config).await;
     warnings.extend(after.services.values().filter_map(|service| storage_warning(&after, service)));
+    warnings.extend(after.services.values().filter_map(|service| freeze_warning(&after, service)));
     if !changes.is_empty() && !request.dry_run {
         if request.expected_revision.is_some_and(|expected| expected != revision) {
             return Err(OUTDATED);

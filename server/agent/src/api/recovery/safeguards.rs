@@ -2,7 +2,7 @@
 
 use quorate_core::{
     database::{catalog::Catalog, fencing::listed},
-    recovery::storage_warning,
+    recovery::{freeze_warning, storage_warning},
     types::service::{Fencing, Service},
 };
 
@@ -33,7 +33,9 @@ impl Recoveries {
 /// Returns a warning if the fencing of a service does less than its keys suggest.
 pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<String> {
     let (name, devices) = (&service.name, &catalog.fencing.config.devices);
-    if service.safeguards.fencing == Fencing::None {
+    if let Some(warning) = freeze_warning(catalog, service) {
+        Some(warning)
+    } else if service.safeguards.fencing == Fencing::None {
         None
     } else if catalog.requires_fencing(service) && devices.is_empty() {
         Some(format!(

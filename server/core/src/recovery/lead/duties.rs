@@ -99,13 +99,15 @@ impl Lead {
     pub(super) fn predecessor(&self, service: &Service) -> Option<&Slot> {
         let previous = self.catalog.previous.get(&service.name).map(|old| old.version).filter(|version| *version != 0);
         let first_version = previous.map_or(service.version, |version| version.min(service.version));
-        // On a member, the probe finds the resource.
-        let is_lost = |duty: &Duty| duty.kind != DutyKind::Timed && self.heir(duty).is_none();
-        let conflicts = |slot: &&Slot| {
+        // On a member, a probe finds the resource.
+        let is_hidden =
+            |duty: &Duty| duty.kind != DutyKind::Timed && (!service.safeguards.probe || self.heir(duty).is_none());
+        let conflicts = |(slot, revision): &&(Slot, u64)| {
+            let may_be_same = service.safeguards.is_resource || *revision == first_version;
             self.required_duty(service).is_some()
-                || service.safeguards.probe && self.catalog.fencing.duties.get(slot).is_some_and(is_lost)
+                || may_be_same && self.catalog.fencing.duties.get(slot).is_some_and(is_hidden)
         };
-        self.removals.iter().filter(|(_, revision)| *revision <= first_version).map(|(slot, _)| slot).find(conflicts)
+        self.removals.iter().filter(|(_, revision)| *revision <= first_version).find(conflicts).map(|(slot, _)| slot)
     }
 
     /// Computes the delays for ordered stops, and the changes of duties that follow from the reports.

@@ -283,12 +283,15 @@ impl Lead {
         changes
     }
 
-    /// Takes over what the primary of the grant before knew of lost nodes. No grant lies between, so they had no right since.
+    /// Takes over what the primary of the grant before knew of lost nodes and of moves. No grant lies between, so the nodes had no
+    /// right since.
     pub fn succeed(&mut self, before: &Self) {
         self.earlier_losses = before.lost_duties().map(|(_, duty)| (duty.holder.clone(), duty.serial)).collect();
         if before.epoch.next() == self.epoch {
             self.lost_since = before.lost_since.clone();
             self.lost_since.retain(|holder, _| !self.posts.contains_key(&holder.name));
+            self.moves = before.moves.clone();
+            self.moves.retain(|_, node| self.posts.contains_key(node));
         }
     }
 }

@@ -29,8 +29,8 @@ pub(super) struct Ending<'a> {
     pins: BTreeSet<(&'a ServiceName, &'a NodeName)>,
     /// The highest level of all of them.
     highest: Option<u32>,
-    /// The highest level among the instances of services that were deleted.
-    deleted_services_level: Option<u32>,
+    /// The highest level among those that stop before all lower levels: their services have a `level`, or were deleted.
+    barrier: Option<u32>,
 }
 
 impl Lead {
@@ -80,7 +80,7 @@ impl Lead {
     }
 
     fn with_what_is_below(&self, units: Units) -> Ending<'_> {
-        let (mut deleted_services_level, mut highest) = (None, None);
+        let (pins, mut barrier, mut highest) = (self.pins(), None, None);
         let mut above: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         let mut own: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         // Instances that exceed their time to stop delay only their group.
@@ -90,12 +90,16 @@ impl Lead {
                 Some(service) => {
                     let level = own.entry(&service.name).or_default();
                     *level = unit.level.max(*level);
+                    // Beside a failed stop, the instance itself may wait for ever.
+                    if service.level > 0 && pins.is_empty() {
+                        barrier = barrier.max(Some(unit.level));
+                    }
                     // An old instance may have dependencies that its new definition lacks.
                     for on in service.needs() {
                         above.entry(on).and_modify(|level| *level = unit.level.max(*level)).or_insert(unit.level);
                     }
                 }
-                None => deleted_services_level = deleted_services_level.max(Some(unit.level)),
+                None => barrier = barrier.max(Some(unit.level)),
             }
         }
         let order: &[Arc<Service>] = if own.is_empty() { &[] } else { &self.order };
@@ -106,7 +110,7 @@ impl Lead {
                 *known = level.max(*known);
             }
         }
-        Ending { units, above, pins: self.pins(), highest, deleted_services_level }
+        Ending { units, above, pins, highest, barrier }
     }
 
     /// Returns the earlier members of groups with a failed stop. A node that is about to go stops all that it can.
@@ -115,14 +119,13 @@ impl Lead {
         for (node, post) in self.posts.iter().filter(|(_, post)| !self.is_vacated(post) && !self.conditions.quorum_ends)
         {
             let stuck = post.units.values().filter(|unit| unit.state == UnitState::Stopping && unit.late);
-            // The groups of removed services are unknown, so their levels decide.
+            // Only the member knows the group of a removed service, and only the part that runs. Levels cover the rest.
             let is_removed = |unit: &&UnitReport| !self.catalog.services.contains_key(&unit.slot.service);
             let level = stuck.clone().filter(is_removed).map(|unit| unit.level).max();
             let may_be_below = |unit: &&UnitReport| {
-                self.catalog
-                    .services
-                    .get(&unit.slot.service)
-                    .is_none_or(|one| one.ticket.is_none() && self.catalog.requires_fencing(one))
+                self.catalog.services.get(&unit.slot.service).is_none_or(|one| {
+                    one.ticket.is_none() && (unit.safety.precedes_failed_stop || self.catalog.requires_fencing(one))
+                })
             };
             let below = post.units.values().filter(|unit| Some(unit.level) < level).filter(may_be_below);
             pins.extend(below.map(|unit| (&unit.slot.service, node)));
@@ -139,11 +142,11 @@ impl Lead {
         pins
     }
 
-    /// Whether an instance must wait until its dependents have stopped. The dependencies of a deleted service are
-    /// unknown, so its instances stop in the order of their levels.
+    /// Whether an instance must wait until its dependents, and services with a higher `level`, have stopped. The dependencies
+    /// of a deleted service are unknown, so its instances stop in the order of their levels.
     fn is_held(&self, unit: &UnitReport, node: &NodeName, ending: &Ending<'_>) -> bool {
         let known = self.catalog.services.contains_key(&unit.slot.service);
-        let above = ending.above.get(&unit.slot.service).copied().max(ending.deleted_services_level);
+        let above = ending.above.get(&unit.slot.service).copied().max(ending.barrier);
         ending.pins.contains(&(&unit.slot.service, node))
             || Some(unit.level) < if known { above } else { ending.highest }
     }

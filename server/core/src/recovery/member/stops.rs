@@ -39,23 +39,22 @@ impl Member {
         self.dependents(slot).any(|unit| !unit.is_up() || unit.service.requires.contains(&slot.service))
     }
 
+    /// Returns the services before an instance in its group, by the definitions with which they run here.
+    pub(super) fn earlier_members<'a>(&'a self, unit: &'a Unit) -> impl Iterator<Item = &'a ServiceName> {
+        let earlier = |name: &&ServiceName| {
+            self.units.values().find(|other| other.service.name == **name)?.service.placement.with.as_ref()
+        };
+        successors(unit.service.placement.with.as_ref(), earlier).take(self.units.len())
+    }
+
     /// Returns whether a failed instance stays, because a later member of its group fails to stop. It needs its name and quorum for that.
     fn is_pinned(&self, now: Instant, slot: &Slot) -> bool {
-        let earlier = |unit: &&Unit| {
-            let with = unit.service.placement.with.as_ref()?;
-            self.units.values().find(|other| other.service.name == *with)
-        };
         let mut stuck =
             self.units.values().filter(|unit| unit.safety.is_stuck && !unit.service.safeguards.fence_on_stop_failure);
         !self.leaving
             && self.claims.token(slot).is_some()
             && self.units.get(slot).is_some_and(|unit| !self.is_over(unit, now))
-            && stuck.any(|unit| {
-                successors(Some(unit), earlier)
-                    .skip(1)
-                    .take(self.units.len())
-                    .any(|one| one.service.name == slot.service)
-            })
+            && stuck.any(|unit| self.earlier_members(unit).any(|name| *name == slot.service))
     }
 
     /// Stops an instance that has lost its name, within its `loss_timeout`.
@@ -181,8 +180,11 @@ impl Member {
             return;
         }
         (self.orders.stop_time, self.safety.shuts_down) = (Duration::ZERO, false);
-        let is_next = |slot: &&Slot| !self.is_seat && self.dependents(slot).next().is_none();
-        for slot in self.units.keys().filter(is_next).cloned().collect::<Vec<_>>() {
+        let barrier = self.units.values().filter(|unit| unit.holds_dependencies()).map(|unit| unit.service.level).max();
+        let is_next = |(slot, unit): &(&Slot, &Unit)| {
+            !self.is_seat && Some(unit.level) >= barrier && self.dependents(slot).next().is_none()
+        };
+        for slot in self.units.iter().filter(is_next).map(|(slot, _)| slot.clone()).collect::<Vec<_>>() {
             if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.kept) {
                 unit.want = Want::Stop;
                 self.advance(now, &slot, out);

@@ -114,6 +114,32 @@ fn u1_nothing_moves_because_its_follower_must_be_apart_from_a_neighbour() {
 }
 
 #[test]
+fn u1_new_apart_moves_only_one_side() {
+    for (preferred, stays, moves) in [(vec![], "db", "job"), (vec![node("n1")], "job", "db")] {
+        let mut job = service("job", &[]);
+        (job.placement.apart, job.placement.only_preferred) = (vec![name("db")], !preferred.is_empty());
+        job.placement.preferred = preferred;
+        let running = ["db", "job"].map(|text| (Slot { service: name(text), index: 0 }, node("n1"))).into();
+        let goal = placed(&catalog(vec![service("db", &[]), job]), &Facts { running, ..facts() });
+        assert_eq!(hosts(&goal, stays), ["n1"]);
+        assert!(hosts(&goal, moves).len() == 1 && hosts(&goal, moves) != ["n1"], "{goal:?}");
+    }
+}
+
+#[test]
+fn u1_failover_displaces_only_the_last_service() {
+    let (mut b, mut c) = (service("b", &[]), service("c", &[]));
+    (b.placement.apart, c.placement.apart) = (vec![name("a")], vec![name("a"), name("b")]);
+    let catalog = catalog(vec![service("a", &[]), b, c]);
+    let at = |text, on| (Slot { service: name(text), index: 0 }, node(on));
+    for (of_b, of_c) in [("n1", "n2"), ("n2", "n1")] {
+        let (sites, running) = (sites(&[("n1", "a"), ("n2", "a")]), [at("b", of_b), at("c", of_c)].into());
+        let goal = placed(&catalog, &Facts { sites, running, ..Facts::default() });
+        assert_eq!(goal.units, [at("a", of_c), at("b", of_b)].into());
+    }
+}
+
+#[test]
 fn u1_what_cannot_run_takes_no_place() {
     let (mut web, mut shy) = (service("web", &[]), service("shy", &[]));
     web.placement.with = Some(name("vip"));

@@ -17,7 +17,8 @@ use crate::common::{S, clean, expect, quorate, run_services};
 fn with_storage(seed: u64, hosts: usize, has_agent: bool, has_watchdog: bool) -> World {
     let mut world = quorate(seed, hosts);
     let (mut storage, user) = (world.script_service(0, None), world.script_service(1, Some(0)));
-    storage.safeguards = Safeguards { fencing: Fencing::Required, fence_on_stop_failure: true, probe: false };
+    storage.safeguards =
+        Safeguards { fencing: Fencing::Required, fence_on_stop_failure: true, ..Safeguards::default() };
     assert!(world.install_fencing(has_agent, has_watchdog));
     run_services(&mut world, vec![storage, user], 2);
     world
