@@ -43,6 +43,25 @@ test_rollback_skips_a_second_broken_version() {
   count_is 1 'v1 stops'
 }
 
+test_change_halts_when_only_a_dependent_fails_with_it() {
+  start_cluster
+  local two='placement.instances = 2'
+  apply <<<"groups.g = ['back', 'front']
+    services.back = { command = ['sh', '-c', 'rm -f /run/v2; exec sleep 1d'], $two }
+    services.front = { command = ['sh', '-c', 'sleep .3; test ! -e /run/v2 && exec sleep 1d'], readiness = { command = ['sleep', '2'], timeout = '20s' }, $two }"
+  exits 10 'has halted' apply <<<"services.back = { command = ['sh', '-c', 'touch /run/v2; exec sleep 1d'], $two }"
+  is '.service.ready == 1' service show front
+  q service rollback back
+  await is '.service.ready == 2' service show front
+}
+
+test_rollback_warns_when_it_ends_fencing() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db) }"
+  apply <<<"services.db = { $(daemon db), fencing = 'required' }"
+  exits 0 'lacks fencing' q service rollback db
+}
+
 test_resource_runs_on_with_new_limits_for_its_monitor() {
   start_cluster
   local keys="ocf.agent = 'lab:Resource', placement.preferred = ['n3']"

@@ -47,6 +47,9 @@ test_manual_failover_outlasts_a_power_failure() {
   start_cluster
   sentinel n3
   stuck_resource "failover = 'manual'"
+  says 'r/0 has manual failover' q fence plan n3
+  apply <<<"services.top = { command = ['sleep', '1d'], level = 5, placement.preferred = ['n3'] }"
+  says 'top/0 .*only after an operator' q recovery what-if --fail n3
   signal_all n3 STOP
   for state in off on; do power n1 $state && power n2 $state; done
   has_not_moved
@@ -74,6 +77,19 @@ test_runner_of_a_killed_agent_gives_the_proof() {
   start_cluster
   apply <<<"services.r = { $(daemon r), fencing = 'required', grace = '3s', placement.preferred = ['n3'] }"
   signal_agent n3 KILL
+  await runs_on r 'n[12]'
+  says 'n3: the node reports' q history
+}
+
+test_runner_gives_the_proof_after_its_lock_has_expired() {
+  start_cluster
+  sentinel n3
+  stuck_resource
+  # Beside a frozen agent, the sentinel moves only when its lock has expired.
+  signal_agent n3 STOP
+  has_not_moved
+  signal_agent n3 KILL
+  on n3 rm /run/busy
   await runs_on r 'n[12]'
   says 'n3: the node reports' q history
 }

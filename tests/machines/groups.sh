@@ -67,6 +67,17 @@ test_new_resource_waits_for_the_probe_of_a_lost_voter() {
   not traced 'n[12] resource'
 }
 
+test_new_resource_waits_for_a_probe_that_gives_an_answer() {
+  start_cluster
+  on n3 touch /run/resource /run/unconfigured
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
+  await says '^[2-9]' grep -c 'the probe has failed' "$R/n3.log"
+  says 'n3 has not probed it yet' q service why r
+  on n3 rm /run/unconfigured
+  await runs_on r n3
+  not traced 'n[12] resource'
+}
+
 test_witness_stops_a_resource_before_it_starts_elsewhere() {
   for node in n1 n2; do power $node on; done
   boot n3

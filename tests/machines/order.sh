@@ -28,6 +28,15 @@ test_move_outlasts_the_loss_of_another_node() {
   await runs_on r n1
 }
 
+test_dependent_runs_on_while_an_instance_of_its_requirement_arrives() {
+  start_cluster
+  apply <<<"services.api = { $(daemon api), placement = { instances = 2, preferred = ['n3', 'n2'] } }
+    services.app = { $(daemon app), requires = ['api'], placement.preferred = ['n1'] }"
+  q drain n2 --reason test --wait=60s
+  await traced 'n1 api starts'
+  not traced 'app stops'
+}
+
 test_service_with_a_level_stops_before_lower_levels() {
   start_cluster
   apply <<<"services.store = { $(daemon store), placement.preferred = ['n2'] }

@@ -43,6 +43,20 @@ test_shutdown_stops_services_and_then_agents() {
   await runs_on web n
 }
 
+test_cleanup_of_a_worker_gets_no_stop_signal() {
+  start_cluster
+  cat >"$R/workers" <<END
+(trap 'sleep .5 && echo flushed >>$R/trace; exit' TERM; echo works >>$R/trace; while :; do sleep 9 & wait; done) &
+wait
+END
+  apply <<<"services.db = { command = ['bash', '$R/workers'], stop_main_only = true }"
+  for round in 1 2 3 4 5; do
+    await count_is "$round" works
+    q service restart db --wait=60s
+  done
+  count_is 5 flushed
+}
+
 test_service_with_a_long_grace_outlasts_the_switch() {
   start_cluster
   apply <<<"services.db = { $(daemon db), grace = '2m', placement.preferred = ['n3'] }"

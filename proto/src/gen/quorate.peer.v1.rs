@@ -3114,6 +3114,9 @@ pub struct EndHolderRequest {
     /// A request with `holder_ended`, as the killed agent would have made it.
     #[prost(message, optional, tag = "1")]
     pub request: ::core::option::Option<ClientRequest>,
+    /// Identity in the data folder of that agent, 16 bytes. With it, the report is a proof also after the lock has expired.
+    #[prost(bytes = "vec", tag = "2")]
+    pub node_id: ::prost::alloc::vec::Vec<u8>,
 }
 impl ::prost::Name for EndHolderRequest {
     const NAME: &'static str = "EndHolderRequest";

@@ -23,7 +23,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use quorate_core::{
     Node,
     coordination::{Patience, Reply},
-    types::Identity,
+    types::{Identity, NodeId},
     wire::{Act, Answer},
 };
 use tokio::{
@@ -145,7 +145,7 @@ impl Agent {
         };
         tokio::spawn(caretaker.run(cancel.clone()));
         let service_keys = ServiceKeys::default();
-        let (supervisor, services) = supervisor(config, &runtimes, service_keys.clone()).await?;
+        let (supervisor, services) = supervisor(config, identity.id, &runtimes, service_keys.clone()).await?;
         let (dead, carriers) = watch::channel(BTreeSet::new());
         tokio::spawn(carrier::run(config.networks.clone(), dead));
         let disk = Disk::new(metrics.clone(), problems.clone());
@@ -394,10 +394,11 @@ fn tls(config: &Config, known: &Known) -> Result<Tls, AgentError> {
 /// The supervisor of services, and the instances that earlier starts of the agent have left running.
 async fn supervisor(
     config: &Config,
+    id: NodeId,
     runtimes: &Runtimes<'_>,
     keys: ServiceKeys,
 ) -> Result<(Supervisor, Ways), AgentError> {
-    let reporter = Reporter::new(config).ok();
+    let reporter = Reporter::new(config, id).ok();
     let place = services::Place {
         root: config.data_dir.join("services"),
         runner: vec![OWN_PROGRAM.into(), "runner".into()],
@@ -418,14 +419,15 @@ async fn supervisor(
 /// Frees the locks and ends the duties of services that have ended whose agents were killed.
 async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, context: Arc<api::Context>) {
     let Some(mut ended) = ended else { return };
-    while let Some(EndedHolder { request, answer }) = ended.recv().await {
+    while let Some(EndedHolder { request, node, answer }) = ended.recv().await {
         let context = context.clone();
         tokio::spawn(async move {
             let act = request.act.clone();
             let Ok(mut call) = context.handle.coordinate(request, Patience::Answer).await else { return };
             if let Some(Reply::Answer(Answer { outcome, .. })) = call.next().await {
-                if let (Ok(_), Act::HolderEnded { path, token }) = (&outcome, act) {
-                    context.end_duty(&path, token).await;
+                // A slow stop outlasts the lock. Tokens of different clusters may be equal, so the node must match then.
+                if let Act::HolderEnded { path, token } = act {
+                    context.end_duty(&path, token, |holder| outcome.is_ok() || node == Some(holder.id)).await;
                 }
                 // Whoever reported it may have given up.
                 let _ = answer.send(outcome.map(drop));

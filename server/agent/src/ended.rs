@@ -4,8 +4,8 @@
 //!   agent --Launch with a Hook--> runner --agent and service have ended--> `quorated ended` --EndHolder--> any other agent
 //! ```
 //!
-//! Without the report, the service's lock is free only after the time for which the service might still run. So whatever
-//! keeps the report from arriving costs that time, and nothing else.
+//! Without the report, the service's lock is free only after the time for which the service might still run. A service
+//! with fencing then needs another proof.
 
 use std::{
     io,
@@ -16,8 +16,13 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use quorate_core::{types::NodeName, wire::Request};
+use prost::Message as _;
+use quorate_core::{
+    types::{NodeId, NodeName},
+    wire::Request,
+};
 use quorate_processes::{Hook, ProcessId};
+use quorate_proto::peer::v1::{ClientRequest, EndHolderRequest};
 use serde::{Deserialize, Serialize};
 use tokio::{task::JoinSet, time::sleep};
 
@@ -47,6 +52,9 @@ pub struct Reporter {
     pub agent: ProcessId,
     /// Its node.
     pub node: String,
+    /// The identity in its data folder.
+    #[serde(default)]
+    pub node_id: Vec<u8>,
     /// Its data folder, which has the addresses of the other agents.
     pub data_dir: PathBuf,
     /// How agents speak with each other.
@@ -75,7 +83,7 @@ impl Reporter {
     ///
     /// # Errors
     /// When `/proc` or the working folder cannot be read.
-    pub fn new(config: &Config) -> io::Result<Self> {
+    pub fn new(config: &Config, id: NodeId) -> io::Result<Self> {
         // The hook has another working folder.
         let tls = config.tls.peer.as_ref().map(|PeerTlsConfig { certificate, key, ca }| {
             Ok::<_, io::Error>(PeerTlsConfig {
@@ -87,7 +95,16 @@ impl Reporter {
         let (agent, node) = (ProcessId::own()?, config.node_name.to_string());
         let TlsConfig { peer_mode, own_authority, .. } = config.tls;
         let (data_dir, dns_servers) = (absolute(&config.data_dir)?, config.discovery.dns_servers.clone());
-        Ok(Self { agent, node, data_dir, tls: tls.transpose()?, peer_mode, own_authority, dns_servers })
+        Ok(Self {
+            agent,
+            node,
+            node_id: id.0.into(),
+            data_dir,
+            tls: tls.transpose()?,
+            peer_mode,
+            own_authority,
+            dns_servers,
+        })
     }
 
     /// The hook that has this request made once the agent and the instance have ended.
@@ -99,7 +116,8 @@ impl Reporter {
 
     /// Reports until an agent has answered.
     async fn report(&self, request: &[u8]) -> Result<(), String> {
-        let begun = Instant::now();
+        let request = Some(ClientRequest::decode(request).map_err(|why| why.to_string())?);
+        let (request, begun) = (EndHolderRequest { request, node_id: self.node_id.clone() }, Instant::now());
         // The runner notices that the connection has ended a little before the process has.
         while self.agent.is_alive() {
             if begun.elapsed() > LIMIT {
@@ -120,7 +138,7 @@ impl Reporter {
         while let Some(left) = LIMIT.checked_sub(begun.elapsed()) {
             while asked.len() < AT_ONCE.min(peers.len()) {
                 let Some(peer) = next.next().cloned() else { break };
-                let (connector, request) = (connector.clone(), request.to_vec());
+                let (connector, request) = (connector.clone(), request.clone());
                 asked.spawn(async move { tell_ended(&peer, &connector, &request, left).await });
             }
             match asked.join_next().await {

@@ -119,7 +119,7 @@ async fn an_end_is_reported_only_by_whom_it_concerns() {
         (Some(request(Some(Act::HolderEnded(ended)))), Code::FailedPrecondition),
     ];
     for (request, code) in bad {
-        let report = pb::EndHolderRequest { request: request.clone() };
+        let report = pb::EndHolderRequest { request: request.clone(), node_id: Vec::new() };
         let status = connect(cluster.agent("n1")).end_holder(report).await.unwrap_err();
         assert_eq!(status.code(), code, "{request:?}: {status:?}");
     }

@@ -104,8 +104,12 @@ async fn plan(mut app: App, name: &str) -> Result<(), Failure> {
         app.client.explain_recovery(v1::ExplainRecoveryRequest { failed_nodes, drained_nodes: Vec::new() }).await?;
     let moves = [forecast.shifts.as_slice(), &forecast.restarts].concat();
     let json = json!({ "node": crate::json::NodeFencing::from(&node), "forecast": Shifts::from(&forecast) });
+    let defined = app.client.services().await?.services;
+    let services = defined.iter().filter_map(|one| one.service.as_ref());
+    let manual: Vec<_> =
+        services.filter(|one| one.failover() == v1::Failover::Manual).map(|one| one.name.as_str()).collect();
     Ok(app.out.show(&json, |paint| {
-        text::plan(&node) + &if is_member(&now, name) { shifts(&moves, paint) } else { String::new() }
+        text::plan(&node, &manual) + &if is_member(&now, name) { shifts(&moves, paint) } else { String::new() }
     })?)
 }
 

@@ -244,11 +244,7 @@ async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Fai
             Wish::Start => ("start", "will start", client.start_service(name).await?),
             Wish::Stop => ("stop", "will stop", client.stop_service(name).await?),
             Wish::Restart(node) => ("restart", "will restart", restart(&app, name, node).await?),
-            Wish::RollBack => (
-                "rollback",
-                "has its previous definition",
-                client.roll_back_service(name, client.services().await?.revision).await?,
-            ),
+            Wish::RollBack => ("rollback", "has its previous definition", roll_back(&app, name).await?),
             Wish::Enable => ("enable", "is enabled", client.enable_service(name).await?),
         };
         let last = index + 1 == args.names.len();
@@ -288,6 +284,20 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
         }
     };
     Ok(app.client.restart_instance(&service, index, node.unwrap_or_default()).await?)
+}
+
+/// Returns a service to its previous definition, and warns if that one lacks fencing.
+async fn roll_back(app: &App, name: &str) -> Result<v1::ControlServiceResponse, Failure> {
+    let requires_fencing = |all: &v1::ListServicesResponse| {
+        let mut services = all.services.iter().filter_map(|one| one.service.as_ref());
+        services.any(|one| one.name == name && one.fencing() == v1::Fencing::Required)
+    };
+    let before = app.client.services().await?;
+    let answer = app.client.roll_back_service(name, before.revision).await?;
+    if requires_fencing(&before) && app.client.services().await.is_ok_and(|after| !requires_fencing(&after)) {
+        app.out.warn("fencing", &clean(&format!("the previous definition of {name} lacks fencing = \"required\"")));
+    }
+    Ok(answer)
 }
 
 fn hint(recovered: bool) -> &'static str {

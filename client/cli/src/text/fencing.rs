@@ -44,8 +44,8 @@ pub fn checks(nodes: &[v1::NodeFencing], paint: Paint) -> String {
     lines(&table)
 }
 
-/// Returns the steps by which a node would be fenced.
-pub fn plan(node: &v1::NodeFencing) -> String {
+/// Returns the steps by which a node would be fenced. `manual` names the services with manual failover.
+pub fn plan(node: &v1::NodeFencing, manual: &[&str]) -> String {
     let (name, delay) = (&node.node_name, node.delay.as_ref().map(short).unwrap_or_default());
     let mut steps = vec![match node.instances.as_slice() {
         [] => format!("no instance on {name} needs a proof now, so its loss would not have it fenced"),
@@ -56,10 +56,17 @@ pub fn plan(node: &v1::NodeFencing) -> String {
             .then(|| format!("devices: {}; called by {}, {delay} after the loss", levels(node), node.executor)),
     );
     steps.extend(node.watchdog.as_ref().map(|_| format!("watchdog: {}", watchdog(node))));
-    if steps.len() == 1 {
+    let is_manual = |instance: &&String| instance.split('/').next().is_some_and(|name| manual.contains(&name));
+    let (by_hand, others): (Vec<_>, Vec<_>) = node.instances.iter().partition(is_manual);
+    if steps.len() == 1 && (by_hand.is_empty() || !others.is_empty()) {
         steps
             .push(format!("no device can fence it: only its return or `quorate fence confirm {name}` gives the proof"));
     }
+    steps.extend(by_hand.iter().map(|one| {
+        format!(
+            "{one} has manual failover: it may need `quorate free _quorate/services/{one}` even after the node's return"
+        )
+    }));
     steps.iter().map(|step| clean(step) + "\n").collect::<String>() + &details(node)
 }
 

@@ -18,6 +18,11 @@ use crate::definition::{self, circumstances::Circumstances, program};
 
 /// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
 const PRESENT: [i32; 5] = [0, 8, 9, 190, 191];
+/// Exit codes for one that is not: parameters that do not suit this node, not installed, stopped, no program to run.
+const ABSENT: [i32; 5] = [2, 5, 7, 126, 127];
+
+/// Pause before a probe without a result is repeated.
+pub(super) const PROBE_PAUSE: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Returns a number that agents share which see the same mounts and addresses; 0 if it is unknown.
 #[must_use]
@@ -40,17 +45,24 @@ async fn prepare_anyway(
     }
 }
 
-/// Returns whether the resource of a service is on this node. In doubt, storage and resources with fencing are.
-pub(super) async fn probe(service: &Service, about: &Circumstances, users: Option<&[String]>) -> bool {
+/// Returns whether the resource of a service is on this node.
+///
+/// In doubt, storage and resources with fencing are. Their probe has no result after an error that `stop` would meet as well.
+pub(super) async fn probe(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<bool> {
     let message = definition::message(service);
-    let Ok(program) = prepare_anyway(service, about, users).await else { return false };
-    let Some((argv, limit)) = program::probe(&message, &program) else { return false };
+    let Ok(program) = prepare_anyway(service, about, users).await else { return Some(false) };
+    let Some((argv, limit)) = program::probe(&message, &program) else { return Some(false) };
     let code = call(&argv, &program.environment.variables, "", limit, None).await.ok().and_then(|output| output.code);
-    let is_doubtful = matches!(code, None | Some(1)) && matches!(message.kind, Some(ServiceKind::Ocf(_)));
-    if is_doubtful {
-        tracing::warn!(service = %service.name, "the probe has failed");
+    match code {
+        Some(code) if PRESENT.contains(&code) => Some(true),
+        Some(code) if ABSENT.contains(&code) => Some(false),
+        _ if !matches!(message.kind, Some(ServiceKind::Ocf(_))) => Some(false),
+        code => {
+            tracing::warn!(service = %service.name, exit_code = code, "the probe has failed");
+            let is_careful = service.safeguards.fencing != Fencing::None;
+            (!is_careful || matches!(code, None | Some(1))).then_some(is_careful)
+        }
     }
-    code.is_some_and(|code| PRESENT.contains(&code)) || is_doubtful && service.safeguards.fencing != Fencing::None
 }
 
 impl Unit {

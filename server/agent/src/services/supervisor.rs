@@ -380,8 +380,13 @@ impl Supervisor {
         let about = self.circumstances(&Slot { service: service.name.clone(), index: 0 }, Epoch(0), None);
         let (probes, users, facts) = (self.probes.clone(), self.place.users.clone(), self.facts.clone());
         tokio::spawn(async move {
-            let _turn = probes.acquire().await;
-            let kind = ProcessFactKind::Probe(strays::probe(&service, &about, users.as_deref()).await);
+            let turn = probes.acquire().await;
+            let result = strays::probe(&service, &about, users.as_deref()).await;
+            drop(turn);
+            if result.is_none() {
+                tokio::time::sleep(strays::PROBE_PAUSE).await;
+            }
+            let kind = result.map_or(ProcessFactKind::ProbeFailed, ProcessFactKind::Probe);
             facts.send(ProcessFact { slot: about.slot, run: 0, kind }).await
         });
     }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use prost::Message;
+use quorate_core::types::NodeId;
 use quorate_core::{
     types::Address,
     wire::{Act, Denial},
 };
-use quorate_proto::peer::v1::{self as pb, EndHolderRequest, EndHolderResponse};
+use quorate_proto::peer::v1::{EndHolderRequest, EndHolderResponse};
 use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
@@ -28,18 +28,16 @@ use crate::wire;
 pub async fn tell_ended(
     address: &Address,
     connector: &Connector,
-    request: &[u8],
+    request: &EndHolderRequest,
     limit: Duration,
 ) -> Result<(), String> {
-    match timeout(limit, report(address, connector, request)).await {
+    match timeout(limit, report(address, connector, request.clone())).await {
         Ok(told) => told.map_err(|why| format!("{address}: {why}")),
         Err(_) => Err(format!("{address} does not answer")),
     }
 }
 
-async fn report(address: &Address, connector: &Connector, request: &[u8]) -> Result<(), String> {
-    let request =
-        EndHolderRequest { request: Some(pb::ClientRequest::decode(request).map_err(|why| why.to_string())?) };
+async fn report(address: &Address, connector: &Connector, request: EndHolderRequest) -> Result<(), String> {
     let cut = CancellationToken::new();
     let _close = cut.clone().drop_guard();
     let dialled = connector.connect(Target::new(address.as_str(), &cut)).await.map_err(|why| why.to_string())?;
@@ -65,7 +63,8 @@ pub(super) async fn end_holder(
     }
     let (answer, answered) = oneshot::channel();
     let stopping = || Status::unavailable("the agent stops");
-    ended.send(EndedHolder { request, answer }).await.map_err(|_| stopping())?;
+    let node = from.node_id.try_into().ok().map(NodeId);
+    ended.send(EndedHolder { request, node, answer }).await.map_err(|_| stopping())?;
     match answered.await.map_err(|_| stopping())? {
         Ok(()) => Ok(EndHolderResponse {}),
         Err(Denial::Uncertain) => Err(Status::unavailable("it is not known what became of it")),

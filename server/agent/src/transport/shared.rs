@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_core::types::NodeId;
 use quorate_core::{
     types::{ConnId, Loss, Network},
     wire::{Denial, Frame, Request},
@@ -68,6 +69,8 @@ pub(super) struct Shared {
 pub struct EndedHolder {
     /// What frees the lock of the service.
     pub request: Request,
+    /// The data folder of the killed agent; none in the report of an earlier release.
+    pub node: Option<NodeId>,
     /// What came of it.
     pub answer: oneshot::Sender<Result<(), Denial>>,
 }

@@ -166,6 +166,8 @@ pub enum ProcessFactKind {
     HealthPending(bool),
     /// A probe has ended, and has found the resource or not.
     Probe(bool),
+    /// A probe has ended without an answer.
+    ProbeFailed,
     /// An earlier start of the agent has left it, and it is being stopped.
     Leftover {
         /// The service as it was started.

@@ -37,7 +37,10 @@ pub struct Site {
 }
 
 /// The instances of one service.
-pub(super) fn of_service<'a>(units: &'a Units, service: &'a ServiceName) -> impl Iterator<Item = &'a (Slot, NodeName)> {
+pub(super) fn of_service<'a>(
+    units: &'a Units,
+    service: &'a ServiceName,
+) -> impl Iterator<Item = &'a (Slot, NodeName)> + Clone {
     let first = (Slot { service: service.clone(), index: 0 }, NodeName::least());
     units.range(first..).take_while(|(slot, _)| slot.service == *service)
 }

@@ -175,6 +175,17 @@ impl Machine {
         self.send_everybody(Signal::CONT, None);
     }
 
+    /// Asks what is left after the end of the main process. Its group gets one signal, so the commands of a cleanup get none.
+    pub(super) fn ask_rest(&mut self, group: i32) {
+        // The number of an empty group may belong to another program by now.
+        let is_left = !self.is_doomed() && self.processes().iter().any(|stat| stat.group == group);
+        let Some(leader) = Pid::from_raw(group).filter(|_| is_left) else { return self.ask() };
+        let signal = self.launch.program.stop_signal.signal();
+        let reached = kill_process_group(leader, signal).is_ok().then_some(group);
+        self.send_everybody(signal, reached);
+        self.send_everybody(Signal::CONT, None);
+    }
+
     /// Sends the program's group a signal. Which that is, if there is a program.
     fn send_group(&self, signal: Signal) -> Option<i32> {
         let group = self.job.as_ref()?.group;

@@ -80,7 +80,7 @@ impl Machine {
                 if !matches!(self.phase, Phase::Ending(_)) {
                     self.on_program_ended(job.role, exit, job.said, first);
                 } else if self.launch.program.stop_main_only {
-                    self.ask();
+                    self.ask_rest(job.group);
                 }
             }
             Role::Monitor => {

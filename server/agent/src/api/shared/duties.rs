@@ -6,7 +6,7 @@ use quorate_core::{
         fencing::{Duty, DutyKind, FenceChange, Proof},
     },
     recovery::instance_path,
-    types::{Epoch, Path, Slot, Token},
+    types::{Epoch, Identity, Path, Slot, Token},
 };
 
 use super::{context::Context, error::ApiError};
@@ -76,8 +76,10 @@ impl Context {
     }
 
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.
-    pub async fn end_duty(&self, path: &Path, token: Token) {
-        let is_it = |slot: &Slot, duty: &Duty| duty.token == Some(token) && instance_path(slot).as_ref() == Some(path);
+    pub async fn end_duty(&self, path: &Path, token: Token, is_sender: impl Fn(&Identity) -> bool) {
+        let is_it = |slot: &Slot, duty: &Duty| {
+            duty.token == Some(token) && instance_path(slot).as_ref() == Some(path) && is_sender(&duty.holder)
+        };
         for _ in 0..TRIES {
             let Ok(database) = self.latest_database().await else { continue };
             let state = &database.rules.catalog.fencing;

@@ -11,7 +11,7 @@ use super::{Lead, duties::stop_delays, fencing::with_margin, in_order};
 use crate::{
     database::{
         catalog::{Catalog, Intent},
-        fencing::DutyKind,
+        fencing::{Duty, DutyKind},
     },
     recovery::{
         placement::{Goal, Obstacle, place},
@@ -76,7 +76,12 @@ impl Lead {
     fn failover_condition(&self, slot: &Slot, node: &NodeName) -> String {
         let mut group =
             self.catalog.services.get(&slot.service).into_iter().flat_map(|one| self.catalog.group_chain(one));
-        let is_manual = group.any(|one| one.failover == Failover::Manual);
+        let level = self.catalog.services.get(&slot.service).map_or(0, |service| service.level);
+        let is_below = |(other, duty): (&Slot, &Duty)| {
+            duty.kind == DutyKind::Manual && duty.holder.name == *node && self.level_of(&other.service) < level
+        };
+        let is_manual =
+            group.any(|one| one.failover == Failover::Manual) || self.catalog.fencing.duties.iter().any(is_below);
         match self.catalog.fencing.duties.get(slot).filter(|duty| duty.kind != DutyKind::Timed) {
             Some(duty)
                 if duty.kind == DutyKind::Fencing && (self.may_fence(node) || self.expiry(slot, duty).is_some()) =>

@@ -9,9 +9,10 @@ use alloc::{
 
 use super::{Lead, Say};
 use crate::{
+    recovery::placement::of_service,
     types::{
         Duration, NodeName, ServiceName, Slot,
-        service::{Service, Units},
+        service::{InTransition, Service, Units},
     },
     wire::{NodeOrders, Orders, ParticipantReport, Phase, RecoveryTalk, Stage, UnitOrder, UnitReport, UnitState},
 };
@@ -70,13 +71,33 @@ impl Lead {
                 || is_wanted
                     && !self.restarts.contains(&unit_at)
                     && !self.catalog.is_finished(&unit.slot, node)
-                    && required
-                        .all(|on| self.serves(on, node, &ending) || self.may_run(on) || is_stray && runs_here(on));
+                    && required.all(|on| {
+                        self.serves(on, node, &ending)
+                            || self.may_run(on)
+                            || is_stray && runs_here(on)
+                            || service.is_some_and(|service| self.serves_from_afar(on, service, node, &ending))
+                    });
             if !stays {
                 ending.insert(unit_at);
             }
         }
         self.with_what_is_below(ending)
+    }
+
+    /// Returns whether a requirement is ready on another node, while one of its instances is only arriving on this one.
+    fn serves_from_afar(&self, on: &ServiceName, dependent: &Service, node: &NodeName, ending: &Units) -> bool {
+        let mut goal = of_service(&self.goal.units, on);
+        let arrives = |(slot, at): &(Slot, NodeName)| {
+            let is_new = |unit: &UnitReport| {
+                unit.tries == 0 && matches!(unit.state, UnitState::Waiting | UnitState::Claiming | UnitState::Starting)
+            };
+            at == node && self.unit(slot, at).is_none_or(is_new)
+        };
+        let required = self.catalog.services.get(on);
+        required.is_some_and(|one| one.is_exclusive() && one.in_transition != InTransition::Restart)
+            && goal.clone().any(arrives)
+            && self.catalog.group_chain(dependent).all(|member| member.name != *on)
+            && goal.any(|(_, at)| self.serves(on, at, ending))
     }
 
     fn with_what_is_below(&self, units: Units) -> Ending<'_> {

@@ -158,7 +158,7 @@ impl Lead {
     pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
         if let Some(node) = self.probes.missing.get(&slot.service) {
-            Some(format!("{node} has not probed it yet"))
+            Some(format!("{node} has not probed it yet, or logs a failed probe"))
         } else if self.catalog.fencing.unprobed.contains(&slot.service) && !self.conditions.has_all_voters {
             Some("an absent voter has not probed it: bring it back, or set probe = false".into())
         } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {

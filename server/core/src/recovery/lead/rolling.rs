@@ -1,4 +1,4 @@
-//! Rolling changes (U8). New definitions, restarts and drains take one ready instance of a service at a time.
+//! Rolling changes (U8). New definitions, restarts, drains and failbacks take one ready instance of a service at a time.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -9,8 +9,8 @@ use super::Lead;
 use crate::{
     recovery::placement::{Obstacle, of_service},
     types::{
-        NodeName, ServiceName, Slot,
-        service::{Service, Units},
+        NodeName, Reach, ServiceName, Slot,
+        service::{Placement, Service, Units},
     },
     wire::{UnitReport, UnitState},
 };
@@ -128,6 +128,36 @@ impl Lead {
         (has_failed && !works).then_some(change)
     }
 
+    /// Returns a dependent that fails beside a changed instance, while it works beside one that is due.
+    fn failed_dependent(&self, service: &Service, due: &[(Slot, NodeName)]) -> Option<&Slot> {
+        let is_old = |node: &NodeName| {
+            due.iter().any(|(slot, at)| at == node && self.unit(slot, at).is_some_and(|unit| !self.is_current(unit)))
+        };
+        let is_new =
+            |node: &NodeName| !is_old(node) && of_service(&self.goal.units, &service.name).any(|(_, at)| at == node);
+        self.order.iter().filter(|one| one.requires.contains(&service.name)).find_map(|dependent| {
+            let mut goal = of_service(&self.goal.units, &dependent.name);
+            let is_up = |(slot, node): &&(Slot, NodeName)| {
+                self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
+            };
+            goal.clone().filter(is_up).find(|(_, node)| is_old(node))?;
+            let (slot, _) = goal.find(|unit| !is_up(unit) && is_new(&unit.1))?;
+            let mut reports = self.posts.values().filter_map(|post| post.units.get(slot));
+            reports.any(|unit| self.has_failed(unit)).then_some(slot)
+        })
+    }
+
+    /// Returns whether an instance leaves a node that suits it, for a mere preference.
+    fn leaves_for_failback(&self, service: &Service, at @ (slot, node): &(Slot, NodeName)) -> bool {
+        let Placement { keep, network, apart, .. } = &service.placement;
+        !keep
+            && !self.goal.units.contains(at)
+            && !self.moves.contains_key(slot)
+            && network.as_ref().is_none_or(|name| self.posts[node].site.networks.get(name) == Some(&Reach::Linked))
+            && apart.is_empty()
+            && self.order.iter().all(|other| !other.placement.apart.contains(&service.name))
+    }
+
     fn has_failed(&self, unit: &UnitReport) -> bool {
         unit.safety.is_stuck || self.is_current(unit) && (unit.late || unit.tries > 1)
     }
@@ -168,6 +198,9 @@ impl Lead {
                 failure = Some(slot.clone());
             }
         }
+        if let Some(slot) = self.failed_dependent(service, &due) {
+            (must_wait, failure) = (true, Some(slot.clone()));
+        }
         if let Some(change) = self.failed_change(service, units) {
             rollouts.failures.insert(service.name.clone(), change);
             if !must_wait {
@@ -201,7 +234,7 @@ impl Lead {
         let suits =
             service.placement.allows(node) && service.placement.selector.iter().all(|label| labels.contains(label));
         if unit.state != UnitState::Ready
-            || self.is_current(unit) && !is_drained && suits
+            || self.is_current(unit) && !is_drained && suits && !self.leaves_for_failback(service, &at)
             || unit.token.is_some() != service.is_exclusive()
             || self.is_vacated(&self.posts[node])
             || self.restarts.contains(&at)

@@ -58,6 +58,10 @@ impl Member {
                 self.on_leftover(now, slot, Unit { run, ..Unit::new(service, 0, level) })
             }
             ProcessFactKind::Probe(is_running) => self.on_probe(slot, is_running, out),
+            ProcessFactKind::ProbeFailed => {
+                self.probing.remove(&slot.service);
+                self.probe(out);
+            }
             kind => {
                 let has_ended = matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed);
                 self.on_run_fact(now, ProcessFact { slot, run, kind }, out);
@@ -146,6 +150,7 @@ impl Member {
             ProcessFactKind::Adopted { .. }
             | ProcessFactKind::Leftover { .. }
             | ProcessFactKind::Probe(_)
+            | ProcessFactKind::ProbeFailed
             | ProcessFactKind::Unfit(_) => {}
         }
         let has_failed = |unit: &&Unit| was_live && matches!(unit.state, State::Backoff(_) | State::Failed(_));

@@ -107,6 +107,18 @@ fn u8_a_group_changes_on_one_node_at_a_time() {
 }
 
 #[test]
+fn u8_a_failback_takes_one_instance_at_a_time() {
+    let mut world = quorate(1, 4);
+    let mut service = world.script_service(0, None);
+    (service.placement.count, service.placement.keep) = (Count::Exactly(2), false);
+    service.placement.preferred = (0..2).map(host::name).collect();
+    run_services(&mut world, vec![service.clone()], 2);
+    service.placement.preferred = (2..4).map(host::name).collect();
+    keeps_ready(&mut world, "U8", 1, vec![Edit::Refine(service.into())]);
+    assert_eq!(world.instances().iter().filter(|(host, ..)| *host >= 2).count(), 2);
+}
+
+#[test]
 fn u8_a_change_stays_halted_when_the_node_of_its_failure_is_lost() {
     let mut world = quorate(1, 4);
     let mut service = world.script_service(0, None);
