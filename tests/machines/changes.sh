@@ -62,6 +62,16 @@ test_rollback_warns_when_it_ends_fencing() {
   exits 0 'lacks fencing' q service rollback db
 }
 
+test_new_requirement_rolls_and_the_plan_foresees_a_halt() {
+  start_cluster
+  apply <<<"services.api = { $(daemon api 1), placement.instances = 2 }"
+  : >"$R/trace"
+  apply <<<"services.api = { $(daemon api 1), placement.instances = 2, requires = ['cache'] }
+    services.cache.command = ['sleep', '1d']"
+  traced '^(n. api stops,n. api ended,n. api starts,?){2}$'
+  says 'api/1 .*the change halts' q service apply - --dry-run <<<"services.api = { $(daemon api 1), placement = { instances = 2, selector.typo = 'x' } }"
+}
+
 test_resource_runs_on_with_new_limits_for_its_monitor() {
   start_cluster
   local keys="ocf.agent = 'lab:Resource', placement.preferred = ['n3']"

@@ -58,6 +58,16 @@ test_manual_failover_outlasts_a_power_failure() {
   await runs_on r 'n[12]'
 }
 
+test_status_reports_a_manual_failover_after_the_return_of_the_node() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), failover = 'manual', placement.preferred = ['n3'] }"
+  power n3 off
+  await has_members 2
+  power n3 on
+  await has_members 3
+  await says 'quorate free _quorate/services/db/0' q status
+}
+
 test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
   start_cluster
   sentinel n3

@@ -96,6 +96,11 @@ impl<'a> Standing<'a> {
         self.wanted > 0 && current >= self.wanted && self.unplaced.is_empty() && self.blocked_by.is_empty()
     }
 
+    /// Returns whether an instance waits for an operator to free its lock.
+    pub fn awaits_operator(&self) -> bool {
+        self.instances.iter().any(|one| one.state() == InstanceState::Claiming && one.reason.contains("`quorate free "))
+    }
+
     /// The nodes where it is to run.
     pub fn nodes(&self) -> Vec<&'a str> {
         let wanted = self.instances.iter().filter(|one| one.wanted);

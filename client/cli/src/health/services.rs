@@ -9,10 +9,11 @@ use crate::words::{clean, count};
 /// Most services that are named one by one.
 const NAMED: usize = 5;
 
-/// Those that fail, or that suit no node. What merely starts, or requires one of these, is none of them.
+/// Those that fail, suit no node, or wait for an operator. What merely starts, or requires one of these, is none of them.
 pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
     let all = defined.iter().map(|one| Standing::new(one, recovery));
-    let down: Vec<_> = all.filter(|one| matches!(one.state(), "failed" | "degraded" | "unplaced")).collect();
+    let down: Vec<_> =
+        all.filter(|one| matches!(one.state(), "failed" | "degraded" | "unplaced") || one.awaits_operator()).collect();
     let mut found: Vec<Problem> =
         down.iter().take(NAMED).map(|one| describe(endpoint, one, defined, recovery)).collect();
     if let Some(more) = down.len().checked_sub(NAMED).filter(|more| *more > 0) {

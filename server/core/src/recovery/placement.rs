@@ -397,9 +397,8 @@ impl<'a> Places<'a> {
         if let Some(with) = placement.with.as_ref().filter(|with| !self.runs(with, site)) {
             return Some(Obstacle::Without(with.clone()));
         }
-        let shunned = self.shunned.get(&service.name).into_iter().flatten().copied();
-        let apart = placement.apart.iter().chain(shunned).find(|other| self.runs(other, site));
-        let apart = apart.map(|other| Obstacle::Apart(other.clone()));
+        let apart =
+            self.rivals(service).find(|other| self.runs(other, site)).map(|other| Obstacle::Apart(other.clone()));
         apart
             .or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
             .or_else(|| self.awaited_proof(service))
@@ -479,13 +478,17 @@ impl<'a> Places<'a> {
         )
     }
 
-    /// Returns the services on a node that must run apart from this one.
+    /// Returns the services that must run apart from this one, whichever of the two says so.
+    fn rivals<'b>(&'b self, service: &'b Service) -> impl Iterator<Item = &'b ServiceName> {
+        service.placement.apart.iter().chain(self.shunned.get(&service.name).into_iter().flatten().copied())
+    }
+
+    /// Returns those of them that are on a node now.
     fn conflicts<'b>(&'b self, service: &'b Service, site: &'b Site) -> impl Iterator<Item = &'b ServiceName> {
-        let shunned = self.shunned.get(&service.name).into_iter().flatten().copied();
         let is_there = |other: &&ServiceName| {
             self.catalog.is_wanted(other) && of_service(&self.facts.running, other).any(|(_, node)| *node == site.name)
         };
-        service.placement.apart.iter().chain(shunned).filter(is_there)
+        self.rivals(service).filter(is_there)
     }
 
     /// Returns the highest rank among the services that would have to leave a node for this one. Where this one `runs` already,
@@ -504,7 +507,9 @@ impl<'a> Places<'a> {
     fn group_cost(&self, service: &ServiceName, site: &Site) -> (Reverse<usize>, usize) {
         let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
         let can_run = |other: &&Service| {
-            let is_excluded = !runs && self.conflicts(other, site).next().is_some();
+            let has_rival =
+                self.conflicts(other, site).next().is_some() || self.rivals(other).any(|rival| self.runs(rival, site));
+            let is_excluded = !runs && has_rival;
             !is_excluded && other.placement.allows(&site.name) && self.unmet_need(other, site).is_none()
         };
         let followers = |name: &ServiceName| self.followers.get(name).into_iter().flatten().copied().filter(can_run);

@@ -165,7 +165,10 @@ fn plan(catalog: &Catalog, services: &BTreeMap<ServiceName, Service>, prune: boo
             // Maps have no order, so two encodings of one definition may differ.
             Some(known) if definition::message(known) == definition::message(service) => continue,
             Some(known) => {
-                let goes_on = definition::goes_on(known, service);
+                // All instances would stop at once for a requirement that does not run yet (U8).
+                let is_absent = |on| !known.requires.contains(on) && !catalog.is_wanted(on);
+                let must_roll = known.rolls() && service.requires.iter().any(is_absent);
+                let goes_on = definition::goes_on(known, service) && !must_roll;
                 note(name, v1::ChangeKind::Changed, fields(known, service), goes_on);
                 if goes_on {
                     edits.push(Edit::Refine(Arc::new(service.clone())));

@@ -68,6 +68,14 @@ impl Lead {
                 shift.why = self.failover_condition(&shift.slot, node);
             }
         }
+        let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { <_>::default() };
+        for shift in shifts.iter_mut().filter(|one| one.to.is_none() && rollouts.halted.contains_key(&one.slot.service))
+        {
+            if let Some(node) = shift.from.take_if(|node| rollouts.queued.contains(&(shift.slot.clone(), node.clone())))
+            {
+                shift.why += &alloc::format!("; so the change halts, and it runs on unchanged on {node}");
+            }
+        }
         shifts.extend(then.restarts(!question.gone.is_empty()));
         shifts
     }

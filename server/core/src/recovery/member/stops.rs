@@ -63,7 +63,10 @@ impl Member {
         let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.kept) else { return };
         self.dirty.insert(slot.clone());
         if unit.is_live() {
-            unit.say(why);
+            // A runner names the cause of a failed stop only once.
+            if !unit.safety.is_stuck {
+                unit.say(why);
+            }
             let (within, delay) = (unit.service.loss_timeout, unit.stop_delay());
             if has_dependents && unit.is_up() && !delay.is_zero() {
                 (unit.state, unit.deferred_stop) = (State::Stopping { failed: false }, Some((now + delay, within)));

@@ -127,6 +127,14 @@ fn u1_new_apart_moves_only_one_side() {
 }
 
 #[test]
+fn u6_new_group_avoids_a_new_service_from_which_a_member_runs_apart() {
+    let (mut batch, mut ip, mut web) = (service("batch", &[]), service("ip", &[]), service("web", &["ip"]));
+    (batch.placement.preferred, ip.placement.preferred) = (vec![node("n1")], vec![node("n1")]);
+    (web.placement.with, web.placement.apart) = (Some(name("ip")), vec![name("batch")]);
+    assert_eq!(placed(&catalog(vec![batch, ip, web]), &facts()).units.len(), 3);
+}
+
+#[test]
 fn u1_failover_displaces_only_the_last_service() {
     let (mut b, mut c) = (service("b", &[]), service("c", &[]));
     (b.placement.apart, c.placement.apart) = (vec![name("a")], vec![name("a"), name("b")]);
