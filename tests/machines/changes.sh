@@ -72,6 +72,30 @@ test_new_requirement_rolls_and_the_plan_foresees_a_halt() {
   says 'api/1 .*the change halts' q service apply - --dry-run <<<"services.api = { $(daemon api 1), placement = { instances = 2, selector.typo = 'x' } }"
 }
 
+test_history_hides_a_secret_that_a_resource_agent_repeats() {
+  start_cluster
+  echo sesame >"$R/password"
+  stuck_resource "secrets.password = '$R/password'"
+  q service stop r
+  await says 'no login with \*\*\*' q history
+}
+
+test_change_rolls_after_a_maintenance_in_which_agents_restarted() {
+  start_cluster
+  apply <<<"services.api = { $(daemon v1 1), placement.instances = 3 }"
+  q maintenance on --reason test
+  q service apply - --yes <<<"services.api = { $(daemon v2), placement.instances = 3 }"
+  for node in n2 n3; do
+    signal_agent $node TERM
+    await test -e "$R/$node.exit"
+    start_agent $node
+    await has_members 3
+  done
+  : >"$R/trace"
+  q maintenance off
+  await traced '^(n. v1 stops,n. v1 ended,n. v2 starts,?){3}$'
+}
+
 test_resource_runs_on_with_new_limits_for_its_monitor() {
   start_cluster
   local keys="ocf.agent = 'lab:Resource', placement.preferred = ['n3']"

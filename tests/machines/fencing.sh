@@ -66,6 +66,8 @@ test_status_reports_a_manual_failover_after_the_return_of_the_node() {
   power n3 on
   await has_members 3
   await says 'quorate free _quorate/services/db/0' q status
+  exits 0 'confirms the manual failover of db/0' q free --all-reserved --yes
+  await runs_on db n
 }
 
 test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
@@ -102,6 +104,17 @@ test_runner_gives_the_proof_after_its_lock_has_expired() {
   on n3 rm /run/busy
   await runs_on r 'n[12]'
   says 'n3: the node reports' q history
+}
+
+test_fencing_that_comes_after_the_loss_holds_the_failover() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), grace = '1m', placement.preferred = ['n3'] }"
+  signal_all n3 STOP
+  await stage_is n3 pending
+  exits 0 'fencing does not cover' q service apply - --yes <<<"services.db = { $(daemon db), grace = '1m', fencing = 'required' }"
+  await stage_is n3 blocked
+  q fence confirm n3 --yes
+  await runs_on db 'n[12]'
 }
 
 test_faulty_levels_give_no_proof() {
@@ -157,6 +170,14 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   power n2 off
   await has_members 2
   says 'no quorum without the node' q fence test n3 --power-off --yes
+}
+
+test_power_off_test_gives_up_at_a_failed_stop() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  stuck_resource
+  exits 10 'n3 was not fenced' q fence test n3 --power-off --yes
+  not test -s "$R/power-cuts"
 }
 
 test_power_on_is_repeated_and_its_failure_fails_the_test() {
@@ -297,7 +318,7 @@ test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   says 'cannot be probed: n3; bring' apply <<<"services.s = { ocf.agent = 'lab:Resource', fencing = 'required' }"
   exits 0 'cannot be probed: n3' q service apply - --yes <<<"services.s.ocf.agent = 'lab:Resource'"
   await says 'the removed service r may still run' q service why s
-  q service apply - --yes <<<"services.t = { ocf.agent = 'lab:Resource', probe = false }"
+  exits 0 't/0 .*only after the removed service r' q service apply - --yes <<<"services.t = { ocf.agent = 'lab:Resource', probe = false }"
   await says 'the removed service r may still run' q service why t
   exits 10 'r/0 may still run on n3' q shutdown --yes
   not traced 'n[12] resource'

@@ -72,10 +72,19 @@ test_new_resource_waits_for_a_probe_that_gives_an_answer() {
   on n3 touch /run/resource /run/unconfigured
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
   await says '^[2-9]' grep -c 'the probe has failed' "$R/n3.log"
-  says 'n3 has not probed it yet' q service why r
+  says 'its probe fails on n3' q service why r
+  says 'the probe of r fails there' q status
   on n3 rm /run/unconfigured
   await runs_on r n3
   not traced 'n[12] resource'
+}
+
+test_change_of_a_resource_warns_about_an_absent_voter() {
+  start_cluster
+  stuck_resource
+  power n2 off
+  await has_members 2
+  exits 0 'cannot be probed: n2' q service apply - --dry-run <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.delay = '1' }, fencing = 'required' }"
 }
 
 test_witness_stops_a_resource_before_it_starts_elsewhere() {

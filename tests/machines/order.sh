@@ -146,6 +146,30 @@ test_group_starts_elsewhere_only_after_its_last_member_has_ended() {
   await runs_on r 'n[12]'
 }
 
+test_storage_stays_below_a_failed_stop_until_its_node_is_fenced() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.base = { $(daemon base), placement.preferred = ['n3'] }
+    services.vg = { $(daemon vg), fencing = 'required', requires = ['base'], placement.preferred = ['n3'] }"
+  stuck_resource "requires = ['vg'], placement.with = 'vg', fencing = 'required', fence_on_stop_failure = true"
+  q service move vg n1
+  await traced 'n[12] resource starts'
+  says n3 cat "$R/power-cuts"
+  not traced 'n3 vg stops'
+}
+
+test_earlier_member_waits_for_the_proof_of_a_later_one() {
+  start_cluster
+  apply <<<"services.vg = { $(daemon vg), placement.preferred = ['n3'] }"
+  stuck_resource "requires = ['vg'], placement.with = 'vg', fencing = 'required'"
+  sentinel n3
+  says 'vg/0 .*only after an operator' q recovery what-if --fail n3
+  cable n3 down
+  has_not_moved
+  q fence confirm n3 --yes
+  await runs_on r 'n[12]'
+}
+
 test_storage_stays_below_a_removed_service_that_fails_to_stop() {
   start_fenced_group
   q service remove r --yes

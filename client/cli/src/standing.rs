@@ -96,11 +96,6 @@ impl<'a> Standing<'a> {
         self.wanted > 0 && current >= self.wanted && self.unplaced.is_empty() && self.blocked_by.is_empty()
     }
 
-    /// Returns whether an instance waits for an operator to free its lock.
-    pub fn awaits_operator(&self) -> bool {
-        self.instances.iter().any(|one| one.state() == InstanceState::Claiming && one.reason.contains("`quorate free "))
-    }
-
     /// The nodes where it is to run.
     pub fn nodes(&self) -> Vec<&'a str> {
         let wanted = self.instances.iter().filter(|one| one.wanted);
@@ -151,6 +146,11 @@ impl<'a> Standing<'a> {
     fn is_ready(&self, one: &v1::ServiceInstance) -> bool {
         one.wanted && one.state() == InstanceState::Ready && one.version == self.defined.version
     }
+}
+
+/// Returns whether an instance waits for an operator to free its lock.
+pub fn awaits_operator(one: &v1::ServiceInstance) -> bool {
+    one.state() == InstanceState::Claiming && one.reason.contains("`quorate free ")
 }
 
 /// Whether it has failed, and is to be started again.

@@ -2517,6 +2517,9 @@ pub struct NodeSafety {
     /// Ids that its data folder had before it was repaired.
     #[prost(bytes = "vec", repeated, tag = "9")]
     pub former_ids: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// Names of the services whose last probe had no result.
+    #[prost(string, repeated, tag = "10")]
+    pub failed_probes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";

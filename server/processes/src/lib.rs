@@ -16,8 +16,8 @@
 //! depends on what.
 //!
 //! What it cannot see: processes that somebody else starts on behalf of a service (`systemd-run`, `docker run`) are not
-//! its descendants: they need commands, of which one ends them by force ([`Kind::Commands`]). And a process that has cleaned its environment *and* was forked away into a session of its own *and*
-//! whose runner was killed with SIGKILL is not found by [`Remains`].
+//! its descendants: they need commands, of which one ends them by force ([`Kind::Commands`]). After a runner was killed, [`Remains`]
+//! misses a detached process that has reset both its environment and its resource limits.
 
 mod account;
 mod call;
@@ -33,6 +33,7 @@ mod folder;
 mod groups;
 mod instance;
 mod launch;
+mod mark;
 mod moment;
 mod notify;
 pub mod output;

@@ -1,11 +1,11 @@
 //! What is left of an instance whose runner was killed.
 //!
 //! Nobody is its parent any more, so it is looked for by everything that is known of it: its process and what descends
-//! from that, the runner's session, and [`crate::RUN_VARIABLE`] in the environment that it was born with.
+//! from that, the runner's session, and the marks that all its processes inherit.
 
 use std::{
     collections::BTreeSet,
-    fs, io,
+    io,
     time::{Duration, Instant},
 };
 
@@ -19,7 +19,8 @@ use crate::{
     end::{End, StopOutcome, Why, time_now},
     facts::Facts,
     folder::Folder,
-    launch::{Launch, RUN_VARIABLE, RunId},
+    launch::{Launch, RunId},
+    mark,
     process::{ProcessId, Stat, Table},
     program::Kind,
     spawn::Spawner,
@@ -73,7 +74,7 @@ impl Remains {
         let taken = table.all().iter().any(|stat| stat.pid == self.facts.runner.pid && stat.id() != self.facts.runner);
         let is_ours = |stat: &&Stat| {
             let in_session = !taken && stat.session == self.facts.runner.pid;
-            Some(stat.id()) == self.facts.service || in_session || has_run(stat.pid, self.facts.run)
+            Some(stat.id()) == self.facts.service || in_session || mark::has(stat.pid, self.facts.run)
         };
         let mut found = BTreeSet::new();
         for stat in table.all().iter().filter(is_ours) {
@@ -156,11 +157,4 @@ impl Remains {
         }
         Ok(left)
     }
-}
-
-/// Whether a process was born with this run in its environment. Of other users' processes only root may know.
-fn has_run(pid: i32, run: RunId) -> bool {
-    let wanted = format!("{RUN_VARIABLE}={run}");
-    fs::read(format!("/proc/{pid}/environ"))
-        .is_ok_and(|environment| environment.split(|byte| *byte == 0).any(|variable| variable == wanted.as_bytes()))
 }

@@ -7,6 +7,7 @@ use crate::args::{FreeArgs, SessionsChange};
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::json::Freed;
+use crate::standing::awaits_operator;
 use crate::text::coordination as text;
 use crate::words::{clean, short};
 
@@ -22,9 +23,22 @@ pub async fn run(app: App, args: FreeArgs) -> Result<(), Failure> {
 }
 
 async fn free_all(mut app: App, yes: bool) -> Result<(), Failure> {
-    let question = "All reserved locks, elections and names will be free at once. If former holders still run, two programs may \
-         act on the same data.";
-    confirm(question, yes)?;
+    let mut question =
+        "All reserved locks, elections and names will be free at once. If former holders still run, two programs may \
+         act on the same data."
+            .to_owned();
+    // The list is a courtesy, so the command works without a primary, and without the right to see services.
+    let recovery = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
+    let manual = recovery.instances.iter().filter(|one| awaits_operator(one));
+    let manual: Vec<_> = manual.map(|one| format!("{}/{}", one.service, one.instance)).collect();
+    if !manual.is_empty() {
+        let text = clean(&format!("this also confirms the manual failover of {}", manual.join(", ")));
+        if yes {
+            app.out.warn("manual_failover", &text);
+        }
+        question += &format!(" Note that {text}.");
+    }
+    confirm(&question, yes)?;
     app.client.end_reservation(None).await?;
     app.report(&Freed::default(), "nothing is reserved any more")
 }

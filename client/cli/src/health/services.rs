@@ -3,7 +3,7 @@
 use quorate::v1;
 
 use super::problem::{Problem, ProblemKind, problem};
-use crate::standing::{Standing, failed_stop, why};
+use crate::standing::{Standing, awaits_operator, failed_stop, why};
 use crate::words::{clean, count};
 
 /// Most services that are named one by one.
@@ -12,8 +12,12 @@ const NAMED: usize = 5;
 /// Those that fail, suit no node, or wait for an operator. What merely starts, or requires one of these, is none of them.
 pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
     let all = defined.iter().map(|one| Standing::new(one, recovery));
-    let down: Vec<_> =
-        all.filter(|one| matches!(one.state(), "failed" | "degraded" | "unplaced") || one.awaits_operator()).collect();
+    let down: Vec<_> = all
+        .filter(|one| {
+            matches!(one.state(), "failed" | "degraded" | "unplaced")
+                || one.instances.iter().copied().any(awaits_operator)
+        })
+        .collect();
     let mut found: Vec<Problem> =
         down.iter().take(NAMED).map(|one| describe(endpoint, one, defined, recovery)).collect();
     if let Some(more) = down.len().checked_sub(NAMED).filter(|more| *more > 0) {

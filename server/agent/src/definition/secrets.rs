@@ -54,6 +54,11 @@ pub(crate) fn read_files<'a>(
     files.into_iter().map(variable).collect()
 }
 
+/// Returns a text without these secrets.
+pub(crate) fn mask<'a>(text: &str, secrets: impl Iterator<Item = &'a String>) -> String {
+    secrets.filter(|secret| !secret.is_empty()).fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
+}
+
 fn read_file(path: &str) -> io::Result<String> {
     // Opening a pipe or a device could block, or have an effect.
     if !fs::metadata(path)?.is_file() {

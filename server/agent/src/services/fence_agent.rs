@@ -106,9 +106,7 @@ fn complaint<'a>(output: &CallOutput, passwords: impl Iterator<Item = &'a String
     let exit = output.code.map_or("was killed".into(), |code| format!("exited with {code}"));
     let mut lines = output.stdout.lines().chain(output.stderr.lines()).map(str::trim);
     let Some(last) = lines.rfind(|line| !line.is_empty() && !line.contains("Please use '-h'")) else { return exit };
-    let last = passwords
-        .filter(|password| !password.is_empty())
-        .fold(last.to_owned(), |line, password| line.replace(password, "***"));
+    let last = secrets::mask(last, passwords);
     // The time before the level would make each repetition look like news.
     let last = last.split_once("ERROR: ").map_or(last.as_str(), |(_, message)| message);
     format!("{exit}: {}", last.chars().take(MAX_COMPLAINT).collect::<String>())

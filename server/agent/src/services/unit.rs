@@ -377,7 +377,17 @@ impl Unit {
         self.tell(ProcessFactKind::Unwell(why)).await;
     }
 
-    pub(super) async fn tell(&self, kind: ProcessFactKind) {
+    pub(super) async fn tell(&self, mut kind: ProcessFactKind) {
+        use ProcessFactKind::{Gone, Stuck, Unfit, Unwell};
+        // Reasons quote resource agents, and go into the history.
+        if let Gone(why) | Stuck(why) | Unfit(why) | Unwell(why) = &mut kind
+            && let message = definition::message(&self.service)
+            && matches!(message.kind, Some(Kind::Ocf(_)))
+            && !message.secrets.is_empty()
+            && let Ok(Ok(values)) = spawn_blocking(move || secrets::read(&message)).await
+        {
+            *why = secrets::mask(why, values.values());
+        }
         // A driver that is gone needs no facts.
         let _ = self.facts.send(ProcessFact { slot: self.slot.clone(), run: self.run, kind }).await;
     }

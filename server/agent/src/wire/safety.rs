@@ -113,6 +113,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
             .iter()
             .map(|(name, version)| pb::ProbeResult { service: name.to_string(), version: *version })
             .collect(),
+        failed_probes: from.failed_probes.iter().map(ToString::to_string).collect(),
         results: from.results.iter().map(result).collect(),
         watchdog: armed.map(|watchdog| term_out(watchdog.term)),
         watchdog_is_weak: armed.is_some_and(|watchdog| watchdog.is_weak),
@@ -133,6 +134,9 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         machine: from.machine,
         former_ids: list("safety.former_ids", from.former_ids, |bytes| id("safety.former_ids", &bytes).map(NodeId))?,
         probes: list("safety.probes", from.probes, probe)?.into_iter().collect(),
+        failed_probes: list("safety.failed_probes", from.failed_probes, |name| {
+            service_name("safety.failed_probes", &name)
+        })?,
         results: list("safety.results", from.results, result)?.into_iter().collect(),
         watchdog: from
             .watchdog

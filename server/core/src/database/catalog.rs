@@ -247,6 +247,12 @@ impl Catalog {
         })
     }
 
+    /// Returns the earlier members with one instance in the group of a service that requires fencing. They fail over only after it.
+    pub fn storage_below<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
+        let earlier = self.requires_fencing(service).then(|| self.group_chain(service).skip(1));
+        earlier.into_iter().flatten().filter(|one| one.placement.count == Count::Exactly(1)).map(|one| &one.name)
+    }
+
     /// Returns whether a service waits for the probes of absent nodes. The takeover by a site must not depend on them.
     #[must_use]
     pub fn needs_all_probes(&self, name: &ServiceName) -> bool {

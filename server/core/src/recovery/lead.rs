@@ -106,6 +106,8 @@ pub struct Lead {
     removals: Vec<(Slot, u64)>,
     /// Lost holders of duties, each with a time since which it has had no right to act.
     lost_since: BTreeMap<Identity, Instant>,
+    /// Lost holders of duties that were connected again, each with the first time of that.
+    connected_since: BTreeMap<NodeName, Instant>,
     /// The holders and serial numbers of the duties that were lost in the last grant of this primary.
     earlier_losses: BTreeSet<(Identity, u64)>,
     probes: Probes,
@@ -211,6 +213,7 @@ impl Lead {
             duty_changes: Vec::new(),
             removals: Vec::new(),
             lost_since: BTreeMap::new(),
+            connected_since: BTreeMap::new(),
             earlier_losses: BTreeSet::new(),
             probes: Probes::default(),
             rechecks: BTreeSet::new(),

@@ -112,6 +112,7 @@ impl Member {
         let LossTimes { margin, ttl, .. } = settings.loss_times();
         Self {
             safety: NodeSafety {
+                failed_probes: Vec::new(),
                 identity: me.clone(),
                 machine: 0,
                 former_ids: Vec::new(),

@@ -58,6 +58,8 @@ pub struct NodeSafety {
     pub former_ids: Vec<NodeId>,
     /// The services that it has probed, with their versions.
     pub probes: BTreeMap<ServiceName, u64>,
+    /// The services whose last probe had no result.
+    pub failed_probes: Vec<ServiceName>,
     /// The results of its jobs, by id.
     pub results: BTreeMap<u64, FenceResult>,
     /// The state of its watchdog, once that is known.

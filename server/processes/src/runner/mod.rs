@@ -91,6 +91,7 @@ fn begin() -> Result<Machine, Refusal> {
     detach().map_err(system)?;
     let launch = read_launch()?;
     launch.program.check()?;
+    crate::mark::set(launch.run);
     let folder = Folder::new(&env::current_dir().map_err(system)?);
     let lock = folder.lock().map_err(system)?.ok_or(Refusal::Occupied)?;
     let spawner = Spawner::new(folder.clone(), &launch.program)?;

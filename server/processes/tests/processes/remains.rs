@@ -13,7 +13,7 @@ async fn what_a_killed_runner_leaves_is_swept_away() {
     let script = r#"
         setsid sh -c 'echo $$ > first; trap "" TERM; while :; do sleep 1; done' &
         (setsid sh -c 'echo $$ > second; exec sleep 1000' &) &
-        env -i sh -c 'echo $$ > third; exec sleep 1000' &
+        env -i setsid --fork sh -c 'echo $$ > third; exec sleep 1000' &
         exec sleep 1000"#;
     let mut live = place.launch(place.daemon(script), Right::Forever).await;
     let pids = [live.started().await, place.number("first").await, place.number("second").await];

@@ -65,7 +65,7 @@ impl Recoveries {
             response
                 .warnings
                 .extend(services.values().filter_map(|service| rolling_warning(catalog, &changed, service)));
-            response.warnings.extend(self.check_probes(catalog, &changed).await?);
+            response.warnings.extend(self.check_absences(catalog, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);
             }

@@ -1,5 +1,7 @@
 //! Checks of new definitions against the fence devices and the nodes of the cluster.
 
+use std::sync::Arc;
+
 use quorate_core::{
     database::{catalog::Catalog, fencing::listed},
     recovery::{freeze_warning, storage_warning},
@@ -10,23 +12,44 @@ use super::{ApiError, Recoveries};
 use crate::definition;
 
 impl Recoveries {
-    /// Returns a warning if an absent voter cannot probe new resources. Refuses those that require fencing.
-    pub(super) async fn check_probes(&self, before: &Catalog, after: &Catalog) -> Result<Option<String>, ApiError> {
+    /// Returns warnings if an absent voter cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses new
+    /// resources that require fencing.
+    pub(super) async fn check_absences(&self, before: &Catalog, after: &Catalog) -> Result<Vec<String>, ApiError> {
         let new =
             after.services.values().filter(|one| one.safeguards.probe && !before.services.contains_key(&one.name));
-        let Some(service) = new.max_by_key(|one| after.fencing.unprobed.contains(&one.name)) else { return Ok(None) };
+        let new = new.max_by_key(|one| after.fencing.unprobed.contains(&one.name));
+        let late = before.services.values().find(|old| {
+            !before.requires_fencing(old)
+                && after.services.get(&old.name).is_some_and(|one| after.requires_fencing(one))
+        });
+        let is_redefined = |old: &&Arc<Service>| {
+            let new = after.services.get(&old.name).filter(|one| one.version != old.version);
+            new.is_some_and(|new| {
+                after.needs_all_probes(&new.name) && definition::message(new).kind != definition::message(old).kind
+            })
+        };
+        let new = new.or_else(|| before.services.values().find(is_redefined));
+        if new.is_none() && late.is_none() {
+            return Ok(Vec::new());
+        }
         let (voters, view) = (self.0.handle.quorum().await?.voters, self.0.handle.view().view);
         let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
         let absent = listed(voters.iter().map(|voter| &voter.name).filter(|name| is_absent(name)));
-        let text =
-            format!("service {} may already run on absent nodes, which cannot be probed: {absent}", service.name);
         if absent.is_empty() {
-            Ok(None)
-        } else if after.fencing.unprobed.contains(&service.name) {
-            Err(ApiError::ServiceInvalid(format!("{text}; bring them back, or set probe = false if it runs nowhere")))
-        } else {
-            Ok(Some(text))
+            return Ok(Vec::new());
         }
+        let mut warnings = Vec::from_iter(late.map(AsRef::as_ref).map(|Service { name, .. }| {
+            format!("service {name}: fencing does not cover an instance that has failed over from {absent} already")
+        }));
+        if let Some(Service { name, .. }) = new.map(AsRef::as_ref) {
+            let text = format!("service {name} may already run on absent nodes, which cannot be probed: {absent}");
+            if after.fencing.unprobed.contains(name) && !before.services.contains_key(name) {
+                let advice = "bring them back, or set probe = false if it runs nowhere";
+                return Err(ApiError::ServiceInvalid(format!("{text}; {advice}")));
+            }
+            warnings.push(text);
+        }
+        Ok(warnings)
     }
 }
 

@@ -134,9 +134,18 @@ impl Lead {
         changes.extend(state.releases(Some(&Proof::Node), |slot, duty| is_over(slot, duty) && is_proof(duty)));
         let new = wanted.into_iter().filter(|(slot, duty)| duties.get(*slot) != Some(duty));
         changes.extend(new.map(|(slot, duty)| FenceChange::Begin(slot.clone(), duty)));
+        let upgrade = |duty: &Duty| Duty { kind: DutyKind::Fencing, ..duty.clone() };
+        let outdated = self.lost_duties().filter(|(slot, duty)| self.is_outdated(slot, duty));
+        changes.extend(outdated.map(|(slot, duty)| FenceChange::Begin(slot.clone(), upgrade(duty))));
         let members = state.former_nodes.iter().filter(|node| self.posts.contains_key(*node));
         changes.extend(members.cloned().map(FenceChange::ClearFormerNode));
         self.duty_changes = changes;
+    }
+
+    /// Returns whether time would end a duty, although its service has come to require fencing (F1).
+    pub(super) fn is_outdated(&self, slot: &Slot, duty: &Duty) -> bool {
+        let service = self.catalog.services.get(&slot.service).filter(|_| duty.kind == DutyKind::Timed);
+        service.and_then(|service| self.required_duty(service)) == Some(DutyKind::Fencing)
     }
 
     /// Returns whether the holder of a duty was lost, and its node is a member again.

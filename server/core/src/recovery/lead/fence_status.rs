@@ -92,7 +92,9 @@ impl Lead {
         let members = self
             .posts
             .iter()
-            .filter(|(_, post)| post.site.runs && !state.config.devices.is_empty())
+            .filter(|(node, post)| {
+                post.site.runs && !state.config.devices.is_empty() || !self.failed_probes(node).is_empty()
+            })
             .map(|(node, _)| node);
         let named = state
             .config
@@ -122,6 +124,9 @@ impl Lead {
         if let (Some(name), Some(Err(why))) = (&watchdog, &reported) {
             problems.push(format!("the watchdog {name} is not armed: {why}"));
         }
+        problems.extend(self.failed_probes(node).iter().map(|name| {
+            format!("the probe of {name} fails there, so that resource can start nowhere: see the log of the agent")
+        }));
         let is_exposed =
             !state.config.devices.is_empty() && duties.iter().any(|(_, duty)| duty.kind == DutyKind::Fencing);
         if is_exposed && levels.is_empty() && watchdog.is_none() {

@@ -82,19 +82,28 @@ impl Lead {
 
     /// Returns whether a member is to be fenced: for a test, or after a failed stop.
     pub(super) fn is_target(&self, post: &Post) -> bool {
-        let (state, node) = (&self.catalog.fencing, &post.site.name);
-        let asks = |unit: &UnitReport| {
+        let state = &self.catalog.fencing;
+        !state.config.devices.is_empty()
+            && (post.safety.as_ref().is_some_and(|safety| state.tests.contains(&safety.identity))
+                || self.asks_for_fencing(post))
+            && self.may_fence(&post.site.name)
+    }
+
+    /// Returns whether an instance with `fence_on_stop_failure` has failed to stop on a member.
+    fn asks_for_fencing(&self, post: &Post) -> bool {
+        post.units.values().any(|unit| {
             let service = self.catalog.services.get(&unit.slot.service);
             // A wrong parameter makes the probe fail on all nodes, and would switch one after the other off.
             unit.safety.is_stuck
                 && !unit.safety.is_from_probe
-                && state.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == *node)
+                && self.catalog.fencing.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == post.site.name)
                 && service.map_or(unit.safety.asks_for_fencing, |one| one.safeguards.fence_on_stop_failure)
-        };
-        !state.config.devices.is_empty()
-            && (post.safety.as_ref().is_some_and(|safety| state.tests.contains(&safety.identity))
-                || post.units.values().any(asks))
-            && self.may_fence(node)
+        })
+    }
+
+    /// Returns whether a failed stop keeps a test from switching a member off.
+    fn prevents_test(&self, post: &Post) -> bool {
+        post.units.values().any(|unit| unit.safety.is_stuck) && !self.asks_for_fencing(post)
     }
 
     /// Returns whether a device may switch a node off.
@@ -143,6 +152,7 @@ impl Lead {
     pub(super) fn expiry(&self, slot: &Slot, duty: &Duty) -> Option<Duration> {
         let node = &duty.holder.name;
         let reset_time = match duty.kind {
+            _ if self.is_outdated(slot, duty) => return None,
             DutyKind::Timed => Duration::ZERO,
             _ if self.catalog.fencing.former_nodes.contains(node) => return None,
             _ if self.catalog.kept.contains(&(slot.clone(), node.clone())) => return None,
@@ -174,10 +184,22 @@ impl Lead {
         }
         let lost = self.lost_duties().filter(|(_, duty)| duty.kind == DutyKind::Fencing);
         let lost: BTreeSet<_> = lost.map(|(_, duty)| (&duty.holder.name, self.absence(now, duty))).collect();
-        let due = lost.into_iter().filter(|(node, absence)| *absence >= self.fence_delay(node)).map(|(node, _)| node);
+        // The device may have been out of reach for as long as the node.
+        let has_just_returned = |node: &NodeName| {
+            self.conditions.joiners.contains(node)
+                && self.connected_since.get(node).is_some_and(|since| now.since(*since) < RETURN_TIME)
+        };
+        let due =
+            lost.into_iter().filter(|(node, absence)| *absence >= self.fence_delay(node) && !has_just_returned(node));
+        let due = due.map(|(node, _)| node);
         let tests = self.catalog.fencing.tests.iter().map(|target| &target.name);
         let absent = due.chain(tests).filter(|node| !self.posts.contains_key(*node) && self.may_fence(node));
-        let is_empty = |post: &Post| post.units.values().all(|unit| !unit.state.is_live() || unit.safety.is_stuck);
+        let is_empty = |post: &Post| {
+            let pins = self.pins();
+            let stays =
+                |unit: &UnitReport| unit.safety.is_stuck || pins.contains(&(&unit.slot.service, &post.site.name));
+            !self.prevents_test(post) && post.units.values().all(|unit| !unit.state.is_live() || stays(unit))
+        };
         let members = self.conditions.expendable.iter().filter(|node| self.posts.get(*node).is_some_and(is_empty));
         absent.chain(members).cloned().collect()
     }
@@ -196,6 +218,9 @@ impl Lead {
             .lost_duties()
             .map(|(_, duty)| (duty.holder.clone(), self.lost_since.get(&duty.holder).copied().unwrap_or(now)));
         self.lost_since = lost.collect();
+        for node in &self.conditions.joiners {
+            self.connected_since.entry(node.clone()).or_insert(now);
+        }
         let mut has_news = can_record && self.clear_departures();
         if !self.catalog.fencing.config.devices.is_empty() {
             let mut fencer = core::mem::take(&mut self.fencer);
@@ -258,7 +283,10 @@ impl Lead {
     }
 
     fn has_test_failed(&self, Identity { name, .. }: &Identity) -> bool {
-        let is_spared = self.posts.contains_key(name) && !self.conditions.expendable.contains(name)
+        let is_spared = self
+            .posts
+            .get(name)
+            .is_some_and(|post| !self.conditions.expendable.contains(name) || self.prevents_test(post))
             || !self.miswired_nodes().is_empty();
         !self.fencer.awaits_reports() && (is_spared || !self.may_fence(name) || self.fencer.has_failed(name))
     }

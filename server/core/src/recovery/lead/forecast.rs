@@ -31,10 +31,12 @@ const NAMED: usize = 16;
 pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = in_order(catalog, &catalog.levels());
     let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
-    let (mut times, mut unbounded) = (BTreeMap::new(), BTreeSet::new());
+    let mut unbounded: BTreeSet<_> = order.iter().flat_map(|service| catalog.storage_below(service)).collect();
+    let mut times = BTreeMap::new();
     for service in order.iter().filter(|service| service.is_exclusive()) {
         if service.failover == Failover::Manual
             || catalog.requires_fencing(service)
+            || unbounded.contains(&service.name)
             || service.needs().any(|on| unbounded.contains(on))
         {
             unbounded.insert(&service.name);
@@ -60,12 +62,17 @@ impl Lead {
         then.set_catalog(Arc::new(catalog));
         then.posts.retain(|node, _| !question.gone.contains(node));
         then.goal.units.retain(|(_, node)| !question.gone.contains(node));
+        then.review_duties();
         then.decide();
         let goal = |lead: &Self| place(&lead.catalog, &lead.levels, &lead.facts());
         let mut shifts = shifts(&goal(self), &goal(&then), &then.catalog);
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
             if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
                 shift.why = self.failover_condition(&shift.slot, node);
+            } else if let Some(old) =
+                then.catalog.services.get(&shift.slot.service).and_then(|one| then.predecessor(one))
+            {
+                shift.why = alloc::format!("only after the removed service {old} is known to have ended");
             }
         }
         let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { <_>::default() };
@@ -90,8 +97,15 @@ impl Lead {
         };
         let is_manual =
             group.any(|one| one.failover == Failover::Manual) || self.catalog.fencing.duties.iter().any(is_below);
-        match self.catalog.fencing.duties.get(slot).filter(|duty| duty.kind != DutyKind::Timed) {
-            Some(duty)
+        let is_awaited = |(other, duty): &(&Slot, &Duty)| {
+            let mut below =
+                self.catalog.services.get(&other.service).into_iter().flat_map(|one| self.catalog.storage_below(one));
+            duty.kind != DutyKind::Timed
+                && (*other == slot || duty.holder.name == *node && below.any(|name| *name == slot.service))
+        };
+        let duties = &self.catalog.fencing.duties;
+        match duties.get_key_value(slot).into_iter().chain(duties).find(is_awaited) {
+            Some((slot, duty))
                 if duty.kind == DutyKind::Fencing && (self.may_fence(node) || self.expiry(slot, duty).is_some()) =>
             {
                 alloc::format!("after {node} is fenced")

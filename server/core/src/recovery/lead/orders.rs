@@ -7,7 +7,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Lead, Say};
+use super::{Lead, Post, Say};
 use crate::{
     recovery::placement::of_service,
     types::{
@@ -105,7 +105,11 @@ impl Lead {
         let mut above: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         let mut own: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         // Instances that exceed their time to stop delay only their group.
-        for unit in units.iter().filter_map(|(slot, node)| self.unit(slot, node)).filter(|unit| !unit.late) {
+        // Neither do those that stay until their node is fenced.
+        let stops = units.iter().filter(|(slot, node)| {
+            !self.conditions.expendable.contains(node) || !pins.contains(&(&slot.service, node))
+        });
+        for unit in stops.filter_map(|(slot, node)| self.unit(slot, node)).filter(|unit| !unit.late) {
             highest = highest.max(Some(unit.level));
             match self.catalog.definition(&unit.slot.service, unit.version) {
                 Some(service) => {
@@ -134,11 +138,11 @@ impl Lead {
         Ending { units, above, pins, highest, barrier }
     }
 
-    /// Returns the earlier members of groups with a failed stop. A node that is about to go stops all that it can.
-    fn pins(&self) -> BTreeSet<(&ServiceName, &NodeName)> {
+    /// Returns the earlier members of groups with a failed stop. A node that is about to leave stops all that it can.
+    pub(super) fn pins(&self) -> BTreeSet<(&ServiceName, &NodeName)> {
         let mut pins = BTreeSet::new();
-        for (node, post) in self.posts.iter().filter(|(_, post)| !self.is_vacated(post) && !self.conditions.quorum_ends)
-        {
+        let stays = |post: &Post| !post.site.leaving && !self.shuts_down && !self.conditions.quorum_ends;
+        for (node, post) in self.posts.iter().filter(|(_, post)| stays(post)) {
             let stuck = post.units.values().filter(|unit| unit.state == UnitState::Stopping && unit.late);
             // Only the member knows the group of a removed service, and only the part that runs. Levels cover the rest.
             let is_removed = |unit: &&UnitReport| !self.catalog.services.contains_key(&unit.slot.service);

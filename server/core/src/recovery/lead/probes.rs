@@ -140,6 +140,11 @@ impl Lead {
         probes
     }
 
+    /// Returns the services whose probe has no result on a member.
+    pub(super) fn failed_probes(&self, node: &NodeName) -> &[ServiceName] {
+        self.posts.get(node).and_then(|post| post.safety.as_ref()).map_or(&[], |safety| &safety.failed_probes)
+    }
+
     /// Makes a stray resource stay on its node, unless the instance runs elsewhere already.
     pub(super) fn prefer_strays(&self, facts: &mut Facts) {
         let slots: BTreeSet<&Slot> = self.probes.strays.iter().map(|(slot, _)| slot).collect();
@@ -158,7 +163,8 @@ impl Lead {
     pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
         if let Some(node) = self.probes.missing.get(&slot.service) {
-            Some(format!("{node} has not probed it yet, or logs a failed probe"))
+            let fails = self.failed_probes(node).contains(&slot.service);
+            Some(if fails { format!("its probe fails on {node}") } else { format!("{node} has not probed it yet") })
         } else if self.catalog.fencing.unprobed.contains(&slot.service) && !self.conditions.has_all_voters {
             Some("an absent voter has not probed it: bring it back, or set probe = false".into())
         } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {

@@ -174,6 +174,11 @@ impl Lead {
         let mut due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
         // Instances without a new place go last, so that they serve while the others move.
         due.sort_by_key(|(slot, _)| self.goal.unplaced.contains_key(slot));
+        // Instances in maintenance are not due, and must remember the failure all the same.
+        let failed_change = self.failed_change(service, units);
+        if !due.is_empty() || units.iter().any(|(unit, _)| unit.state == UnitState::Ready && !self.is_current(unit)) {
+            rollouts.failures.extend(failed_change.map(|change| (service.name.clone(), change)));
+        }
         let Some(first) = due.first() else { return };
         rollouts.queued.extend(due.iter().cloned());
         let is_ending = |(unit, node): &(&UnitReport, &NodeName)| match unit.state {
@@ -201,11 +206,8 @@ impl Lead {
         if let Some(slot) = self.failed_dependent(service, &due) {
             (must_wait, failure) = (true, Some(slot.clone()));
         }
-        if let Some(change) = self.failed_change(service, units) {
-            rollouts.failures.insert(service.name.clone(), change);
-            if !must_wait {
-                (must_wait, failure) = (true, Some(first.0.clone()));
-            }
+        if failed_change.is_some() && !must_wait {
+            (must_wait, failure) = (true, Some(first.0.clone()));
         }
         // A definition that suits no node must not end one instance after the other (U9).
         if self.goal.unplaced.contains_key(&first.0)
@@ -235,7 +237,8 @@ impl Lead {
             service.placement.allows(node) && service.placement.selector.iter().all(|label| labels.contains(label));
         if unit.state != UnitState::Ready
             || self.is_current(unit) && !is_drained && suits && !self.leaves_for_failback(service, &at)
-            || unit.token.is_some() != service.is_exclusive()
+            // An instance from maintenance may not have its name yet.
+            || unit.token.is_some() != service.is_exclusive() && !unit.kept
             || self.is_vacated(&self.posts[node])
             || self.restarts.contains(&at)
             || self.catalog.is_maintained(&service.name, node)

@@ -7,7 +7,7 @@ use crate::{
     database::fencing::DutyKind,
     types::{
         NodeName, ServiceName, Slot,
-        service::{Count, Fencing, Service, Units},
+        service::{Fencing, Service, Units},
     },
 };
 
@@ -48,12 +48,10 @@ impl Lead {
                 && (service.placement.apart.contains(&slot.service)
                     || definition(slot).is_some_and(|other| other.placement.apart.contains(&service.name)))
         };
-        let is_storage = service.placement.count == Count::Exactly(1) && self.catalog.requires_fencing(service);
         let uses_it = |(slot, at): &&(Slot, NodeName)| {
             at != node
-                && is_storage
                 && definition(slot)
-                    .is_some_and(|later| self.catalog.group_chain(later).skip(1).any(|one| one.name == service.name))
+                    .is_some_and(|later| self.catalog.storage_below(later).any(|name| *name == service.name))
         };
         let (slot, at) = self.misplaced.iter().find(|unit| is_apart(unit) || uses_it(unit))?;
         Some(format!("{slot} must stop on {at} first"))

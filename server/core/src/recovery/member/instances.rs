@@ -58,10 +58,7 @@ impl Member {
                 self.on_leftover(now, slot, Unit { run, ..Unit::new(service, 0, level) })
             }
             ProcessFactKind::Probe(is_running) => self.on_probe(slot, is_running, out),
-            ProcessFactKind::ProbeFailed => {
-                self.probing.remove(&slot.service);
-                self.probe(out);
-            }
+            ProcessFactKind::ProbeFailed => self.on_probe_failure(slot, out),
             kind => {
                 let has_ended = matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed);
                 self.on_run_fact(now, ProcessFact { slot, run, kind }, out);

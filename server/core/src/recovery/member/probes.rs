@@ -27,6 +27,19 @@ impl Member {
                 out.push(Effect::Order(ProcessOrder::Probe(service.clone())));
             }
         }
+        let (probing, before) = (&self.probing, self.safety.failed_probes.len());
+        self.safety.failed_probes.retain(|name| probing.contains_key(name));
+        self.unsaid |= self.safety.failed_probes.len() != before;
+    }
+
+    /// Reports a probe without a result, and repeats it.
+    pub(super) fn on_probe_failure(&mut self, slot: Slot, out: Out<'_>) {
+        self.probing.remove(&slot.service);
+        if !self.safety.failed_probes.contains(&slot.service) {
+            self.safety.failed_probes.push(slot.service);
+            self.unsaid = true;
+        }
+        self.probe(out);
     }
 
     pub(super) fn on_probe(&mut self, slot: Slot, is_running: bool, out: Out<'_>) {
