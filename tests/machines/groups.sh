@@ -87,6 +87,17 @@ test_change_of_a_resource_warns_about_an_absent_voter() {
   exits 0 'cannot be probed: n2' q service apply - --dry-run <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.delay = '1' }, fencing = 'required' }"
 }
 
+test_start_of_a_group_probes_its_later_members_again() {
+  start_stuck_group
+  on n3 rm /run/busy
+  q service stop fs --wait=60s
+  await not on n3 test -e /run/resource
+  on n2 touch /run/resource
+  q service start fs
+  await traced 'starts.*n. resource starts.*n. resource starts'
+  not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
+}
+
 test_witness_stops_a_resource_before_it_starts_elsewhere() {
   for node in n1 n2; do power $node on; done
   boot n3

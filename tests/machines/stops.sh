@@ -73,6 +73,7 @@ boot_with_systemd() {
   mkdir -p "$units" "$CGROUP/$1"
   sed "s|^ExecStart=.*|ExecStart=$(agent_command "$1")\nStandardError=append:$R/$1.log|" "$HERE/../../server/packaging/quorated.service" >"$units/quorated.service"
   printf '%s\n' '[Service]' "Environment=QUORATE_NODE=$1" KillMode=mixed "ExecStart=$R/daemon data 0" >"$units/data.service"
+  printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes ExecStart=true 'ExecStop=test ! -e /run/busy' >"$units/volume.service"
   printf '%s\n' '[Unit]' 'Wants=quorated.service dbus.socket dbus.service' >"$units/default.target"
   printf '%s\n' '[Unit]' DefaultDependencies=no {Requires,After}=shutdown.target >"$units/down.target"
   (
@@ -101,4 +102,16 @@ test_systemd_shuts_a_machine_down_in_order() {
   await has_members 2
   q shutdown --yes
   await says '^inactive' on n2 systemctl is-active quorated
+}
+
+test_failed_stop_command_of_a_unit_is_no_proof() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  apply <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
+  on n3 touch /run/busy
+  q service move volume n2
+  await says 'the stop command of volume.service has failed' q history
+  says '^inactive' on n2 systemctl is-active volume
+  on n3 systemctl reset-failed volume
+  await runs_on volume n2
 }

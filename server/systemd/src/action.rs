@@ -117,6 +117,29 @@ pub(crate) async fn stop(name: &str) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Stops it, and checks that its stop command has done its work.
+pub(crate) async fn release(name: &str) -> Result<(), Failure> {
+    stop(name).await?;
+    check_release(name).await
+}
+
+/// Fails if a one-shot unit has started, and has failed since. What it has set up is no process, so only its stop command ends that.
+pub(crate) async fn check_release(name: &str) -> Result<(), Failure> {
+    let systemd = Systemd::connect().await?;
+    let unit = systemd.load(name).await?;
+    if unit.state().await?.active == "failed" && unit.outcome().await.has_set_up() {
+        return Err(Failure::State(format!("the stop command of {name} has failed")));
+    }
+    Ok(())
+}
+
+/// Returns whether systemd says that it is a one-shot service.
+pub(crate) async fn is_oneshot(name: &str) -> bool {
+    let Ok(systemd) = Systemd::connect().await else { return false };
+    let Ok(unit) = systemd.load(name).await else { return false };
+    unit.outcome().await.is_oneshot
+}
+
 /// Kills all its processes until none is left, first without the bus. A job that stops it keeps systemd from starting it
 /// again.
 pub(crate) async fn kill(name: &str) -> Result<(), Failure> {

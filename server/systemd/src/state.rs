@@ -38,6 +38,8 @@ pub(crate) struct Outcome {
     /// How the main process of a service ended: `si_code` and `si_status` of `SIGCHLD`.
     pub code: i32,
     pub status: i32,
+    /// Whether it is a service with `Type=oneshot`.
+    pub is_oneshot: bool,
 }
 
 impl State {
@@ -98,8 +100,13 @@ impl Outcome {
             Some(Variant::I32(number)) => *number,
             _ => 0,
         };
-        let result = text(properties, "Result");
-        Self { result, code: number("ExecMainCode"), status: number("ExecMainStatus") }
+        let (result, is_oneshot) = (text(properties, "Result"), text(properties, "Type") == "oneshot");
+        Self { result, code: number("ExecMainCode"), status: number("ExecMainStatus"), is_oneshot }
+    }
+
+    /// Returns whether the start command of a one-shot service has exited with 0.
+    pub(crate) fn has_set_up(&self) -> bool {
+        self.is_oneshot && (self.code, self.status) == (1, 0)
     }
 
     fn in_words(&self) -> String {
@@ -160,7 +167,7 @@ mod tests {
     #[test]
     fn a_unit_that_is_not_up_says_why() {
         let says = |active: &str, sub: &str, result: &str, code, status| {
-            let outcome = Outcome { result: result.to_owned(), code, status };
+            let outcome = Outcome { result: result.to_owned(), code, status, is_oneshot: false };
             state(active, sub).in_words("a.service", &outcome)
         };
         assert_eq!(

@@ -13,6 +13,10 @@ pub enum Verb {
     Stop,
     /// Kills all its processes, and sees to it that systemd does not start it again.
     Kill,
+    /// Stops it for a service with fencing. Fails if the stop command of a one-shot unit has failed.
+    Release,
+    /// The same, but kills a unit of another type.
+    ReleaseOrKill,
 }
 
 impl Verb {
@@ -24,6 +28,8 @@ impl Verb {
             Self::Watch(hold) => ("watch", Some(humantime::format_duration(hold).to_string())),
             Self::Stop => ("stop", None),
             Self::Kill => ("kill", None),
+            Self::Release => ("release", None),
+            Self::ReleaseOrKill => ("release-or-kill", None),
         };
         [word.to_owned(), unit.to_owned()].into_iter().chain(more).collect()
     }
@@ -35,6 +41,8 @@ pub(crate) fn parse(arguments: &[String]) -> Option<(Verb, String)> {
         [word, unit, hold] if word == "watch" => (Verb::Watch(humantime::parse_duration(hold).ok()?), unit),
         [word, unit] if word == "stop" => (Verb::Stop, unit),
         [word, unit] if word == "kill" => (Verb::Kill, unit),
+        [word, unit] if word == "release" => (Verb::Release, unit),
+        [word, unit] if word == "release-or-kill" => (Verb::ReleaseOrKill, unit),
         _ => return None,
     };
     Some((verb, unit.clone()))

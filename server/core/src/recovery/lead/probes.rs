@@ -91,7 +91,8 @@ impl Lead {
             .chain(&self.rechecks)
             .collect();
         let may_run = |service: &Service| {
-            (self.catalog.is_wanted(&service.name) || doubts.contains(&service.name))
+            (self.catalog.group_chain(service).all(|one| self.catalog.is_wanted(&one.name))
+                || doubts.contains(&service.name))
                 && !self.is_all_kept(service)
                 && service.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket))
         };
