@@ -117,6 +117,19 @@ test_fencing_that_comes_after_the_loss_holds_the_failover() {
   await runs_on db 'n[12]'
 }
 
+test_long_grace_outlasts_a_rename_and_the_end_of_all_reservations() {
+  start_cluster
+  sentinel n3
+  apply <<<"services.db = { $(daemon db), grace = '5m', placement.preferred = ['n3'] }"
+  cable n3 down
+  await stage_is n3 pending
+  q free --all-reserved --yes
+  has_not_moved
+  stage_is n3 pending
+  q service apply - --yes --prune <<<"services.new = { $(daemon db) }"
+  await says 'the removed service db may still run' q service why new
+}
+
 test_faulty_levels_give_no_proof() {
   start_cluster
   { pdu a && pdu b && pdu c && pdu d && echo '[fencing_levels]' && printf "%s = [['a'], ['b'], ['c'], ['d']]\n" n1 n2 n3; } | q fence apply - --yes

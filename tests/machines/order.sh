@@ -7,6 +7,7 @@ test_moves_and_fencing_keep_the_order_of_starts() {
   apply <<<"services.with = { $(daemon with), placement.with = 'r' }
     services.after = { $(daemon after), after = ['r'], placement.preferred = ['n3'] }"
   sentinel n3
+  says 'after/0 .*only after r has its proof' q recovery what-if --fail n3
   power n3 off
   has_not_moved
   : >"$R/trace"

@@ -115,3 +115,13 @@ test_failed_stop_command_of_a_unit_is_no_proof() {
   on n3 systemctl reset-failed volume
   await runs_on volume n2
 }
+
+test_probe_of_a_unit_needs_the_bus() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  await on n2 systemctl start volume
+  on n2 systemctl stop dbus.socket dbus.service
+  q service apply - --yes <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
+  await says 'its probe fails on n2' q service why volume
+  says '^inactive' on n3 systemctl is-active volume
+}

@@ -75,7 +75,11 @@ fn unit() -> ExitCode {
         Err(why) => {
             eprintln!("{why}");
             let _ = quorate_processes::notify(&format!("STATUS={why}"));
-            if why.is_unavailable() { UNAVAILABLE.into() } else { ExitCode::FAILURE }
+            match why {
+                _ if why.is_unavailable() => UNAVAILABLE.into(),
+                _ if why.is_temporary() => quorate_systemd::TEMPORARY_FAILURE.into(),
+                _ => ExitCode::FAILURE,
+            }
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// What is there when the machine was booted with systemd, as sd_booted(3) says.
-const BOOTED: &str = "/run/systemd/system";
+pub(crate) const BOOTED: &str = "/run/systemd/system";
 /// From one look at what should be gone to the next.
 const ROUND: Duration = Duration::from_millis(20);
 /// From one try to reach systemd to the next.

@@ -74,6 +74,12 @@ impl Failure {
         matches!(self, Self::NoSystemd { .. } | Self::Missing(_) | Self::Masked(_) | Self::Enabled(_) | Self::Unmet(_))
     }
 
+    /// Returns whether systemd runs this machine, and cannot be asked.
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        self.is_trouble() && std::path::Path::new(crate::action::BOOTED).is_dir()
+    }
+
     /// Whether nothing is known of the unit.
     pub(crate) fn is_trouble(&self) -> bool {
         matches!(self, Self::NoBus { .. } | Self::Refused { .. } | Self::Lost)

@@ -25,6 +25,9 @@ pub use name::check_name;
 use tokio::runtime::Builder;
 pub use verb::Verb;
 
+/// Exit code for a failure that [`Failure::is_temporary`]: `EX_TEMPFAIL` of sysexits.h.
+pub const TEMPORARY_FAILURE: u8 = 75;
+
 /// Does what the arguments say, which are those of [`Verb::arguments`]. `begun` is called before a unit is started: when it fails,
 /// nothing is.
 ///

@@ -156,6 +156,8 @@ async fn check(mut app: App, name: Option<&str>) -> Result<(), Failure> {
             .or(is_bare.then_some("no other member and no watchdog can fence it"));
         fault.map(|fault| clean(&format!("{}: {fault}", node.node_name)))
     };
+    // A device that fails matters more than a node without one.
+    now.fencing.sort_by_key(|node| node.problems.is_empty());
     let has_none = now.fencing.iter().all(|node| node.levels.is_empty() && node.watchdog.is_none());
     let fault =
         has_none.then(|| "there is no fence device to test".into()).or_else(|| now.fencing.iter().find_map(fault));

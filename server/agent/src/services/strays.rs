@@ -53,14 +53,15 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
     let Ok(program) = prepare_anyway(service, about, users).await else { return Some(false) };
     let Some((argv, limit)) = program::probe(&message, &program) else { return Some(false) };
     let code = call(&argv, &program.environment.variables, "", limit, None).await.ok().and_then(|output| output.code);
+    let is_unit = matches!(message.kind, Some(ServiceKind::Systemd(_)));
     match code {
         Some(code) if PRESENT.contains(&code) => Some(true),
         Some(code) if ABSENT.contains(&code) => Some(false),
-        _ if !matches!(message.kind, Some(ServiceKind::Ocf(_))) => Some(false),
+        Some(code) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Some(false),
         code => {
             tracing::warn!(service = %service.name, exit_code = code, "the probe has failed");
             let is_careful = service.safeguards.fencing != Fencing::None;
-            (!is_careful || matches!(code, None | Some(1))).then_some(is_careful)
+            (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
         }
     }
 }

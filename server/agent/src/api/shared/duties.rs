@@ -72,7 +72,9 @@ impl Context {
             let text = "the instance starts elsewhere only after its node is fenced: see `quorate fence list`";
             return Err(ApiError::ClusterState { state: "unfenced", text });
         }
-        self.confirm_duties(&database, |slot, duty| !needs_proof(duty) && is_named(slot)).await.map(drop)
+        // An instance within its `grace` still runs, so an operator must name it.
+        let may_end = |duty: &Duty| if path.is_some() { !needs_proof(duty) } else { duty.kind == DutyKind::Manual };
+        self.confirm_duties(&database, |slot, duty| may_end(duty) && is_named(slot)).await.map(drop)
     }
 
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.

@@ -101,7 +101,7 @@ impl Lead {
         let first_version = previous.map_or(service.version, |version| version.min(service.version));
         // On a member, a probe finds the resource.
         let is_hidden =
-            |duty: &Duty| duty.kind != DutyKind::Timed && (!service.safeguards.probe || self.heir(duty).is_none());
+            |duty: &Duty| self.heir(duty).is_none() || duty.kind != DutyKind::Timed && !service.safeguards.probe;
         let conflicts = |(slot, revision): &&(Slot, u64)| {
             let may_be_same = service.safeguards.is_resource || *revision == first_version;
             self.required_duty(service).is_some()

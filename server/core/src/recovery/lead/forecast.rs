@@ -110,7 +110,14 @@ impl Lead {
             {
                 alloc::format!("after {node} is fenced")
             }
-            None if !is_manual => String::new(),
+            None if !is_manual => {
+                let waits = |on: &&ServiceName| {
+                    let duty = duties.get(&Slot { service: (*on).clone(), index: 0 });
+                    duty.is_some_and(|duty| duty.kind != DutyKind::Timed && duty.holder.name == *node)
+                };
+                let on = self.catalog.services.get(&slot.service).and_then(|service| service.needs().find(waits));
+                on.map(|on| alloc::format!("only after {on} has its proof")).unwrap_or_default()
+            }
             _ => String::from("only after an operator has confirmed that it has ended"),
         }
     }
