@@ -85,7 +85,7 @@ pub(crate) fn check(from: &v1::Service) -> Result<(), Fault> {
     Ok(())
 }
 
-/// What any instance's runner is told, apart from where and when it is started. `advice` is as for [`program`].
+/// Returns the program of a service, apart from where and when it is started. `advice` is as for [`program`].
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
