@@ -252,7 +252,7 @@ pub(super) fn definition(from: &v1::Service) -> Result<Definition, Misfit> {
         in_transition: in_transition_back(from.in_transition)?,
         transition_signal: from.transition_signal.clone(),
         readiness: from.readiness.as_ref().map(|from| readiness_back(from).map(TextOr)).transpose()?,
-        health: from.health.as_ref().map(|health| health_back(health, from.kind.as_ref())).transpose()?,
+        health: from.health.as_ref().map(health_back).transpose()?,
         start_timeout: spans(from.start_timeout.as_ref())?,
         stop_timeout: spans(from.stop_timeout.as_ref())?,
         stop_signal: from.stop_signal.clone(),
@@ -358,14 +358,11 @@ fn readiness_back(from: &v1::Readiness) -> Result<Readiness, Misfit> {
     Ok(to)
 }
 
-fn health_back(from: &v1::HealthCheck, kind: Option<&Kind>) -> Result<Health, Misfit> {
+fn health_back(from: &v1::HealthCheck) -> Result<Health, Misfit> {
     let interval = spans(from.interval.as_ref())?;
     let mut to = Health { failures: from.failures, ..Health::default() };
     let Some(check) = &from.check else {
-        match kind {
-            Some(Kind::Ocf(_) | Kind::Systemd(_)) => to.interval = interval,
-            _ => to.watchdog = Some(interval.map_or(FlagOrSpan::Flag(true), FlagOrSpan::Span)),
-        }
+        to.watchdog = Some(interval.map_or(FlagOrSpan::Flag(true), FlagOrSpan::Span));
         return Ok(to);
     };
     (to.interval, to.timeout) = (interval, spans(check.timeout.as_ref())?);
