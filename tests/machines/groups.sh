@@ -28,7 +28,7 @@ test_group_stays_after_the_removal_of_the_member_that_fails_to_stop() {
   await says 'r/0 fails to stop on n3' q service why fs
   says 'still runs on n3, where r fails to stop' q service list
   q service remove r --yes
-  says 'r/0 fails to stop on n3' q recovery --wait=3s
+  await says 'r/0 fails to stop on n3' q recovery --wait=3s
   not traced 'fs stops'
   on n3 rm /run/busy
   await runs_on fs n1
