@@ -252,6 +252,24 @@ mod tests {
     }
 
     #[test]
+    fn primary_seeks_another_grant_when_the_log_refuses_its_fencing_record() {
+        use crate::{
+            database::{Applied, ChangeKind},
+            types::{Epoch, Grant},
+        };
+        let now = Now { at: Instant::from_nanos(1), wall: WallTime(1) };
+        for (epoch, is_outbid) in [(Epoch(2), false), (Epoch(3), true)] {
+            let (mut quorum, mut out) = (Quorum::new(&Settings::new("c", node(1), Vec::new()), None), Vec::new());
+            quorum.state.leading = true;
+            quorum.begin_own_grant(Grant { epoch: Epoch(3), view: view(2).id.clone(), primary: node(1) }, now.at);
+            quorum.record_services(now, ChangeKind::Fencing { epoch, changes: Vec::new() }, &mut out);
+            let (number, _) = quorum.recording.unwrap();
+            quorum.on_done(now, number, Some(Applied::Stale { revision: 1 }), &mut out);
+            assert_eq!(quorum.own_grant.unwrap().outbid, is_outbid);
+        }
+    }
+
+    #[test]
     fn log_gives_up_the_requests_that_a_returning_member_never_got() {
         let now = Now { at: Instant::from_nanos(1), wall: WallTime(1) };
         let (mut quorum, mut out) = (Quorum::new(&Settings::new("c", node(1), Vec::new()), None), Vec::new());

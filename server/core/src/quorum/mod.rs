@@ -96,8 +96,8 @@ pub struct Quorum {
     state: State,
     /// The cluster-wide rules, as applied on this node.
     rules: Rules,
-    /// The number of the proposal that writes something down.
-    recording: Option<u64>,
+    /// The number of the proposal that writes something down, and the epoch to which a fencing record is bound.
+    recording: Option<(u64, Option<Epoch>)>,
     /// An operator is replacing the cluster.
     moving: Option<Move>,
     /// The newest voters that this node knows, from its own log or from others.

@@ -8,7 +8,7 @@ use super::{
     effect::{Effect, Out},
 };
 use crate::{
-    database::{Change, ChangeKind, Rules, catalog::Catalog},
+    database::{Applied, Change, ChangeKind, Rules, catalog::Catalog},
     integration::Evictions,
     types::{Duration, Now},
     wire::Eviction,
@@ -80,14 +80,22 @@ impl Quorum {
     fn write_down(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
         if self.can_record() {
             let number = self.next_number();
-            self.recording = Some(number);
+            self.recording =
+                Some((number, if let ChangeKind::Fencing { epoch, .. } = kind { Some(epoch) } else { None }));
             let change = Change { wall: now.wall, kind };
             out.push(Effect::Consensus(Order::Propose { number, change }));
         }
     }
 
     /// A request to consensus has ended. Returns whether it was one of these records.
-    pub(super) fn on_recorded(&mut self, number: u64) -> bool {
-        self.recording.take_if(|known| *known == number).is_some()
+    ///
+    /// The proposal for an earlier view can reach the log after the grant in force. The log then refuses all fencing records of that
+    /// grant, so the primary needs another one.
+    pub(super) fn on_recorded(&mut self, now: Now, number: u64, applied: Option<&Applied>) -> bool {
+        let Some((_, epoch)) = self.recording.take_if(|(known, _)| *known == number) else { return false };
+        if let (Some(epoch), Some(Applied::Stale { .. })) = (epoch, applied) {
+            self.on_outdated(now, epoch);
+        }
+        true
     }
 }
