@@ -1,17 +1,15 @@
 //! What is done with a unit, step by step.
 
-use std::{io, path::Path, time::Duration};
+use std::{io, time::Duration};
 
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
     cgroup,
-    failure::Failure,
+    failure::{Failure, is_booted},
     systemd::{ANSWER, Systemd, Unit},
 };
 
-/// What is there when the machine was booted with systemd, as sd_booted(3) says.
-pub(crate) const BOOTED: &str = "/run/systemd/system";
 /// From one look at what should be gone to the next.
 const ROUND: Duration = Duration::from_millis(20);
 /// From one try to reach systemd to the next.
@@ -19,7 +17,7 @@ const AGAIN: Duration = Duration::from_millis(200);
 
 /// Starts a unit, and waits until it is active. One that is active already stays as it is. `begun` is called before it is started.
 pub(crate) async fn start(name: &str, begun: impl FnOnce() -> io::Result<()>) -> Result<(), Failure> {
-    let nowhere = |why| Failure::NoSystemd { why: Box::new(why), booted: Path::new(BOOTED).is_dir() };
+    let nowhere = |why| Failure::NoSystemd { why: Box::new(why), booted: is_booted() };
     let systemd = Systemd::connect().await.map_err(nowhere)?;
     let unit = systemd.load(name).await.map_err(nowhere)?;
     check(&unit, name).await?;

@@ -1,6 +1,11 @@
 //! What can go wrong, in words: they become the reason that people read.
 
-use std::io;
+use std::{io, path::Path};
+
+/// Returns whether the machine was booted with systemd, as sd_booted(3) does.
+pub(crate) fn is_booted() -> bool {
+    Path::new("/run/systemd/system").is_dir()
+}
 
 /// Why it was not done.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +82,7 @@ impl Failure {
     /// Returns whether systemd runs this machine, and cannot be asked.
     #[must_use]
     pub fn is_temporary(&self) -> bool {
-        self.is_trouble() && std::path::Path::new(crate::action::BOOTED).is_dir()
+        self.is_trouble() && is_booted()
     }
 
     /// Whether nothing is known of the unit.
