@@ -171,6 +171,10 @@ impl World {
 
     fn start(&mut self, number: usize) {
         if self.hosts[number].agent.is_none() {
+            // An agent cannot open a disk whose power is going.
+            if self.hosts[number].doomed.is_some() {
+                self.cut_power(number);
+            }
             self.hosts[number].start(self.now, &mut self.seed);
         }
     }
