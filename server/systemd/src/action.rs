@@ -40,7 +40,7 @@ pub(crate) async fn start(name: &str, begun: impl FnOnce() -> io::Result<()>) ->
         Some("done") if state.active == "inactive" => {
             format!("{name} ended as soon as it was started: if that is intended, set RemainAfterExit=yes in the unit")
         }
-        Some("done" | "failed") | None => state.in_words(name, &unit.outcome().await),
+        Some("done" | "failed") | None => state.in_words(name, &unit.outcome().await.unwrap_or_default()),
         Some("assert") => {
             return Err(Failure::Unmet(format!(
                 "{name} was not started: an assertion in its file is not met on this node"
@@ -83,7 +83,7 @@ async fn look(name: &str, end: Instant) -> Result<(), Failure> {
     loop {
         let state = unit.state().await?;
         if !state.is_up() {
-            return Err(Failure::State(state.in_words(name, &unit.outcome().await)));
+            return Err(Failure::State(state.in_words(name, &unit.outcome().await.unwrap_or_default())));
         }
         match timeout_at(end, changes.next()).await {
             Ok(changed) => changed?,
@@ -122,20 +122,24 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
 }
 
 /// Fails if a one-shot unit has started, and has failed since. What it has set up is no process, so only its stop command ends that.
-pub(crate) async fn check_release(name: &str) -> Result<(), Failure> {
+async fn check_release(name: &str) -> Result<(), Failure> {
     let systemd = Systemd::connect().await?;
     let unit = systemd.load(name).await?;
-    if unit.state().await?.active == "failed" && unit.outcome().await.has_set_up() {
+    if unit.state().await?.active == "failed" && unit.outcome().await?.has_set_up() {
         return Err(Failure::State(format!("the stop command of {name} has failed")));
     }
     Ok(())
 }
 
-/// Returns whether systemd says that it is a one-shot service.
-pub(crate) async fn is_oneshot(name: &str) -> bool {
-    let Ok(systemd) = Systemd::connect().await else { return false };
-    let Ok(unit) = systemd.load(name).await else { return false };
-    unit.outcome().await.is_oneshot
+/// Releases a one-shot service, and kills any other unit. Without an answer about its type, it is killed.
+pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
+    let outcome = async { Systemd::connect().await?.load(name).await?.outcome().await };
+    if outcome.await.is_ok_and(|outcome| outcome.is_oneshot) {
+        stop(name).await?
+    } else {
+        kill(name).await?
+    }
+    check_release(name).await
 }
 
 /// Kills all its processes until none is left, first without the bus. A job that stops it keeps systemd from starting it

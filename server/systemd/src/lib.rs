@@ -43,8 +43,7 @@ pub fn main(arguments: impl Iterator<Item = String>, begun: impl FnOnce() -> io:
             Verb::Stop => action::stop(&unit).await,
             Verb::Kill => action::kill(&unit).await,
             Verb::Release => action::release(&unit).await,
-            Verb::ReleaseOrKill if action::is_oneshot(&unit).await => action::release(&unit).await,
-            Verb::ReleaseOrKill => action::kill(&unit).await.and(action::check_release(&unit).await),
+            Verb::ReleaseOrKill => action::release_or_kill(&unit).await,
         }
     })
 }

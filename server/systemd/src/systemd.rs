@@ -104,12 +104,11 @@ impl Unit<'_> {
     }
 
     /// How its last run ended, as far as its type knows that.
-    pub(crate) async fn outcome(&self) -> Outcome {
+    pub(crate) async fn outcome(&self) -> Result<Outcome, Failure> {
         let kind = self.name.rsplit_once('.').map_or("", |(_, kind)| kind);
         let (first, rest) = kind.split_at(kind.len().min(1));
         let interface = format!("org.freedesktop.systemd1.{}{rest}", first.to_uppercase());
-        let properties = self.systemd.properties(&self.path, &interface).await;
-        properties.map(|properties| Outcome::of(&properties)).unwrap_or_default()
+        Ok(Outcome::of(&self.systemd.properties(&self.path, &interface).await?))
     }
 
     pub(crate) async fn changes(&self) -> Result<Changes, Failure> {
