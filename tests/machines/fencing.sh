@@ -177,12 +177,24 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   exits 10 'called the running node off' q fence test n3 --power-off --yes
   rm "$R/a.fault"
   exits 10 'gives no proof' q fence test n3
+  pdu b | q fence apply - --yes
+  exits 10 'b called .* gives no proof' q fence test n3
   q fence test n3 --power-off --yes
   await has_members 3
   await q fence test n3
   power n2 off
   await has_members 2
   says 'no quorum without the node' q fence test n3 --power-off --yes
+}
+
+test_only_one_of_two_power_off_tests_runs() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  q fence test n2 --power-off --yes &>"$R/first" &
+  q fence test n3 --power-off --yes &>"$R/second" || true
+  wait $! || true
+  says 'another test is under way' cat "$R"/{first,second}
+  says 'n[23] was switched off by a' cat "$R"/{first,second}
 }
 
 test_power_off_test_gives_up_at_a_failed_stop() {

@@ -107,3 +107,65 @@ test_witness_stops_a_resource_before_it_starts_elsewhere() {
   apply <<<"services.r.ocf.agent = 'lab:Resource'"
   not on n3 test -e /run/resource
 }
+
+test_storage_waits_for_a_voter_that_is_absent_when_maintenance_ends() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', health.interval = '200ms', placement.preferred = ['n3'] }"
+  q maintenance on --reason test
+  signal_agent n2 TERM
+  await has_members 2
+  on n3 rm /run/resource
+  on n2 touch /run/resource
+  exits 0 'r/0 may run on n2' q maintenance off
+  await says 'n2: lost' q service why r
+  traced '^n3 resource starts$'
+  start_agent n2
+  await runs_on r n
+  not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
+}
+
+test_follower_of_storage_stops_first_without_requires() {
+  start_cluster
+  local fs
+  fs="$(daemon fs), fencing = 'required', placement.preferred = ['n3']"
+  apply <<<"services.fs = { $fs, health = { command = ['test', '!', '-e', '/run/unwell'], interval = '100ms', failures = 1 } }
+    services.db = { $(daemon db 1), placement.with = 'fs' }"
+  says 'db/0 .*restarts' q service apply - --dry-run <<<"services.fs = { $fs, environment.A = 'b' }"
+  q service restart fs --wait=60s
+  traced 'n3 db ended,n3 fs stops'
+  await runs_on db n3
+  : >"$R/trace"
+  on n3 touch /run/unwell
+  await traced 'fs stops'
+  traced '^(n3 db starts,)?n3 db stops,n3 db ended,n3 fs stops'
+}
+
+test_storage_that_restarts_in_a_transition_waits_for_its_users() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services.fs = { $(daemon fs), fencing = 'required', in_transition = 'restart', placement.preferred = ['n3'] }
+    services.db = { $(daemon db 1) }"
+  signal_agent n2 TERM
+  await traced 'fs stops.*db starts'
+  traced 'db starts,n3 db stops,n3 db ended,n3 fs stops'
+}
+
+test_two_groups_cannot_share_a_device() {
+  local fs="ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '/dev/none', directory = '/mnt', fstype = 'ext4' } }"
+  plan() { q service apply - --dry-run <<<"services.a = { $fs, $1 }"$'\n'"services.b = { $fs, $2 }"; }
+  start_cluster
+  exits 0 'a and b both use the device /dev/none' plan 'level = 0' 'level = 0'
+  says 'put them in one group' plan "fencing = 'required'" 'level = 0'
+  not says 'both use' plan "fencing = 'required'" "placement.with = 'a'"
+  not says 'both use' plan "fencing = 'none'" "fencing = 'none'"
+  exits 0 'b: several nodes use the device' plan "fencing = 'none'" 'placement.instances = 2'
+  exits 0 'm is storage without fencing' q service apply - --dry-run <<<"services.m.systemd = 'srv.mount'"
+}
+
+test_plan_does_not_promise_that_a_service_with_a_new_requirement_runs_on() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db) }"
+  not says 'db is changed, and keeps running' q service apply - --dry-run <<<"groups.g = ['fs', 'db']
+    services.fs = { $(daemon fs) }
+    services.db = { $(daemon db) }"
+}

@@ -104,16 +104,27 @@ test_systemd_shuts_a_machine_down_in_order() {
   await says '^inactive' on n2 systemctl is-active quorated
 }
 
-test_failed_stop_command_of_a_unit_is_no_proof() {
+# failed_stop_command_is_no_proof SERVICE: moves a service of the definitions on standard input.
+failed_stop_command_is_no_proof() {
+  local definitions
+  definitions=$(cat)
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
-  apply <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
+  apply <<<"$definitions"
   on n3 touch /run/busy
-  q service move volume n2
+  q service move "$1" n2
   await says 'the stop command of volume.service has failed' q history
   says '^inactive' on n2 systemctl is-active volume
   on n3 systemctl reset-failed volume
   await runs_on volume n2
+}
+test_failed_stop_command_of_a_unit_is_no_proof() {
+  failed_stop_command_is_no_proof volume <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
+}
+test_failed_stop_command_of_a_later_member_is_no_proof() {
+  failed_stop_command_is_no_proof fs <<<"groups.g = ['fs', 'volume']
+    services.fs = { command = ['sleep', '1d'], fencing = 'required', placement.preferred = ['n3'] }
+    services.volume.systemd = 'volume.service'"
 }
 
 test_probe_of_a_unit_needs_the_bus() {

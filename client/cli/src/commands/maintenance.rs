@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate::v1::Maintenance;
+use quorate::v1::{FenceStage, Maintenance};
 
 use super::recovered::{Goal, Up, check, follow};
 use crate::app::App;
@@ -37,6 +37,7 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
 
 async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs) -> Result<(), Failure> {
     let answer = app.client.end_maintenance(message(&scope)).await?;
+    warn_of_absent_nodes(&app).await;
     let recovery = follow(&app, wait, Goal::after(answer.revision, Up::All).up(Up::All)).await?;
     if let Some(recovery) = &recovery {
         check(&app, &Up::All, recovery).await?;
@@ -47,6 +48,19 @@ async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs) -> Result<(), Fai
     let more = if left.is_empty() { String::new() } else { format!("; still in maintenance: {}", left.join(", ")) };
     let said = format!("maintenance of {} has ended{more}", text::scope(&scope.node, &scope.service));
     app.report(&decision("maintenance-off", scope).answered(&answer, recovery.as_ref()), &said)
+}
+
+/// Names the instances that wait for absent nodes. The maintenance has ended, so a failure to ask is no error.
+async fn warn_of_absent_nodes(app: &App) {
+    let recovery = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
+    for node in recovery.fencing.iter().filter(|node| node.stage() == FenceStage::Blocked && !node.instances.is_empty())
+    {
+        let (name, instances) = (&node.node_name, node.instances.join(", "));
+        let text = format!(
+            "{instances} may run on {name}, and cannot start or fail over: bring {name} back, or switch it off and run `quorate fence confirm {name}`"
+        );
+        app.out.warn("unfenced_node", &clean(&text));
+    }
 }
 
 async fn confirm_stopped(mut app: App, node: String, yes: bool) -> Result<(), Failure> {

@@ -17,4 +17,6 @@ pub struct Circumstances {
     pub endpoint: String,
     /// Where the system bus is, if the agent was told.
     pub bus: Option<String>,
+    /// Whether the cluster requires fencing for it, which its definition need not say.
+    pub requires_fencing: bool,
 }

@@ -74,6 +74,14 @@ pub fn goes_on(known: &Service, new: &Service) -> bool {
     known.may_become(new) && run(known) == run(new)
 }
 
+/// Returns the name of the device, volume group or pool that a service must not share between nodes, if it is known.
+#[must_use]
+pub fn exclusive_storage(service: &Service) -> Option<String> {
+    let message = message(service);
+    let Some(Kind::Ocf(agent)) = &message.kind else { return None };
+    ocf::exclusive_storage(agent).filter(|_| message.fencing() != v1::Fencing::None)
+}
+
 /// Returns the features that a definition needs.
 #[must_use]
 pub fn features(from: &v1::Service) -> Features {
@@ -196,7 +204,11 @@ fn failover(from: &v1::Service) -> Result<Failover, Fault> {
 fn safeguards(from: &v1::Service) -> Result<Safeguards, Fault> {
     let is_single =
         !matches!(from.placement.as_ref().and_then(|one| one.count), Some(placement::Count::EveryMember(_)));
-    let is_storage = matches!(&from.kind, Some(Kind::Ocf(agent)) if ocf::is_storage(agent));
+    let is_storage = match &from.kind {
+        Some(Kind::Ocf(agent)) => ocf::is_storage(agent),
+        Some(Kind::Systemd(v1::SystemdUnit { unit })) => unit.ends_with(".mount"),
+        _ => false,
+    };
     let fencing = match v1::Fencing::try_from(from.fencing).map_err(|_| unknown("fencing", from.fencing))? {
         v1::Fencing::Unspecified if is_storage && is_single && from.failover() != v1::Failover::Manual => {
             Fencing::IfConfigured

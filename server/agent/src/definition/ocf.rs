@@ -61,10 +61,12 @@ pub(crate) fn is_parameter_name(name: &str) -> bool {
 
 /// Returns whether a resource is storage that two nodes must not use at once.
 pub(crate) fn is_storage(agent: &v1::OcfAgent) -> bool {
-    const STORAGE: [&str; 11] = [
+    const STORAGE: [&str; 13] = [
         "LVM",
         "LVM-activate",
         "Raid1",
+        "VirtualDomain",
+        "Xen",
         "ZFS",
         "crypt",
         "drbd",
@@ -82,6 +84,20 @@ pub(crate) fn is_storage(agent: &v1::OcfAgent) -> bool {
         }
         named => named.is_ok_and(|(_, kind)| STORAGE.contains(&kind)),
     }
+}
+
+/// Returns the name of the storage that a resource opens, unless that is made for several nodes.
+pub(crate) fn exclusive_storage(agent: &v1::OcfAgent) -> Option<String> {
+    let value = |key: &str| agent.parameters.get(key).map(String::as_str);
+    let is_shared = matches!(value("fstype"), Some("gfs2" | "ocfs2")) || value("activation_mode") == Some("shared");
+    let (noun, key) = match name(&agent.agent).ok()?.1 {
+        "Filesystem" => ("the device", "device"),
+        "LVM" => ("the volume group", "volgrpname"),
+        "LVM-activate" if value("lvname").is_none() => ("the volume group", "vgname"),
+        "ZFS" => ("the pool", "pool"),
+        _ => return None,
+    };
+    value(key).filter(|_| is_storage(agent) && !is_shared).map(|name| format!("{noun} {name}"))
 }
 
 /// The folder of all that belongs to the framework.
@@ -182,6 +198,7 @@ mod tests {
             token: None,
             endpoint: String::new(),
             bus: None,
+            requires_fencing: false,
         };
         let placement = v1::Placement { count: Some(Count::Instances(2)), ..<_>::default() };
         let found = environment(&agent, Some(&placement), &about).unwrap();

@@ -100,6 +100,7 @@ pub(crate) fn as_run(from: &v1::Service, advice: ocf::Times) -> Result<Program, 
         token: None,
         endpoint: String::new(),
         bus: None,
+        requires_fencing: false,
     };
     program(from, &nobody, advice)
 }
@@ -135,7 +136,8 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
             stays_awake(from)?;
             suits_units(from)?;
             variables.extend(about.bus.clone().map(|address| (BUS.to_owned(), address)));
-            (systemd(unit, every, start_timeout.max(stop_timeout), from.fencing())?, None)
+            let needs_proof = about.requires_fencing || from.fencing() == v1::Fencing::Required;
+            (systemd(unit, every, start_timeout.max(stop_timeout), needs_proof)?, None)
         }
     };
     let mut program = Program::new(kind);
@@ -367,12 +369,11 @@ fn suits_units(from: &v1::Service) -> Result<(), Fault> {
 
 /// A unit of systemd: this program itself does what is to be done with it. A look lasts until the next one, so that an end
 /// is noticed at once.
-fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, fencing: v1::Fencing) -> Result<RunKind, Fault> {
+fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, needs_proof: bool) -> Result<RunKind, Fault> {
     quorate_systemd::check_name(&unit.unit).map_err(|why| ("systemd.unit", why))?;
     within("health.interval", every, Duration::from_secs(3600))?;
     let command = |verb: Verb| unit_command(unit, verb);
-    let (stop, kill) =
-        if fencing == v1::Fencing::Required { (Verb::Release, Verb::ReleaseOrKill) } else { (Verb::Stop, Verb::Kill) };
+    let (stop, kill) = if needs_proof { (Verb::Release, Verb::ReleaseOrKill) } else { (Verb::Stop, Verb::Kill) };
     Ok(RunKind::Commands {
         start: command(Verb::Start),
         says_begun: true,

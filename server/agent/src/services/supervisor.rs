@@ -316,11 +316,12 @@ impl Supervisor {
 
     fn take(&mut self, Work { order, right, ended }: Work) {
         match order {
-            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch } => {
+            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, requires_fencing } => {
                 let record = Record::new(&slot, run, service.version, generation, level, &service.body);
                 let hook =
                     ended.zip(self.place.reporter.as_ref()).and_then(|(request, reporter)| reporter.hook(&request));
-                let start = Start { hook, ..self.start(self.circumstances(&slot, epoch, token), record) };
+                let about = Circumstances { requires_fencing, ..self.circumstances(&slot, epoch, token) };
+                let start = Start { hook, ..self.start(about, record) };
                 let (unit, told) = self.unit(slot, run, service, right, Some(&start.key));
                 tokio::spawn(unit.start(start, told));
             }
@@ -359,6 +360,7 @@ impl Supervisor {
             token: token.map(|token| token.to_string()),
             endpoint,
             bus,
+            requires_fencing: false,
         }
     }
 

@@ -253,12 +253,43 @@ impl Catalog {
         earlier.into_iter().flatten().filter(|one| one.placement.count == Count::Exactly(1)).map(|one| &one.name)
     }
 
+    /// Returns the earlier members of a service's group that are storage. It runs only while they do.
+    pub fn storage_of<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
+        self.group_chain(service).skip(1).filter(|one| one.is_storage()).map(|one| &one.name)
+    }
+
+    /// Returns the services without which a service stops: those that it requires, and its storage.
+    pub fn requirements<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
+        service.requires.iter().chain(self.storage_of(service))
+    }
+
     /// Returns whether a service waits for the probes of absent nodes. The takeover by a site must not depend on them.
     #[must_use]
     pub fn needs_all_probes(&self, name: &ServiceName) -> bool {
         self.services
             .get(name)
             .is_some_and(|one| one.safeguards.probe && one.ticket.is_none() && self.requires_fencing(one))
+    }
+
+    /// Returns the nodes on which an operator may have started storage while it was in the maintenance of a scope.
+    #[must_use]
+    pub fn suspects_after(&self, scope: &Scope, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
+        let mut next = self.clone();
+        next.maintained.remove(scope);
+        let mut suspects = Vec::new();
+        for name in self.services.keys().filter(|name| self.needs_all_probes(name)) {
+            let duties = self.fencing.duties.range(Slot { service: name.clone(), index: 0 }..);
+            let holders: Vec<_> =
+                duties.take_while(|(slot, _)| slot.service == *name).map(|(_, duty)| &duty.holder.name).collect();
+            let ends = |node: &NodeName| self.is_maintained(name, node) && !next.is_maintained(name, node);
+            let was_unmanaged = match holders.is_empty() {
+                true => nodes.iter().all(|node| self.is_maintained(name, node)),
+                false => holders.iter().any(|node| ends(node)),
+            };
+            let others = nodes.iter().filter(|node| !holders.contains(node) && !next.is_maintained(name, node));
+            suspects.extend(others.filter(|_| was_unmanaged).map(|node| (name.clone(), node.clone())));
+        }
+        suspects
     }
 
     /// Returns the instances for whose failover time is not enough.

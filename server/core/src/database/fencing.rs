@@ -157,18 +157,26 @@ impl fmt::Display for Proof {
 }
 
 impl FenceState {
-    /// Replaces the devices. A changed device is trusted again.
+    /// Replaces the devices. Distrust outlasts a change of a device, and passes to the devices that replace it.
     pub(super) fn configure(&mut self, config: Arc<FenceConfig>) {
-        self.distrusted.retain(|(name, _)| config.devices.get(name) == self.config.devices.get(name));
+        for (name, node) in core::mem::take(&mut self.distrusted) {
+            let (old, new) = (self.config.levels_of(&node).concat(), config.levels_of(&node).concat());
+            let inherits = |one: &DeviceName| if new.contains(&name) { *one == name } else { !old.contains(one) };
+            self.distrusted.extend(new.iter().filter(|one| inherits(one)).map(|one| (one.clone(), node.clone())));
+        }
         self.outlets.retain(|(name, node)| config.devices.get(name).is_some_and(|one| one.nodes.contains(node)));
         self.config = config;
     }
 
     /// Returns the nodes that may run a service although no duty says so.
     pub fn doubtful_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
-        let suspects =
-            self.suspects.range((service.clone(), NodeName::least())..).take_while(move |(name, _)| name == service);
-        self.former_nodes.iter().chain(suspects.map(|(_, node)| node))
+        self.former_nodes.iter().chain(self.suspect_nodes(service))
+    }
+
+    /// Returns the nodes on which a probe has found a resource, or must look for it.
+    pub fn suspect_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
+        let suspects = self.suspects.range((service.clone(), NodeName::least())..);
+        suspects.take_while(move |(name, _)| name == service).map(|(_, node)| node)
     }
 
     /// Returns the changes that end those doubts about a node.
@@ -250,6 +258,8 @@ impl FenceState {
                 self.outlets.remove(&(device, node));
                 None
             }
+            // Two tests could not tell which device has taken which node.
+            FenceChange::Test(_, true) if !self.tests.is_empty() => None,
             FenceChange::Test(target, true) => {
                 self.tests.insert(target.clone()).then(|| format!("power-off test of {} requested", target.name))
             }

@@ -58,6 +58,8 @@ pub enum ProcessOrder {
         token: Option<Token>,
         /// The grant.
         epoch: Epoch,
+        /// Whether it requires fencing, by its own definition or by its group.
+        requires_fencing: bool,
     },
     /// Look whether the resource of a service runs on this node. The answer names instance 0.
     Probe(Arc<Service>),

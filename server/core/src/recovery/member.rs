@@ -231,6 +231,11 @@ impl Member {
                         out.push(Effect::Order(ProcessOrder::Signal { slot, run: unit.run }));
                     }
                 }
+                InTransition::Restart if unit.service.is_storage() => {
+                    if unit.deferred_stop.is_none() {
+                        self.stop_after_dependents(now, &slot, false, out);
+                    }
+                }
                 InTransition::Restart => {
                     let within = unit.service.stop_timeout;
                     self.stop(now, &slot, within, false, out);

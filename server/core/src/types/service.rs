@@ -206,6 +206,12 @@ pub struct Restart {
 }
 
 impl Service {
+    /// Returns whether it is storage: a known kind of it, or any service that requires fencing itself.
+    #[must_use]
+    pub fn is_storage(&self) -> bool {
+        self.safeguards.fencing != Fencing::None
+    }
+
     /// Whether instances can continue with another definition, as far as recovery knows.
     #[must_use]
     pub fn may_become(&self, other: &Self) -> bool {

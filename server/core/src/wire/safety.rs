@@ -43,7 +43,7 @@ pub struct Guard {
     pub stop_delay: Duration,
     /// The number of a rolling change of its service that has failed; 0 if there is none.
     pub failed_change: u64,
-    /// Whether the watchdog is to guard it.
+    /// Whether it requires fencing, so that the watchdog guards it.
     pub watchdog: bool,
 }
 

@@ -195,7 +195,7 @@ impl World {
     pub(super) fn run_service(&mut self, host: usize, order: ProcessOrder) {
         self.say(|| format!("n{host} {}", brief(&order)));
         match order {
-            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch } => {
+            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, .. } => {
                 let launch = Launch { host, slot: slot.clone(), service: service.clone(), token, epoch };
                 self.launch(launch, run, (generation, level));
                 self.ambush(host);

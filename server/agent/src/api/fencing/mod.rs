@@ -29,6 +29,9 @@ use super::shared::{
 };
 use crate::definition::device;
 
+/// The state and the text of the refusal of a second power-off test.
+const OTHER_TEST: (&str, &str) = ("testing", "another test is under way");
+
 /// The service.
 #[derive(Clone, Debug)]
 pub struct Fencing(pub Arc<Context>);
@@ -52,13 +55,17 @@ impl Fencing {
         let (state, text) = match verdict {
             _ if config.levels_of(&target.name).is_empty() => ("no_device", "the node has no fence agent"),
             _ if !catalog.maintained.is_empty() => ("maintenance", "end the maintenance first"),
-            _ if !catalog.fencing.tests.is_empty() => ("testing", "another test is under way"),
+            _ if !catalog.fencing.tests.is_empty() => OTHER_TEST,
             DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => (
                 "absent",
                 "all nodes with a fence agent must be members, so that the test notices a wrong one going off",
             ),
             DepartureVerdict::KeepsQuorum(_) => {
-                return self.0.change_fencing(database.epoch, vec![FenceChange::Test(target, true)]).await;
+                self.0.change_fencing(database.epoch, vec![FenceChange::Test(target.clone(), true)]).await?;
+                if self.0.latest_database().await?.rules.catalog.fencing.tests.iter().all(|one| *one == target) {
+                    return Ok(());
+                }
+                OTHER_TEST
             }
             DepartureVerdict::Undecided | DepartureVerdict::Unknown => {
                 ("transition", "the cluster is changing: try again")

@@ -23,7 +23,7 @@ use quorate_proto::{
 
 use super::{
     ApiError, Recoveries, TRIES, rights,
-    safeguards::{fencing_warning, rolling_warning},
+    safeguards::{check_shared_storage, fencing_warning, rolling_warning},
 };
 use crate::{consensus, definition, services::metadata};
 
@@ -65,6 +65,7 @@ impl Recoveries {
             response
                 .warnings
                 .extend(services.values().filter_map(|service| rolling_warning(catalog, &changed, service)));
+            response.warnings.extend(check_shared_storage(&changed, &edits)?);
             response.warnings.extend(self.check_absences(catalog, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);
@@ -82,6 +83,8 @@ impl Recoveries {
                 forecast => forecast?,
             };
             (response.shifts, response.restarts) = (forecast.shifts, forecast.restarts);
+            let restarted: BTreeSet<_> = response.restarts.iter().map(|restart| &restart.service).collect();
+            response.changes.iter_mut().for_each(|change| change.goes_on &= !restarted.contains(&change.name));
             if request.dry_run {
                 return Ok(response);
             }

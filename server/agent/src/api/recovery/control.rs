@@ -55,7 +55,11 @@ impl Recoveries {
                 let why = reason("action.maintain.reason", asked.reason)?;
                 self.maintain(&scope, Some(why)).await
             }
-            Action::EndMaintenance(asked) => self.maintain(&scope(&asked)?, None).await,
+            Action::EndMaintenance(asked) => {
+                let scope = scope(&asked)?;
+                self.record_suspects(&scope).await?;
+                self.maintain(&scope, None).await
+            }
             Action::ConfirmStopped(name) => self.confirm(&name).await,
             Action::RestartInstance(asked) => self.restart_instance(asked).await,
             Action::RollBack(asked) => {

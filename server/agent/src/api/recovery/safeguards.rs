@@ -1,17 +1,42 @@
 //! Checks of new definitions against the fence devices and the nodes of the cluster.
 
-use std::sync::Arc;
-
-use quorate_core::{
-    database::{catalog::Catalog, fencing::listed},
-    recovery::{freeze_warning, storage_warning},
-    types::service::{Fencing, Service},
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
 };
 
-use super::{ApiError, Recoveries};
+use quorate_core::{
+    database::{
+        catalog::{Catalog, Edit, Scope},
+        fencing::{FenceChange, listed},
+    },
+    recovery::{freeze_warning, storage_warning},
+    types::{
+        ServiceName,
+        service::{Fencing, Service},
+    },
+};
+
+use super::{ApiError, Recoveries, TRIES};
 use crate::definition;
 
 impl Recoveries {
+    /// Records that all voters must probe the storage whose maintenance is about to end, also those that are absent (F1).
+    pub(super) async fn record_suspects(&self, scope: &Scope) -> Result<(), ApiError> {
+        let mut result = Ok(());
+        for _ in 0..TRIES {
+            let database = self.0.latest_database().await?;
+            let voters: Vec<_> = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name).collect();
+            let suspects = database.rules.catalog.suspects_after(scope, &voters);
+            let changes = suspects.into_iter().map(|pair| FenceChange::Suspect(pair, true)).collect();
+            result = self.0.change_fencing(database.epoch, changes).await;
+            if !matches!(result, Err(ApiError::Conflict(_))) {
+                break;
+            }
+        }
+        result
+    }
+
     /// Returns warnings if an absent voter cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses new
     /// resources that require fencing.
     pub(super) async fn check_absences(&self, before: &Catalog, after: &Catalog) -> Result<Vec<String>, ApiError> {
@@ -51,6 +76,43 @@ impl Recoveries {
         }
         Ok(warnings)
     }
+}
+
+/// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances.
+///
+/// # Errors
+/// [`ApiError::ServiceInvalid`] if two groups that require fencing share storage.
+pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
+    let mut users: BTreeMap<String, Vec<(&Service, Option<&ServiceName>)>> = BTreeMap::new();
+    for service in catalog.services.values() {
+        if let Some(storage) = definition::exclusive_storage(service) {
+            let group = catalog.group_chain(service).last().map(|first| &first.name);
+            users.entry(storage).or_default().push((service, group));
+        }
+    }
+    let changed: BTreeSet<_> = edits
+        .iter()
+        .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
+        .collect();
+    let mut warnings = Vec::new();
+    for (storage, services) in &users {
+        for (service, group) in services.iter().filter(|(service, _)| changed.contains(&service.name)) {
+            let name = &service.name;
+            if let Some((other, _)) = services.iter().find(|(_, other)| other != group) {
+                let text =
+                    format!("services {name} and {} both use {storage}, and may run on different nodes", other.name);
+                if catalog.requires_fencing(service) {
+                    return Err(ApiError::ServiceInvalid(format!(
+                        "{text}: put them in one group, or set fencing = \"none\" if that is safe"
+                    )));
+                }
+                warnings.push(text);
+            } else if service.rolls() {
+                warnings.push(format!("service {name}: several nodes use {storage} at once, so each needs its own"));
+            }
+        }
+    }
+    Ok(warnings)
 }
 
 /// Returns a warning if the fencing of a service does less than its keys suggest.

@@ -141,9 +141,10 @@ impl Lead {
             _ if is_doubtful && state.former_nodes.contains(node) => {
                 (FenceStage::Blocked, "it belongs to the lost cluster, and may run any service".into())
             }
-            (FenceStage::Absent, _) if is_doubtful => {
-                (FenceStage::Blocked, "a probe has found a resource there, or did not end after maintenance".into())
-            }
+            (FenceStage::Absent, _) if is_doubtful => (
+                FenceStage::Blocked,
+                "a probe has found a resource there, or it has not probed since maintenance".into(),
+            ),
             stage => stage,
         };
         NodeFencing {

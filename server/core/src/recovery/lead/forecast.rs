@@ -136,7 +136,7 @@ impl Lead {
                 String::from("it restarts at each change of members")
             } else {
                 self.unit(slot, node).filter(|unit| self.is_current(unit))?;
-                let mut required = self.catalog.services.get(&slot.service)?.requires.iter();
+                let mut required = self.catalog.requirements(self.catalog.services.get(&slot.service)?);
                 alloc::format!(
                     "it restarts, since it requires {}",
                     required.find(|on| !self.serves(on, node, &ending))?

@@ -47,7 +47,7 @@ impl Lead {
         for (unit, node) in live {
             let unit_at = (unit.slot.clone(), node.clone());
             let service = self.catalog.definition(&unit.slot.service, unit.version);
-            let mut required = service.into_iter().flat_map(|service| &service.requires);
+            let mut required = service.into_iter().flat_map(|service| self.catalog.requirements(service));
             let runs_here = |on: &ServiceName| {
                 let mut units = self.posts[node].units.values();
                 units.any(|other| {

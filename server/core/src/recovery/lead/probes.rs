@@ -113,6 +113,7 @@ impl Lead {
             };
             // Agents on one machine would find each other's resources.
             if safety.machine != 0 && machines[&safety.machine] > 1 {
+                probes.clean.extend(recorded.iter().filter(|(_, at)| at == node).cloned());
                 continue;
             }
             // A renamed resource must stop under its old name first.
@@ -163,11 +164,14 @@ impl Lead {
     /// Returns the reason why the resource of an instance may be in use elsewhere.
     pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
+        let is_absent = |node: &&NodeName| !self.posts.contains_key(*node);
         if let Some(node) = self.probes.missing.get(&slot.service) {
             let fails = self.failed_probes(node).contains(&slot.service);
             Some(if fails { format!("its probe fails on {node}") } else { format!("{node} has not probed it yet") })
         } else if self.catalog.fencing.unprobed.contains(&slot.service) && !self.conditions.has_all_voters {
             Some("an absent voter has not probed it: bring it back, or set probe = false".into())
+        } else if let Some(node) = self.catalog.fencing.suspect_nodes(&slot.service).find(is_absent) {
+            Some(format!("it may run on {node}, which is absent (see `quorate fence list`)"))
         } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {
             Some(format!("it must stop on {node} first"))
         } else {

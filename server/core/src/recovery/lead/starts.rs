@@ -7,7 +7,7 @@ use crate::{
     database::fencing::DutyKind,
     types::{
         NodeName, ServiceName, Slot,
-        service::{Fencing, Service, Units},
+        service::{Service, Units},
     },
 };
 
@@ -26,8 +26,7 @@ impl Lead {
 
     /// Returns whether a service follows storage that is not ready on a node. It would write into the empty mount point.
     pub(super) fn lacks_storage(&self, service: &Service, node: &NodeName, ending: &Units) -> bool {
-        let mut earlier = self.catalog.group_chain(service).skip(1);
-        earlier.any(|one| one.safeguards.fencing != Fencing::None && !self.serves(&one.name, node, ending))
+        self.catalog.storage_of(service).any(|storage| !self.serves(storage, node, ending))
     }
 
     /// Returns the instances that must leave their nodes, and those on lost nodes that need a proof.

@@ -294,6 +294,7 @@ impl Member {
             level: unit.level,
             token: self.claims.token(slot),
             epoch: self.led.as_ref().map_or(self.barred, |(epoch, _)| *epoch),
+            requires_fencing: unit.guard.watchdog,
         }));
     }
 }

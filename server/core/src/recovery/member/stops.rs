@@ -36,7 +36,11 @@ impl Member {
 
     /// Returns whether a dependent is stopping, or is going to stop because it requires the instance.
     fn awaits_dependents(&self, slot: &Slot) -> bool {
-        self.dependents(slot).any(|unit| !unit.is_up() || unit.service.requires.contains(&slot.service))
+        let is_storage = self.units.get(slot).is_some_and(|unit| unit.service.is_storage());
+        self.dependents(slot).any(|unit| {
+            let follows = unit.service.placement.with.as_ref() == Some(&slot.service);
+            !unit.is_up() || unit.service.requires.contains(&slot.service) || is_storage && follows
+        })
     }
 
     /// Returns the services before an instance in its group, by the definitions with which they run here.
@@ -80,15 +84,23 @@ impl Member {
 
     /// Stops an instance that has failed. All its processes must end before it starts again.
     pub(super) fn fail_live(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
+        if let Some(unit) = self.units.get_mut(slot) {
+            unit.say(why);
+        }
+        self.stop_after_dependents(now, slot, true, out);
+    }
+
+    /// Stops an instance without an order. A ready one first waits for the dependents that the primary is going to stop.
+    pub(super) fn stop_after_dependents(&mut self, now: Instant, slot: &Slot, failed: bool, out: Out<'_>) {
         let delay = self.own_stop_time().filter(|_| self.awaits_dependents(slot) || self.is_pinned(now, slot));
         let Some(unit) = self.units.get_mut(slot) else { return };
-        unit.say(why);
         let within = unit.service.stop_timeout;
         match delay.filter(|_| unit.state == State::Ready) {
             Some(delay) => {
-                (unit.state, unit.deferred_stop) = (State::Stopping { failed: true }, Some((now + delay, within)))
+                (unit.state, unit.deferred_stop) = (State::Stopping { failed }, Some((now + delay, within)));
+                self.dirty.insert(slot.clone());
             }
-            None => self.stop(now, slot, within, true, out),
+            None => self.stop(now, slot, within, failed, out),
         }
     }
 
