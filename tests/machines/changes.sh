@@ -116,3 +116,37 @@ test_wrong_health_check_costs_one_instance() {
   q service rollback api --wait=60s
   [ "$(grep stops "$R/trace" | sort -u | wc -l)" = 1 ]
 }
+
+test_longer_stop_timeout_reaches_running_instances() {
+  local r="ocf = { agent = 'lab:Resource', parameters.stop_delay = '2' }, placement.preferred = ['n3']"
+  start_cluster
+  apply <<<"services.db = { $(daemon db 2), stop_timeout = '200ms' }"
+  apply <<<"services.db = { $(daemon db 2), stop_timeout = '1m' }"
+  traced 'db ended'
+  apply <<<"services.r = { $r, stop_timeout = '200ms' }"
+  exits 0 'keeps running' apply <<<"services.r = { $r, stop_timeout = '500ms' }"
+  q service move r n2
+  await says 'r/0 fails to stop on n3' q history
+  q service apply - --yes <<<"services.r = { $r, stop_timeout = '1m' }"
+  await runs_on r n2
+}
+
+test_change_stays_halted_without_the_node_of_a_missing_secret() {
+  local web
+  web="$(daemon web), placement.every_member = true"
+  start_cluster
+  apply <<<"services.web = { $web }"
+  exits 10 'halted' apply <<<"services.web = { $web, secrets.A = '/run/missing' }"
+  says 'n2 .*not while its change is halted' q recovery what-if --drain n2
+  q drain n1 --reason test --wait=60s || true
+  await is '.recovery.rollouts[0] | .halted and .queued_nodes == ["n2", "n3"]' recovery
+  not traced 'n[23] web stops'
+}
+
+test_history_has_a_kill_after_the_stop_timeout() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db 60), stop_timeout = '200ms' }"
+  await traced 'db starts'
+  q service stop db --wait=60s
+  await says 'db/0 did not stop in time on n., and was killed' q history
+}

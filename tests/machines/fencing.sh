@@ -348,3 +348,20 @@ test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   exits 10 'r/0 may still run on n3' q shutdown --yes
   not traced 'n[12] resource'
 }
+
+test_later_member_inherits_fence_on_stop_failure() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.fs = { $(daemon fs), fencing = 'required', fence_on_stop_failure = true, placement.preferred = ['n3'] }"
+  stuck_resource "placement.with = 'fs'"
+  q service move fs n2
+  await runs_on r 'n[12]'
+  says n3 cat "$R/power-cuts"
+}
+
+test_power_off_test_names_a_service_without_another_node() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.db = { $(daemon db), placement = { preferred = ['n3'], only_preferred = true } }"
+  exits 0 'db/0 has no other node' q fence test n3 --power-off --yes
+}

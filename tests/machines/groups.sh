@@ -169,3 +169,28 @@ test_plan_does_not_promise_that_a_service_with_a_new_requirement_runs_on() {
     services.fs = { $(daemon fs) }
     services.db = { $(daemon db) }"
 }
+
+test_agent_leaves_once_only_a_failed_stop_is_left() {
+  start_cluster
+  apply <<<"services.fs = { $(daemon fs), fencing = 'required', stop_timeout = '10m', placement.preferred = ['n3'] }"
+  stuck_resource "requires = ['fs'], placement.with = 'fs'"
+  q service move fs n2
+  await says 'r/0 fails to stop on n3' q history
+  says 'r/0 +n3 +n2 +only after an operator' q recovery what-if --fail n3
+  signal_agent n3 TERM
+  await test -e "$R/n3.exit"
+  traced 'n3 fs ended'
+  await stage_is n3 blocked
+  not traced 'n[12] '
+}
+
+test_new_name_waits_for_the_failed_stop_of_the_old_one() {
+  start_cluster
+  stuck_resource
+  q service remove r --yes
+  await says 'r/0 fails to stop on n3' q history
+  q service apply - --yes <<<"services.new.ocf.agent = 'lab:Resource'"
+  await says 'the removed service r may still run' q service why new
+  on n3 rm /run/busy
+  await runs_on new n
+}

@@ -2595,6 +2595,12 @@ pub struct NodeOrders {
     /// True if the whole cluster shuts down.
     #[prost(bool, tag = "6")]
     pub shuts_down: bool,
+    /// Present stop timeout of each service whose instance is stopping or has an earlier definition, in nanoseconds.
+    #[prost(map = "string, uint64", tag = "7")]
+    pub stop_timeout_nanos: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        u64,
+    >,
 }
 impl ::prost::Name for NodeOrders {
     const NAME: &'static str = "NodeOrders";

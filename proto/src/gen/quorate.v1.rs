@@ -8100,7 +8100,7 @@ pub struct FailoverTime {
     /// Name of the service.
     #[prost(string, tag = "1")]
     pub service: ::prost::alloc::string::String,
-    /// Longest time from the new view to its start, without the start times of its dependencies.
+    /// Longest time from the first grant without the node to its start, without the start times of its dependencies.
     #[prost(message, optional, tag = "2")]
     pub time: ::core::option::Option<::prost_types::Duration>,
 }

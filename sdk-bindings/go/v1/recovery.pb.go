@@ -2326,7 +2326,7 @@ type FailoverTime struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the service.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Longest time from the new view to its start, without the start times of its dependencies.
+	// Longest time from the first grant without the node to its start, without the start times of its dependencies.
 	Time          *durationpb.Duration `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -11,8 +11,8 @@ use crate::{event::Event, moment::Right, signal::SignalName, snapshot::Snapshot}
 
 /// The version of what is said here.
 pub(crate) const VERSION: u32 = 4;
-/// The first version whose monitor command can change.
-pub(crate) const CHANGES_MONITOR: u32 = 4;
+/// The first version whose monitor and stop commands can change.
+pub(crate) const CHANGES_COMMANDS: u32 = 4;
 /// The first version that waits for dependents.
 pub(crate) const AWAITS_DEPENDENTS: u32 = 3;
 /// From this version on a runner knows of maintenance.
@@ -44,6 +44,11 @@ pub(crate) enum Order {
         command: Vec<String>,
         interval: Duration,
         timeout: Option<Duration>,
+    },
+    /// Raises the time of a stop, and replaces the stop and kill commands if it does.
+    ExtendStop {
+        timeout: Duration,
+        command: Option<Vec<String>>,
     },
     /// Nothing more is to be said: leave as soon as nothing is left.
     Bye,

@@ -166,6 +166,13 @@ async fn check(mut app: App, name: Option<&str>) -> Result<(), Failure> {
 
 async fn power_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
     let (shown, mut node) = (clean(name), find(&status(&app).await?, name)?);
+    let question = v1::ExplainRecoveryRequest { failed_nodes: Vec::new(), drained_nodes: vec![name.to_owned()] };
+    // The agent gives the reason if it refuses the test.
+    let shifts = app.client.explain_recovery(question).await.map(|forecast| forecast.shifts).unwrap_or_default();
+    for shift in shifts.iter().filter(|shift| shift.to_node.is_empty()) {
+        let text = format!("{}/{} has no other node, and stops during the test", shift.service, shift.instance);
+        app.out.warn("no_other_node", &clean(&text));
+    }
     confirm(&format!("The services of {shown} will move away. Then its power will be cut, without a shutdown."), yes)?;
     app.client.test_fencing(Some(name)).await?;
     let earlier = node.last_proof.as_ref().and_then(|proof| proof.time);

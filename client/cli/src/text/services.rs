@@ -194,7 +194,10 @@ pub fn plan(
         by_time.entry(one.time.as_ref().map(short).unwrap_or_default()).or_default().push(&one.service);
     }
     for (time, services) in by_time {
-        text += &format!("  failover of {}: at most {time} after a node is found lost\n", clean(&services.join(", ")));
+        text += &format!(
+            "  failover of {}: at most {time} after a lost node's detection and lease\n",
+            clean(&services.join(", "))
+        );
     }
     for warning in &answer.warnings {
         text += &(paint.text(format!("! {}", clean(warning)), Tone::Middling) + "\n");

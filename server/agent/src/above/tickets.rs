@@ -229,6 +229,7 @@ impl Desk {
             | ProcessOrder::Signal { .. }
             | ProcessOrder::Probe(_)
             | ProcessOrder::Clean { .. }
+            | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
         }
     }

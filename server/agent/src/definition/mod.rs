@@ -6,6 +6,7 @@ mod fault;
 pub(crate) mod ocf;
 pub(crate) mod program;
 pub(crate) mod secrets;
+mod storage;
 mod warnings;
 
 use std::{sync::Arc, time::Duration};
@@ -21,6 +22,7 @@ use quorate_proto::v1::{self, check, placement, readiness, service::Kind};
 use self::fault::{Fault, span};
 pub use self::{
     program::{BUS, UNIT},
+    storage::Storage,
     warnings::warnings,
 };
 
@@ -68,18 +70,21 @@ pub fn goes_on(known: &Service, new: &Service) -> bool {
         let health = program::looks(&message).ok().and_then(|looks| looks.health).filter(|_| rolls);
         if service.safeguards.is_resource && !rolls {
             (message.health, message.monitor_timeout) = (None, None);
+            (message.start_timeout, message.stop_timeout) = (None, None);
         }
         (program::as_run(&message, ocf::Times::default()).ok(), message.secrets, health.map(|(check, ..)| check))
     };
     known.may_become(new) && run(known) == run(new)
 }
 
-/// Returns the name of the device, volume group or pool that a service must not share between nodes, if it is known.
+/// Returns the storage that a service must not share between nodes, as far as it is known.
 #[must_use]
-pub fn exclusive_storage(service: &Service) -> Option<String> {
+pub fn exclusive_storage(service: &Service) -> Vec<Storage> {
     let message = message(service);
-    let Some(Kind::Ocf(agent)) = &message.kind else { return None };
-    ocf::exclusive_storage(agent).filter(|_| message.fencing() != v1::Fencing::None)
+    match &message.kind {
+        Some(Kind::Ocf(agent)) if message.fencing() != v1::Fencing::None => storage::opened_by(agent),
+        _ => Vec::new(),
+    }
 }
 
 /// Returns the features that a definition needs.
@@ -205,7 +210,7 @@ fn safeguards(from: &v1::Service) -> Result<Safeguards, Fault> {
     let is_single =
         !matches!(from.placement.as_ref().and_then(|one| one.count), Some(placement::Count::EveryMember(_)));
     let is_storage = match &from.kind {
-        Some(Kind::Ocf(agent)) => ocf::is_storage(agent),
+        Some(Kind::Ocf(agent)) => storage::is_storage(agent),
         Some(Kind::Systemd(v1::SystemdUnit { unit })) => unit.ends_with(".mount"),
         _ => false,
     };

@@ -44,7 +44,7 @@ impl Times {
 }
 
 /// Provider and type of an agent, as in `heartbeat:IPaddr2`.
-fn name(agent: &str) -> Result<(&str, &str), Fault> {
+pub(super) fn name(agent: &str) -> Result<(&str, &str), Fault> {
     let plain = |text: &str| {
         !text.is_empty()
             && text.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_' | b'.'))
@@ -57,47 +57,6 @@ fn name(agent: &str) -> Result<(&str, &str), Fault> {
 /// Returns whether a text can name a parameter.
 pub(crate) fn is_parameter_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-'))
-}
-
-/// Returns whether a resource is storage that two nodes must not use at once.
-pub(crate) fn is_storage(agent: &v1::OcfAgent) -> bool {
-    const STORAGE: [&str; 13] = [
-        "LVM",
-        "LVM-activate",
-        "Raid1",
-        "VirtualDomain",
-        "Xen",
-        "ZFS",
-        "crypt",
-        "drbd",
-        "iSCSILogicalUnit",
-        "iSCSITarget",
-        "iscsi",
-        "mdraid",
-        "vdo-vol",
-    ];
-    const NO_BLOCK_DEVICE: [&str; 10] =
-        ["ceph", "cifs", "glusterfs", "lustre", "nfs", "nfs4", "none", "overlay", "smbfs", "tmpfs"];
-    match name(&agent.agent) {
-        Ok((_, "Filesystem")) => {
-            agent.parameters.get("fstype").is_none_or(|kind| !NO_BLOCK_DEVICE.contains(&kind.as_str()))
-        }
-        named => named.is_ok_and(|(_, kind)| STORAGE.contains(&kind)),
-    }
-}
-
-/// Returns the name of the storage that a resource opens, unless that is made for several nodes.
-pub(crate) fn exclusive_storage(agent: &v1::OcfAgent) -> Option<String> {
-    let value = |key: &str| agent.parameters.get(key).map(String::as_str);
-    let is_shared = matches!(value("fstype"), Some("gfs2" | "ocfs2")) || value("activation_mode") == Some("shared");
-    let (noun, key) = match name(&agent.agent).ok()?.1 {
-        "Filesystem" => ("the device", "device"),
-        "LVM" => ("the volume group", "volgrpname"),
-        "LVM-activate" if value("lvname").is_none() => ("the volume group", "vgname"),
-        "ZFS" => ("the pool", "pool"),
-        _ => return None,
-    };
-    value(key).filter(|_| is_storage(agent) && !is_shared).map(|name| format!("{noun} {name}"))
 }
 
 /// The folder of all that belongs to the framework.

@@ -151,6 +151,9 @@ fn write_recovery(news: &News) {
         News::Failure(UnitReport { slot, why, safety, .. }) if safety.is_stuck => {
             warn!(%slot, why, "service fails to stop")
         }
+        News::Failure(UnitReport { slot, state: UnitState::Stopping, .. }) => {
+            warn!(%slot, "service did not stop in time, and was killed")
+        }
         News::Failure(_) => {}
         News::Over(slot) => info!(%slot, "service ended"),
         News::Stage { epoch, stage } => info!(%epoch, ?stage, "recovery"),

@@ -21,6 +21,7 @@ pub async fn record_failures(node: &str, mut failures: mpsc::Receiver<UnitReport
             count += 1;
             record(match state {
                 _ if safety.is_stuck => format!("service {slot:?} fails to stop on {node}: {why}"),
+                UnitState::Stopping => format!("service {slot:?} did not stop in time on {node}, and was killed"),
                 UnitState::Failed => {
                     format!("service {slot:?} failed on {node}, and moves if it can (failure {tries}): {why}")
                 }

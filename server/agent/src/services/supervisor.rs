@@ -337,6 +337,7 @@ impl Supervisor {
             ProcessOrder::Dependents { slot, run, dependents } => {
                 self.tell(&slot, run, Order::Dependents(dependents.iter().map(folder_name).collect()))
             }
+            ProcessOrder::StopTimeout { slot, run, timeout } => self.tell(&slot, run, Order::StopTimeout(timeout)),
             ProcessOrder::Stop { slot, run, within } => self.tell(&slot, run, Order::Stop(within)),
             ProcessOrder::Freeze { slot, run } => self.tell(&slot, run, Order::Freeze),
             ProcessOrder::Thaw { slot, run } => self.tell(&slot, run, Order::Thaw),

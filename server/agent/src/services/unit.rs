@@ -62,6 +62,10 @@ pub(super) enum Order {
     Keep(bool),
     /// The folders of the instances that end first when the agent is gone.
     Dependents(Vec<String>),
+    /// Its stop has at least this time.
+    StopTimeout(Duration),
+    /// The runner takes the stop command and the stop timeout of this program, if that is longer.
+    ExtendStop(Box<Program>),
     /// The runner takes the monitor command of this program.
     Monitor(RunKind),
     /// It is looked at by this definition from now on.
@@ -214,6 +218,12 @@ impl Unit {
                         watch.define(&service);
                         new_monitor = service.safeguards.is_resource.then(|| Box::pin(monitor_order(service)));
                     }
+                    Some(Order::StopTimeout(timeout)) => {
+                        let message = v1::Service { stop_timeout: timeout.try_into().ok(), ..message.clone() };
+                        if let Ok(program) = program::as_run(&message, ocf::Times::default()) {
+                            obey(&instance, Order::ExtendStop(Box::new(program)), watch.signal).await;
+                        }
+                    }
                     Some(order) => {
                         if let Order::Keep(keep) = order {
                             watch.kept = keep;
@@ -229,6 +239,9 @@ impl Unit {
                 event = events.recv() => match event.unwrap_or(Event::Lost) {
                     Event::Gone(end) => {
                         let _ = instance.bye();
+                        if was_killed(&end, &message) {
+                            self.tell(ProcessFactKind::Killed).await;
+                        }
                         return self.tell(end_fact(&end)).await;
                     }
                     Event::Lost => match self.reconnect(&instance).await {
@@ -453,8 +466,9 @@ async fn obey(instance: &Instance, order: Order, signal: SignalName) {
         Order::Keep(keep) => instance.keep(keep),
         Order::Dependents(ref folders) => instance.set_dependents(folders),
         Order::Monitor(ref kind) => instance.set_monitor(kind),
-        // That is no matter of its runner.
-        Order::Define(_) => Ok(()),
+        Order::ExtendStop(ref program) => instance.extend_stop(program),
+        // The unit turns these into other orders.
+        Order::Define(_) | Order::StopTimeout(_) => Ok(()),
     };
     while told() == Err(InstanceError::Busy) {
         sleep(TELL_AGAIN).await;
@@ -526,6 +540,15 @@ fn end_fact(end: &End) -> ProcessFactKind {
         Why::StartFailed(_) if unfit.contains(&end.exit) => ProcessFactKind::Unfit(in_words(end)),
         _ => ProcessFactKind::Gone(in_words(end)),
     }
+}
+
+/// Returns whether the runner has killed a program that it had asked to stop.
+fn was_killed(end: &End, service: &v1::Service) -> bool {
+    const SIGKILL: i32 = 9;
+    matches!(service.kind, Some(Kind::Program(_)))
+        && matches!(end.why, Why::Stopped | Why::Lapsed)
+        && end.exit == Some(Exit::Signal(SIGKILL))
+        && !service.stop_signal.ends_with("KILL")
 }
 
 /// How an instance ended.

@@ -72,6 +72,15 @@ pub enum ProcessOrder {
         /// The service.
         service: Arc<Service>,
     },
+    /// Give the stop of an instance more time than it had at its start. A shorter time changes nothing.
+    StopTimeout {
+        /// The instance.
+        slot: Slot,
+        /// The run.
+        run: u64,
+        /// The new `stop_timeout`.
+        timeout: Duration,
+    },
     /// Tell the runner which instances end first if the agent is killed (U7).
     Dependents {
         /// The instance.
@@ -160,6 +169,8 @@ pub enum ProcessFactKind {
     /// Nothing of it is left, or it was not started, for its right to run was over, or its orders were void: it has not
     /// failed.
     Lapsed,
+    /// The main process has not ended in its time to stop, and was killed. Its end follows.
+    Killed,
     /// The instance cannot be killed; the reason as text.
     Stuck(String),
     /// Its runner has the last [`ProcessOrder::Keep`]: whether it runs on without its agent.
@@ -230,7 +241,7 @@ pub enum Call {
 pub enum News {
     /// An instance of this node changed.
     Unit(UnitReport),
-    /// An instance of this node has failed, or has failed to stop.
+    /// An instance of this node has failed, has failed to stop, or was killed in its stop.
     Failure(UnitReport),
     /// An instance of this node is gone.
     Over(Slot),

@@ -319,6 +319,7 @@ impl Member {
             self.on_order(order, out);
         }
         self.on_node_orders(now, *node);
+        self.extend_stops(out);
         // The primary sends a definition again with the next orders that need it.
         let named: BTreeSet<&ServiceName> =
             ordered.iter().map(|slot| &slot.service).chain(&self.orders.probes).collect();
@@ -389,8 +390,16 @@ impl Member {
                 if let Some(service) =
                     defined.filter(|new| new.revision == revision && unit.service.revision != revision)
                 {
-                    unit.service = service.clone();
+                    let timeout = service.stop_timeout;
+                    let before = core::mem::replace(&mut unit.service, service.clone());
                     if unit.is_live() {
+                        if timeout != before.stop_timeout {
+                            out.push(Effect::Order(ProcessOrder::StopTimeout {
+                                slot: slot.clone(),
+                                run: unit.run,
+                                timeout,
+                            }));
+                        }
                         out.push(Effect::Order(ProcessOrder::Define { slot, run: unit.run, service }));
                     }
                 }

@@ -220,6 +220,9 @@ impl Lead {
             (Some(duty), _) if duty.kind != DutyKind::Timed => {
                 alloc::format!("it may still run on {}", duty.holder.name)
             }
+            _ if report.safety.is_stray && report.state == UnitState::Starting => {
+                self.start_obstacle(slot, node).unwrap_or_else(|| report.why.clone())
+            }
             _ => report.why.clone(),
         };
         UnitReport { why, ..report.clone() }

@@ -100,6 +100,8 @@ pub struct NodeOrders {
     pub stop_time: Duration,
     /// Whether the whole cluster shuts down.
     pub shuts_down: bool,
+    /// The present `stop_timeout` of each service whose instance is stopping or has an earlier definition.
+    pub stop_timeouts: BTreeMap<ServiceName, Duration>,
 }
 
 /// One call of a fence agent.

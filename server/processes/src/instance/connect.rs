@@ -16,7 +16,7 @@ use super::Instance;
 use crate::{
     event::Event,
     snapshot::Snapshot,
-    wire::{self, AWAITS_DEPENDENTS, CHANGES_MONITOR, KEEPS, MAX_LINE, Order, Report},
+    wire::{self, AWAITS_DEPENDENTS, CHANGES_COMMANDS, KEEPS, MAX_LINE, Order, Report},
 };
 
 /// How long a runner may take to say hello.
@@ -55,7 +55,7 @@ async fn write(mut to: OwnedWriteHalf, mut orders: mpsc::Receiver<Order>, versio
         let is_known = match order {
             Order::Keep(_) => version >= KEEPS,
             Order::Dependents(_) => version >= AWAITS_DEPENDENTS,
-            Order::Monitor { .. } => version >= CHANGES_MONITOR,
+            Order::Monitor { .. } | Order::ExtendStop { .. } => version >= CHANGES_COMMANDS,
             _ => true,
         };
         if is_known && to.write_all(&line).await.is_err() {

@@ -15,7 +15,12 @@ use tokio::sync::{
 };
 
 use crate::{
-    launch::RunId, moment::Right, process::ProcessId, program::Kind, signal::SignalName, snapshot::Snapshot,
+    launch::RunId,
+    moment::Right,
+    process::ProcessId,
+    program::{Kind, Program},
+    signal::SignalName,
+    snapshot::Snapshot,
     wire::Order,
 };
 
@@ -134,6 +139,19 @@ impl Instance {
     pub fn set_monitor(&self, kind: &Kind) -> Result<(), InstanceError> {
         let Kind::Commands { monitor, interval, monitor_timeout, .. } = kind else { return Ok(()) };
         self.order(Order::Monitor { command: monitor.clone(), interval: *interval, timeout: *monitor_timeout })
+    }
+
+    /// Gives the stop the time of this program, if that is longer. A stop command that is also the kill command is replaced, since
+    /// its arguments may name the time.
+    ///
+    /// # Errors
+    /// [`InstanceError`].
+    pub fn extend_stop(&self, program: &Program) -> Result<(), InstanceError> {
+        let command = match &program.kind {
+            Kind::Commands { stop, kill, .. } => kill.clone().filter(|kill| *kill == *stop),
+            Kind::Daemon { .. } | Kind::Task { .. } => None,
+        };
+        self.order(Order::ExtendStop { timeout: program.stop_timeout, command })
     }
 
     /// The runner need not wait for anybody once nothing is left.

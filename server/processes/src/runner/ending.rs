@@ -91,6 +91,20 @@ impl Machine {
         }
     }
 
+    /// Raises the time limit of later stops and kill commands.
+    pub(super) fn extend_stop(&mut self, limit: Duration, command: Option<Vec<String>>) {
+        let program = &mut self.launch.program;
+        program.stop_timeout = program.stop_timeout.max(limit);
+        if let Kind::Commands { stop, kill, timeout, .. } = &mut program.kind
+            && limit > *timeout
+        {
+            *timeout = limit;
+            if let Some(command) = command {
+                (*stop, *kill) = (command.clone(), Some(command));
+            }
+        }
+    }
+
     fn is_doomed(&self) -> bool {
         matches!(&self.phase, Phase::Ending(ending) if ending.doomed)
     }

@@ -198,6 +198,7 @@ impl Machine {
                     names.iter().map(|name| Folder::new(&self.spawner.folder().path().with_file_name(name))).collect();
             }
             Order::Monitor { command, interval, timeout } => self.set_monitor(command, interval, timeout),
+            Order::ExtendStop { timeout, command } => self.extend_stop(timeout, command),
             // The next start of the agent knows no order.
             Order::Stop { timeout: None } if self.awaits_dependents => {}
             Order::Stop { timeout } => self.end(Why::Stopped, timeout.unwrap_or(self.launch.program.stop_timeout)),

@@ -235,6 +235,7 @@ impl World {
             ProcessOrder::Signal { .. }
             | ProcessOrder::Probe(_)
             | ProcessOrder::Clean { .. }
+            | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
         }
     }

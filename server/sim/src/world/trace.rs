@@ -40,6 +40,7 @@ pub(super) fn brief(order: &ProcessOrder) -> String {
         ProcessOrder::Probe(service) => format!("probes {}", service.name),
         ProcessOrder::Clean { slot, .. } => format!("cleans {slot}"),
         ProcessOrder::Dependents { slot, dependents, .. } => format!("has {slot} end after {dependents:?}"),
+        ProcessOrder::StopTimeout { slot, timeout, .. } => format!("gives {slot} {timeout:?} to stop"),
         ProcessOrder::Signal { slot, run } => format!("signals {slot}, run {run}"),
     }
 }

@@ -1290,7 +1290,7 @@ class FailoverTime(_message.Message):
     """Name of the service."""
     @_builtins.property
     def time(self) -> _duration_pb2.Duration:
-        """Longest time from the new view to its start, without the start times of its dependencies."""
+        """Longest time from the first grant without the node to its start, without the start times of its dependencies."""
 
     def __init__(
         self,

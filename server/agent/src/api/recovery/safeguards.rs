@@ -18,7 +18,7 @@ use quorate_core::{
 };
 
 use super::{ApiError, Recoveries, TRIES};
-use crate::definition;
+use crate::definition::{self, Storage};
 
 impl Recoveries {
     /// Records that all voters must probe the storage whose maintenance is about to end, also those that are absent (F1).
@@ -83,36 +83,45 @@ impl Recoveries {
 /// # Errors
 /// [`ApiError::ServiceInvalid`] if two groups that require fencing share storage.
 pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
-    let mut users: BTreeMap<String, Vec<(&Service, Option<&ServiceName>)>> = BTreeMap::new();
+    struct User<'a> {
+        service: &'a Service,
+        group: Option<&'a ServiceName>,
+        is_part: bool,
+    }
+    let mut all: BTreeMap<String, Vec<User<'_>>> = BTreeMap::new();
     for service in catalog.services.values() {
-        if let Some(storage) = definition::exclusive_storage(service) {
+        for Storage { name, is_part } in definition::exclusive_storage(service) {
             let group = catalog.group_chain(service).last().map(|first| &first.name);
-            users.entry(storage).or_default().push((service, group));
+            all.entry(name).or_default().push(User { service, group, is_part });
         }
     }
     let changed: BTreeSet<_> = edits
         .iter()
         .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
         .collect();
-    let mut warnings = Vec::new();
-    for (storage, services) in &users {
-        for (service, group) in services.iter().filter(|(service, _)| changed.contains(&service.name)) {
-            let name = &service.name;
-            if let Some((other, _)) = services.iter().find(|(_, other)| other != group) {
-                let text =
-                    format!("services {name} and {} both use {storage}, and may run on different nodes", other.name);
-                if catalog.requires_fencing(service) {
-                    return Err(ApiError::ServiceInvalid(format!(
-                        "{text}: put them in one group, or set fencing = \"none\" if that is safe"
-                    )));
+    let mut warnings = BTreeMap::new();
+    for (storage, users) in &all {
+        for user in users.iter().filter(|user| changed.contains(&user.service.name)) {
+            let name = &user.service.name;
+            if let Some(other) =
+                users.iter().find(|other| other.group != user.group && !(other.is_part && user.is_part))
+            {
+                let text = format!(
+                    "services {name} and {} both use {storage}, and may run on different nodes",
+                    other.service.name
+                );
+                if catalog.requires_fencing(user.service) {
+                    let advice = "put them in one group, or set fencing = \"none\" if that is safe";
+                    return Err(ApiError::ServiceInvalid(format!("{text}: {advice}")));
                 }
-                warnings.push(text);
-            } else if service.rolls() {
-                warnings.push(format!("service {name}: several nodes use {storage} at once, so each needs its own"));
+                warnings.insert(name, text);
+            } else if user.service.rolls() {
+                let text = format!("service {name}: several nodes use {storage} at once, so each needs its own");
+                warnings.entry(name).or_insert(text);
             }
         }
     }
-    Ok(warnings)
+    Ok(warnings.into_values().collect())
 }
 
 /// Returns a warning if the fencing of a service does less than its keys suggest.

@@ -200,7 +200,10 @@ fn impossible(service: &Service, most_loss: Duration) -> Vec<String> {
         is_fenced && service.failover == Failover::Manual,
         "failover = \"manual\" always waits for an operator: leave out fencing",
     );
-    say(safeguards.fence_on_stop_failure && !is_fenced, "fence_on_stop_failure needs fencing = \"required\"");
+    say(
+        safeguards.fence_on_stop_failure && !is_fenced,
+        "fence_on_stop_failure needs fencing = \"required\" in the same service; later members of a group inherit both",
+    );
     let own = &service.name;
     say(service.needs().any(|on| on == own), "the service depends on itself");
     say(

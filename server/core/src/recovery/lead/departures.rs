@@ -1,7 +1,10 @@
 //! Departures of members. A leaving member keeps its vote until the stops that need quorum are over (U7).
 
 use super::{Lead, Post, Say, duties::is_unmanaged};
-use crate::types::{Duration, Instant, NodeName, service::stop_time};
+use crate::{
+    types::{Duration, Instant, NodeName, service::stop_time},
+    wire::UnitReport,
+};
 
 impl Lead {
     /// Stops all services, and then all agents.
@@ -35,12 +38,13 @@ impl Lead {
         let mut has_changed = false;
         for (node, post) in &mut self.posts {
             let has_duty = |slot| self.catalog.fencing.duties.get(slot).is_some_and(|duty| duty.holder.name == *node);
+            // The duty of a failed stop is on record, so the node may take it along.
+            let stays = |unit: &UnitReport| {
+                unit.kept || is_unmanaged(&self.catalog, unit, node) || unit.safety.is_stuck && unit.late
+            };
             let may_go = post.site.leaving
                 && may_go(node)
-                && post
-                    .units
-                    .values()
-                    .all(|unit| unit.kept || is_unmanaged(&self.catalog, unit, node) || !has_duty(&unit.slot));
+                && post.units.values().all(|unit| stays(unit) || !has_duty(&unit.slot));
             has_changed |= core::mem::replace(&mut post.may_go, may_go) != may_go;
         }
         has_changed

@@ -99,13 +99,12 @@ impl Lead {
     pub(super) fn predecessor(&self, service: &Service) -> Option<&Slot> {
         let previous = self.catalog.previous.get(&service.name).map(|old| old.version).filter(|version| *version != 0);
         let first_version = previous.map_or(service.version, |version| version.min(service.version));
-        // On a member, a probe finds the resource.
-        let is_hidden =
-            |duty: &Duty| self.heir(duty).is_none() || duty.kind != DutyKind::Timed && !service.safeguards.probe;
+        // A member repeats a failed stop, which would also stop the new resource.
+        let is_open = |duty: &Duty| self.heir(duty).is_none() || duty.kind != DutyKind::Timed;
         let conflicts = |(slot, revision): &&(Slot, u64)| {
             let may_be_same = service.safeguards.is_resource || *revision == first_version;
             self.required_duty(service).is_some()
-                || may_be_same && self.catalog.fencing.duties.get(slot).is_some_and(is_hidden)
+                || may_be_same && self.catalog.fencing.duties.get(slot).is_some_and(is_open)
         };
         self.removals.iter().filter(|(_, revision)| *revision <= first_version).find(conflicts).map(|(slot, _)| slot)
     }

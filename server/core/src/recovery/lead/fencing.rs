@@ -89,7 +89,7 @@ impl Lead {
             && self.may_fence(&post.site.name)
     }
 
-    /// Returns whether an instance with `fence_on_stop_failure` has failed to stop on a member.
+    /// Returns whether an instance with `fence_on_stop_failure`, or a later member of its group, has failed to stop on a member.
     fn asks_for_fencing(&self, post: &Post) -> bool {
         post.units.values().any(|unit| {
             let service = self.catalog.services.get(&unit.slot.service);
@@ -97,7 +97,9 @@ impl Lead {
             unit.safety.is_stuck
                 && !unit.safety.is_from_probe
                 && self.catalog.fencing.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == post.site.name)
-                && service.map_or(unit.safety.asks_for_fencing, |one| one.safeguards.fence_on_stop_failure)
+                && service.map_or(unit.safety.asks_for_fencing, |service| {
+                    self.catalog.group_chain(service).any(|one| one.safeguards.fence_on_stop_failure)
+                })
         })
     }
 

@@ -26,7 +26,7 @@ use crate::{
 /// Nodes of which a sentence says why something does not run there.
 const NAMED: usize = 16;
 
-/// Returns the longest time from the exclusion of a lost node to the start of each single instance elsewhere, if time decides that.
+/// Returns the longest time from the first grant without a lost node to the start of each single instance elsewhere, if time decides that.
 #[must_use]
 pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = in_order(catalog, &catalog.levels());
@@ -65,7 +65,7 @@ impl Lead {
         then.review_duties();
         then.decide();
         let goal = |lead: &Self| place(&lead.catalog, &lead.levels, &lead.facts());
-        let mut shifts = shifts(&goal(self), &goal(&then), &then.catalog);
+        let mut shifts = shifts(&self.before_moves(goal(self), &question.gone), &goal(&then), &then.catalog);
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
             if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
                 shift.why = self.failover_condition(&shift.slot, node);
@@ -75,16 +75,37 @@ impl Lead {
                 shift.why = alloc::format!("only after the removed service {old} is known to have ended");
             }
         }
-        let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { <_>::default() };
-        for shift in shifts.iter_mut().filter(|one| one.to.is_none() && rollouts.halted.contains_key(&one.slot.service))
-        {
-            if let Some(node) = shift.from.take_if(|node| rollouts.queued.contains(&(shift.slot.clone(), node.clone())))
-            {
+        let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { self.rollouts.clone() };
+        for shift in shifts.iter_mut().filter(|one| rollouts.halted.contains_key(&one.slot.service)) {
+            let stays = |node: &NodeName| {
+                !question.gone.contains(node) && rollouts.queued.contains(&(shift.slot.clone(), node.clone()))
+            };
+            let Some(node) = shift.from.clone().filter(stays) else { continue };
+            if question.catalog.is_none() {
+                shift.why = alloc::format!("not while its change is halted: it runs on unchanged on {node}");
+            } else if shift.to.is_none() {
+                shift.from = None;
                 shift.why += &alloc::format!("; so the change halts, and it runs on unchanged on {node}");
             }
         }
         shifts.extend(then.restarts(!question.gone.is_empty()));
         shifts
+    }
+
+    /// Returns a goal in which the instances that have not yet left these nodes are still there, such as after a failed stop.
+    fn before_moves(&self, mut goal: Goal, nodes: &BTreeSet<NodeName>) -> Goal {
+        for (node, post) in self.posts.iter().filter(|(node, _)| nodes.contains(*node)) {
+            for unit in post.units.values().filter(|unit| unit.state.is_live()) {
+                let is_awaited = |(slot, at): &(Slot, NodeName)| {
+                    *slot == unit.slot && self.unit(slot, at).is_none_or(|other| !other.state.is_live())
+                };
+                if let Some(target) = goal.units.iter().find(|target| is_awaited(target)).cloned() {
+                    goal.units.remove(&target);
+                    goal.units.insert((unit.slot.clone(), node.clone()));
+                }
+            }
+        }
+        goal
     }
 
     /// Returns the proof that an instance needs after the loss of its node; empty if it needs none.

@@ -261,7 +261,15 @@ impl Lead {
         let needed = live.filter_map(|unit| self.catalog.services.get(&unit.slot.service)?.ticket.clone());
         let lost: BTreeSet<ServiceName> = needed.filter(|ticket| self.has_lost(ticket)).collect();
         let lost = lost.into_iter().collect();
+        let may_lack_timeout =
+            |unit: &&UnitReport| unit.state == UnitState::Stopping || unit.state.is_live() && !self.is_current(unit);
+        let services = post
+            .units
+            .values()
+            .filter(may_lack_timeout)
+            .filter_map(|unit| self.catalog.services.get(&unit.slot.service));
         let node = Box::new(NodeOrders {
+            stop_timeouts: services.map(|service| (service.name.clone(), service.stop_timeout)).collect(),
             probes: self.probes.orders.get(node).cloned().unwrap_or_default(),
             strays: post.units.values().filter(|unit| unit.safety.is_stray).map(|unit| unit.slot.clone()).collect(),
             jobs: self.fencer.jobs_of(node),

@@ -119,10 +119,10 @@ impl Lead {
 
     /// Returns the number of the present change, if it has failed and no instance runs well with it.
     fn failed_change(&self, service: &Service, units: &[(&UnitReport, &NodeName)]) -> Option<u64> {
-        let change = service.revision + self.generations.get(&service.name).copied().unwrap_or_default();
+        let change = service.version + self.generations.get(&service.name).copied().unwrap_or_default();
         let (mut has_failed, mut works) = (false, false);
         for (unit, _) in units {
-            has_failed |= unit.safety.failed_change == change || self.is_current(unit) && unit.tries > 1;
+            has_failed |= unit.safety.failed_change == change || self.is_current(unit) && self.has_failed(unit);
             works |= self.is_current(unit) && unit.state == UnitState::Ready && !unit.safety.is_recent;
         }
         (has_failed && !works).then_some(change)

@@ -9,7 +9,7 @@ use crate::{
         unit::{State, Unit, Want},
     },
     types::{Duration, Instant, Slot, service::WithoutQuorum},
-    wire::Stage,
+    wire::{Stage, UnitReport, UnitSafety, UnitState},
 };
 
 /// For how long it is remembered that an instance has failed here, while it runs elsewhere: only then may it come back
@@ -125,6 +125,11 @@ impl Member {
                 unit.late |= unit.retry_end.is_none();
                 // A runner also stops by itself: after a failed start, or when its right is over.
                 unit.stop_deadline = Some(now);
+            }
+            ProcessFactKind::Killed => {
+                let report = unit.report(&slot, None);
+                let safety = UnitSafety { is_stuck: false, ..report.safety };
+                out.push(Effect::Publish(News::Failure(UnitReport { state: UnitState::Stopping, safety, ..report })));
             }
             ProcessFactKind::HealthPending(is_pending) => unit.awaits_health = is_pending,
             ProcessFactKind::Kept(kept) => unit.unattended = kept,

@@ -1,6 +1,6 @@
 //! The stops of instances on this node. Dependents stop first, also without orders of the primary (U7).
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::iter::successors;
 
 use super::Member;
@@ -150,6 +150,20 @@ impl Member {
         self.dirty.insert(slot.clone());
     }
 
+    /// Gives instances a longer `stop_timeout` of their service's present definition. It may be the cure for their failed stop.
+    pub(super) fn extend_stops(&mut self, out: Out<'_>) {
+        for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| unit.is_live()) {
+            let Some(&timeout) = self.orders.stop_timeouts.get(&slot.service) else { continue };
+            // A resource agent without the key may have less time than its definition tells.
+            if timeout != unit.service.stop_timeout {
+                out.push(Effect::Order(ProcessOrder::StopTimeout { slot: slot.clone(), run: unit.run, timeout }));
+            }
+            if timeout > unit.service.stop_timeout {
+                Arc::make_mut(&mut unit.service).stop_timeout = timeout;
+            }
+        }
+    }
+
     /// Shortens the stops of instances whose ticket is lost meanwhile.
     pub(super) fn hurry(&self, out: Out<'_>) {
         let ends = |unit: &Unit| matches!(unit.state, State::Stopping { .. }) && is_lost(&unit.service, &self.lost);
@@ -212,6 +226,7 @@ impl Member {
             self.units
                 .values()
                 .filter(|unit| unit.is_live() && !unit.kept && (unit.state, unit.want) != (State::Stray, Want::Run))
+                .filter(|unit| !(self.leaving && unit.safety.is_stuck && unit.late))
                 .map(|unit| (unit.level, &*unit.service)),
         )
     }

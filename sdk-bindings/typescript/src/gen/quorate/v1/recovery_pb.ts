@@ -978,7 +978,7 @@ export type FailoverTime = Message<"quorate.v1.FailoverTime"> & {
   service: string;
 
   /**
-   * Longest time from the new view to its start, without the start times of its dependencies.
+   * Longest time from the first grant without the node to its start, without the start times of its dependencies.
    *
    * @generated from field: google.protobuf.Duration time = 2;
    */

@@ -1,0 +1,132 @@
+//! The resources that two nodes must not use at once, and the names of what they open.
+
+use std::fs;
+
+use quorate_proto::v1;
+
+use super::ocf::name;
+
+/// Something that a resource opens.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Storage {
+    /// Its kind and name, such as "the device /dev/sdb".
+    pub name: String,
+    /// Whether the resource uses only a part of it, as a file system does with a volume group.
+    pub is_part: bool,
+}
+
+/// Returns whether a resource is storage that two nodes must not use at once.
+pub(super) fn is_storage(agent: &v1::OcfAgent) -> bool {
+    const STORAGE: [&str; 13] = [
+        "LVM",
+        "LVM-activate",
+        "Raid1",
+        "VirtualDomain",
+        "Xen",
+        "ZFS",
+        "crypt",
+        "drbd",
+        "iSCSILogicalUnit",
+        "iSCSITarget",
+        "iscsi",
+        "mdraid",
+        "vdo-vol",
+    ];
+    const NO_BLOCK_DEVICE: [&str; 10] =
+        ["ceph", "cifs", "glusterfs", "lustre", "nfs", "nfs4", "none", "overlay", "smbfs", "tmpfs"];
+    match name(&agent.agent) {
+        Ok((_, "Filesystem")) => {
+            agent.parameters.get("fstype").is_none_or(|kind| !NO_BLOCK_DEVICE.contains(&kind.as_str()))
+        }
+        named => named.is_ok_and(|(_, kind)| STORAGE.contains(&kind)),
+    }
+}
+
+/// Returns what a resource opens, unless that is made for several nodes. Links are resolved on this node.
+pub(super) fn opened_by(agent: &v1::OcfAgent) -> Vec<Storage> {
+    let value = |key: &str| agent.parameters.get(key).map(String::as_str);
+    let is_shared = matches!(value("fstype"), Some("gfs2" | "ocfs2")) || value("activation_mode") == Some("shared");
+    let whole = |noun: &str, name: &str| Storage { name: format!("the {noun} {name}"), is_part: false };
+    let volume = |(group, volume): (String, String)| {
+        [whole("volume", &format!("{group}/{volume}")), Storage { is_part: true, ..whole("volume group", &group) }]
+    };
+    let kind = name(&agent.agent).ok().filter(|_| is_storage(agent) && !is_shared).map(|(_, kind)| kind);
+    let opened = || {
+        Some(match kind? {
+            "Filesystem" => {
+                let path = device_path(value("device")?);
+                let volumes = logical_volume(&path).into_iter().flat_map(volume);
+                volumes.chain([whole("device", &resolve(&path))]).collect()
+            }
+            "LVM" => vec![whole("volume group", value("volgrpname")?)],
+            "LVM-activate" => match (value("vgname")?, value("lvname")) {
+                (group, Some(name)) => volume((group.into(), name.into())).into(),
+                (group, None) => vec![whole("volume group", group)],
+            },
+            "VirtualDomain" => vec![whole("virtual machine", &resolve(value("config")?))],
+            "Xen" => vec![whole("virtual machine", &resolve(value("xmfile")?))],
+            "ZFS" => vec![whole("pool", value("pool")?)],
+            _ => return None,
+        })
+    };
+    opened().unwrap_or_default()
+}
+
+/// Returns the path of a device that is given as for `mount`.
+fn device_path(device: &str) -> String {
+    const TAGS: [(&str, &str); 6] = [
+        ("UUID=", "uuid"),
+        ("-U", "uuid"),
+        ("LABEL=", "label"),
+        ("-L", "label"),
+        ("PARTUUID=", "partuuid"),
+        ("PARTLABEL=", "partlabel"),
+    ];
+    let tagged = |(tag, folder): (&str, &str)| {
+        Some(format!("/dev/disk/by-{folder}/{}", device.strip_prefix(tag)?.trim().trim_matches('"')))
+    };
+    TAGS.into_iter().find_map(tagged).unwrap_or_else(|| device.to_owned())
+}
+
+fn resolve(path: &str) -> String {
+    fs::canonicalize(path).map_or_else(|_| path.to_owned(), |path| path.display().to_string())
+}
+
+/// Returns the volume group and the volume of `/dev/GROUP/VOLUME` or `/dev/mapper/GROUP-VOLUME`. They exist only where they are active.
+fn logical_volume(path: &str) -> Option<(String, String)> {
+    let (folder, name) = path.strip_prefix("/dev/")?.split_once('/').filter(|(_, name)| !name.contains('/'))?;
+    if folder != "mapper" {
+        return Some((folder.to_owned(), name.to_owned()));
+    }
+    // The device mapper doubles each hyphen of the two names.
+    let name = name.replace("--", "/");
+    name.split_once('-').map(|(group, volume)| (group.replace('/', "-"), volume.replace('/', "-")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(kind: &str, parameters: &[(&str, &str)]) -> Vec<String> {
+        let parameters = parameters.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        let opened = opened_by(&v1::OcfAgent { agent: format!("heartbeat:{kind}"), parameters });
+        opened.into_iter().map(|storage| storage.name).collect()
+    }
+
+    #[test]
+    fn spellings_of_a_device_give_one_name() {
+        let first = |device| names("Filesystem", &[("device", device)]).remove(0);
+        assert_eq!(first("/dev/mapper/my--vg-lv"), "the volume my-vg/lv");
+        assert_eq!(first("/dev/my-vg/lv"), "the volume my-vg/lv");
+        assert_eq!(first("UUID=\"12\""), first("/dev/disk/by-uuid/12"));
+        assert_eq!(first("-U 12"), first("/dev/disk/by-uuid/12"));
+        assert_eq!(first("/proc/self/root/dev/null"), "the device /dev/null");
+    }
+
+    #[test]
+    fn storage_for_several_nodes_has_no_name() {
+        assert!(names("Filesystem", &[("device", "/dev/a"), ("fstype", "gfs2")]).is_empty());
+        assert!(names("Filesystem", &[("device", "host:/a"), ("fstype", "nfs")]).is_empty());
+        assert!(names("LVM-activate", &[("vgname", "a"), ("activation_mode", "shared")]).is_empty());
+    }
+}
