@@ -74,6 +74,12 @@ boot_with_systemd() {
   sed "s|^ExecStart=.*|ExecStart=$(agent_command "$1")\nStandardError=append:$R/$1.log|" "$HERE/../../server/packaging/quorated.service" >"$units/quorated.service"
   printf '%s\n' '[Service]' "Environment=QUORATE_NODE=$1" KillMode=mixed "ExecStart=$R/daemon data 0" >"$units/data.service"
   printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes ExecStart=true 'ExecStop=test ! -e /run/busy' >"$units/volume.service"
+  # shellcheck disable=SC2016
+  printf '%s\n' '[Service]' 'ExecStart=sleep 1d' 'ExecStop=sh -c "test ! -e /run/busy && kill $$MAINPID"' >"$units/store.service"
+  printf '%s\n' '[Unit]' PartOf=app.target Before=app.target '[Service]' "Environment=QUORATE_NODE=$1" KillMode=mixed "ExecStart=$R/daemon part 2" >"$units/part.service"
+  printf '%s\n' '[Unit]' Wants=part.service >"$units/app.target"
+  printf '%s\n' '[Unit]' Wants=data.service >"$units/loose.target"
+  printf '%s\n' '[Timer]' OnActiveSec=0 AccuracySec=1ms >"$units/data.timer"
   printf '%s\n' '[Unit]' 'Wants=quorated.service dbus.socket dbus.service' >"$units/default.target"
   printf '%s\n' '[Unit]' DefaultDependencies=no {Requires,After}=shutdown.target >"$units/down.target"
   (
@@ -135,4 +141,29 @@ test_probe_of_a_unit_needs_the_bus() {
   q service apply - --yes <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
   await says 'its probe fails on n2' q service why volume
   says '^inactive' on n3 systemctl is-active volume
+}
+
+test_failed_stop_command_of_a_daemon_is_no_proof_unless_it_has_crashed() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  apply <<<"services.store = { systemd = 'store.service', fencing = 'required', placement.preferred = ['n3'] }"
+  on n3 systemctl kill --signal KILL store
+  await says 'store/0 failed on n3, and restarts' q history
+  await runs_on store n3
+  on n3 touch /run/busy
+  q service move store n2
+  await says 'the stop command of store.service has failed' q history
+  says '^inactive' on n2 systemctl is-active store
+}
+
+test_parts_of_a_unit_end_before_it_starts_elsewhere() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  exits 10 'loose.target would start data.service' apply <<<"services.loose = { systemd = 'loose.target', fencing = 'required' }"
+  q service apply - --yes --prune --wait=90s <<<"services.app = { systemd = 'app.target', fencing = 'required', placement.preferred = ['n3'] }
+    services.timer = { systemd = 'data.timer', placement.preferred = ['n3'] }"
+  await traced 'n3 data starts'
+  q drain n3 --reason test --wait=60s
+  await traced 'n3 part ended.*n[12] part starts'
+  await traced 'n3 data ended.*n[12] data starts'
 }

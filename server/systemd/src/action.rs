@@ -1,27 +1,35 @@
-//! What is done with a unit, step by step.
+//! The start of a unit, and the watch over it.
 
 use std::{io, time::Duration};
 
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
-    cgroup,
     failure::{Failure, is_booted},
     systemd::{ANSWER, Systemd, Unit},
 };
 
-/// From one look at what should be gone to the next.
-const ROUND: Duration = Duration::from_millis(20);
 /// From one try to reach systemd to the next.
 const AGAIN: Duration = Duration::from_millis(200);
 
 /// Starts a unit, and waits until it is active. One that is active already stays as it is. `begun` is called before it is started.
-pub(crate) async fn start(name: &str, begun: impl FnOnce() -> io::Result<()>) -> Result<(), Failure> {
+/// With `needs_proof`, it refuses a unit that would leave others behind.
+pub(crate) async fn start(
+    name: &str,
+    needs_proof: bool,
+    begun: impl FnOnce() -> io::Result<()>,
+) -> Result<(), Failure> {
     let nowhere = |why| Failure::NoSystemd { why: Box::new(why), booted: is_booted() };
     let systemd = Systemd::connect().await.map_err(nowhere)?;
     let unit = systemd.load(name).await.map_err(nowhere)?;
     check(&unit, name).await?;
-    unit.reset_failed().await;
+    let parts = systemd.with_parts(name).await?;
+    if needs_proof {
+        check_wants(&systemd, &parts).await?;
+    }
+    for part in &parts {
+        systemd.load(part).await?.reset_failed().await;
+    }
     // This fails if an earlier start has done it, or if the agent has no unit.
     let _ = unit.order_before_agent().await;
     systemd.subscribe().await?;
@@ -62,6 +70,23 @@ async fn check(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
     }
 }
 
+/// Fails if the start of these units pulls in a mount, or a service of a target, that would not stop with them.
+async fn check_wants(systemd: &Systemd, parts: &[String]) -> Result<(), Failure> {
+    for part in parts {
+        let matters =
+            |name: &&String| name.ends_with(".mount") || part.ends_with(".target") && name.ends_with(".service");
+        for name in systemd.load(part).await?.state().await?.wants.iter().filter(matters) {
+            let state = systemd.load(name).await?.state().await?;
+            if state.load == "loaded" && !state.is_up() && !parts.contains(&state.id) {
+                return Err(Failure::Unmet(format!(
+                    "{part} would start {name}, which stays after a move: give that PartOf={part}, or make it an earlier member of the group"
+                )));
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Succeeds when it is active for so long. That systemd cannot be asked for a while is no failure of the unit: it may
 /// execute itself anew, as it does when it is upgraded.
 pub(crate) async fn watch(name: &str, hold: Duration) -> Result<(), Failure> {
@@ -89,73 +114,5 @@ async fn look(name: &str, end: Instant) -> Result<(), Failure> {
             Ok(changed) => changed?,
             Err(_) => return Ok(()),
         }
-    }
-}
-
-/// Stops it, and waits until nothing of it is left.
-pub(crate) async fn stop(name: &str) -> Result<(), Failure> {
-    let systemd = Systemd::connect().await?;
-    let unit = systemd.load(name).await?;
-    let before = unit.state().await?;
-    if !before.is_down() {
-        systemd.subscribe().await?;
-        let mut jobs = systemd.jobs().await?;
-        let job = unit.stop().await?;
-        jobs.end_of(&systemd, &job).await?;
-        let state = unit.state().await?;
-        if !state.is_down() {
-            return Err(Failure::State(format!("{name} was stopped, and is {} ({})", state.active, state.sub)));
-        }
-    }
-    // By its `KillMode` it may leave processes behind.
-    while cgroup::is_populated(&before.id) {
-        cgroup::kill(&before.id);
-        sleep(ROUND).await;
-    }
-    Ok(())
-}
-
-/// Stops it, and checks that its stop command has done its work.
-pub(crate) async fn release(name: &str) -> Result<(), Failure> {
-    stop(name).await?;
-    check_release(name).await
-}
-
-/// Fails if a one-shot unit has started, and has failed since. What it has set up is no process, so only its stop command ends that.
-async fn check_release(name: &str) -> Result<(), Failure> {
-    let systemd = Systemd::connect().await?;
-    let unit = systemd.load(name).await?;
-    if unit.state().await?.active == "failed" && unit.outcome().await?.has_set_up() {
-        return Err(Failure::State(format!("the stop command of {name} has failed")));
-    }
-    Ok(())
-}
-
-/// Releases a one-shot service, and kills any other unit. Without an answer about its type, it is killed.
-pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
-    let outcome = async { Systemd::connect().await?.load(name).await?.outcome().await };
-    if outcome.await.is_ok_and(|outcome| outcome.is_oneshot) {
-        stop(name).await?
-    } else {
-        kill(name).await?
-    }
-    check_release(name).await
-}
-
-/// Kills all its processes until none is left, first without the bus. A job that stops it keeps systemd from starting it
-/// again.
-pub(crate) async fn kill(name: &str) -> Result<(), Failure> {
-    cgroup::kill(&cgroup::own_name(name));
-    let systemd = Systemd::connect().await?;
-    let unit = systemd.load(name).await?;
-    loop {
-        let state = unit.state().await?;
-        if state.is_down() && !cgroup::is_populated(&state.id) {
-            return Ok(());
-        }
-        unit.stop().await?;
-        unit.kill().await;
-        cgroup::kill(&state.id);
-        sleep(ROUND).await;
     }
 }

@@ -15,6 +15,7 @@ mod cgroup;
 mod failure;
 mod name;
 mod state;
+mod stop;
 mod systemd;
 mod verb;
 
@@ -38,12 +39,12 @@ pub fn main(arguments: impl Iterator<Item = String>, begun: impl FnOnce() -> io:
     let runtime = Builder::new_current_thread().enable_all().build().map_err(Failure::Runtime)?;
     runtime.block_on(async {
         match verb {
-            Verb::Start => action::start(&unit, begun).await,
+            Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
-            Verb::Stop => action::stop(&unit).await,
-            Verb::Kill => action::kill(&unit).await,
-            Verb::Release => action::release(&unit).await,
-            Verb::ReleaseOrKill => action::release_or_kill(&unit).await,
+            Verb::Stop => stop::stop(&systemd::Systemd::connect().await?, &unit).await,
+            Verb::Kill => stop::kill(&unit).await,
+            Verb::Release => stop::release(&unit).await,
+            Verb::ReleaseOrKill => stop::release_or_kill(&unit).await,
         }
     })
 }

@@ -28,6 +28,10 @@ pub(crate) struct State {
     pub unmet: Option<String>,
     /// The units that start before it.
     pub after: Vec<String>,
+    /// The units that must end with it: those with `PartOf=` or `BindsTo=` on it, and those that it triggers.
+    pub parts: Vec<String>,
+    /// The units that its start pulls in.
+    pub wants: Vec<String>,
 }
 
 /// How its last run ended.
@@ -38,8 +42,10 @@ pub(crate) struct Outcome {
     /// How the main process of a service ended: `si_code` and `si_status` of `SIGCHLD`.
     pub code: i32,
     pub status: i32,
-    /// Whether it is a service with `Type=oneshot`.
+    /// Whether it is a service with `Type=oneshot` or `RemainAfterExit=`. Its work is no process, so only its stop command ends that.
     pub is_oneshot: bool,
+    /// Whether a stop command has exited with an error that counts.
+    pub has_stop_error: bool,
 }
 
 impl State {
@@ -49,13 +55,13 @@ impl State {
             Some(Variant::Structure(error)) => error.fields().get(1).map(string).unwrap_or_default(),
             _ => String::new(),
         };
+        let units = |names: &[&str]| names.iter().flat_map(|name| list(properties, name)).map(string).collect();
         Self {
             load: text(properties, "LoadState"),
             load_error,
-            after: match properties.get("After").map(|value| &**value) {
-                Some(Variant::Array(units)) => units.iter().map(string).collect(),
-                _ => Vec::new(),
-            },
+            after: units(&["After"]),
+            parts: units(&["ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"]),
+            wants: units(&["Wants", "Requires", "BindsTo"]),
             file: text(properties, "UnitFileState"),
             active: text(properties, "ActiveState"),
             sub: text(properties, "SubState"),
@@ -100,13 +106,21 @@ impl Outcome {
             Some(Variant::I32(number)) => *number,
             _ => 0,
         };
-        let (result, is_oneshot) = (text(properties, "Result"), text(properties, "Type") == "oneshot");
-        Self { result, code: number("ExecMainCode"), status: number("ExecMainStatus"), is_oneshot }
+        let value = |name: &str| properties.get(name).map(|value| &**value);
+        let is_oneshot =
+            text(properties, "Type") == "oneshot" || matches!(value("RemainAfterExit"), Some(Variant::Bool(true)));
+        let main_end =
+            if let Some(Variant::U64(time @ 1..)) = value("ExecMainExitTimestampMonotonic") { *time } else { u64::MAX };
+        // After a crash, `ExecStop=` usually fails because there is nothing left to stop.
+        let has_stop_error = failed_commands(properties, "ExecStop").any(|start| start < main_end)
+            || failed_commands(properties, "ExecStopPost").next().is_some();
+        let (code, status) = (number("ExecMainCode"), number("ExecMainStatus"));
+        Self { result: text(properties, "Result"), code, status, is_oneshot, has_stop_error }
     }
 
-    /// Returns whether the start command of a one-shot service has exited with 0.
-    pub(crate) fn has_set_up(&self) -> bool {
-        self.is_oneshot && (self.code, self.status) == (1, 0)
+    /// Returns whether a failed service may have left something that is no process.
+    pub(crate) fn may_have_remains(&self) -> bool {
+        self.has_stop_error || self.is_oneshot && (self.code, self.status) == (1, 0)
     }
 
     fn in_words(&self) -> String {
@@ -143,6 +157,27 @@ fn unmet(properties: &Properties) -> Option<String> {
     })
 }
 
+/// Returns the monotonic start times of the commands that have exited with an error. A command with the prefix `-` may do so.
+fn failed_commands(properties: &Properties, name: &str) -> impl Iterator<Item = u64> {
+    list(properties, name).into_iter().filter_map(|command| {
+        let Variant::Structure(command) = command else { return None };
+        // Path, arguments, prefix, two start times, two end times, pid, `si_code` and `si_status`.
+        match command.fields() {
+            [_, _, Variant::Bool(false), _, Variant::U64(start), .., Variant::I32(1), Variant::I32(1..)] => {
+                Some(*start)
+            }
+            _ => None,
+        }
+    })
+}
+
+fn list<'a>(properties: &'a Properties, name: &str) -> Vec<&'a Variant<'static>> {
+    match properties.get(name).map(|value| &**value) {
+        Some(Variant::Array(items)) => items.iter().collect(),
+        _ => Vec::new(),
+    }
+}
+
 fn text(properties: &Properties, name: &str) -> String {
     properties.get(name).map(|value| string(value)).unwrap_or_default()
 }
@@ -167,7 +202,7 @@ mod tests {
     #[test]
     fn a_unit_that_is_not_up_says_why() {
         let says = |active: &str, sub: &str, result: &str, code, status| {
-            let outcome = Outcome { result: result.to_owned(), code, status, is_oneshot: false };
+            let outcome = Outcome { result: result.to_owned(), code, status, ..Outcome::default() };
             state(active, sub).in_words("a.service", &outcome)
         };
         assert_eq!(

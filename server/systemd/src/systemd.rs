@@ -66,6 +66,20 @@ impl Systemd {
         Ok(Unit { systemd: self, name, path: read(&answer, "LoadUnit")? })
     }
 
+    /// Returns a unit, and then its parts and theirs.
+    pub(crate) async fn with_parts(&self, name: &str) -> Result<Vec<String>, Failure> {
+        let (mut names, mut done) = (vec![name.to_owned()], 0);
+        while let Some(name) = names.get(done).cloned() {
+            for part in self.load(&name).await?.state().await?.parts {
+                if !names.contains(&part) {
+                    names.push(part);
+                }
+            }
+            done += 1;
+        }
+        Ok(names)
+    }
+
     /// Has systemd tell of jobs and changes.
     pub(crate) async fn subscribe(&self) -> Result<(), Failure> {
         self.call(PATH, MANAGER, "Subscribe", &()).await.map(drop).map_err(refused("Subscribe"))

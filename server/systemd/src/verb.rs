@@ -13,9 +13,11 @@ pub enum Verb {
     Stop,
     /// Kills all its processes, and sees to it that systemd does not start it again.
     Kill,
-    /// Stops it for a service with fencing. Fails if the stop command of a one-shot unit has failed.
+    /// Starts it for a service with fencing. Fails if that would start units which outlast it.
+    Acquire,
+    /// Stops it for a service with fencing. Fails if a stop command has failed.
     Release,
-    /// The same, but kills a unit of another type.
+    /// The same, but first kills the services whose work is processes.
     ReleaseOrKill,
 }
 
@@ -28,6 +30,7 @@ impl Verb {
             Self::Watch(hold) => ("watch", Some(humantime::format_duration(hold).to_string())),
             Self::Stop => ("stop", None),
             Self::Kill => ("kill", None),
+            Self::Acquire => ("acquire", None),
             Self::Release => ("release", None),
             Self::ReleaseOrKill => ("release-or-kill", None),
         };
@@ -41,6 +44,7 @@ pub(crate) fn parse(arguments: &[String]) -> Option<(Verb, String)> {
         [word, unit, hold] if word == "watch" => (Verb::Watch(humantime::parse_duration(hold).ok()?), unit),
         [word, unit] if word == "stop" => (Verb::Stop, unit),
         [word, unit] if word == "kill" => (Verb::Kill, unit),
+        [word, unit] if word == "acquire" => (Verb::Acquire, unit),
         [word, unit] if word == "release" => (Verb::Release, unit),
         [word, unit] if word == "release-or-kill" => (Verb::ReleaseOrKill, unit),
         _ => return None,

@@ -373,9 +373,13 @@ fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, needs_pro
     quorate_systemd::check_name(&unit.unit).map_err(|why| ("systemd.unit", why))?;
     within("health.interval", every, Duration::from_secs(3600))?;
     let command = |verb: Verb| unit_command(unit, verb);
-    let (stop, kill) = if needs_proof { (Verb::Release, Verb::ReleaseOrKill) } else { (Verb::Stop, Verb::Kill) };
+    let (start, stop, kill) = if needs_proof {
+        (Verb::Acquire, Verb::Release, Verb::ReleaseOrKill)
+    } else {
+        (Verb::Start, Verb::Stop, Verb::Kill)
+    };
     Ok(RunKind::Commands {
-        start: command(Verb::Start),
+        start: command(start),
         says_begun: true,
         monitor: command(Verb::Watch(every.min(timeout / 2))),
         stop: command(stop),

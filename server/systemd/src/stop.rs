@@ -1,0 +1,104 @@
+//! The end of a unit, and of the units that are its parts.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::{cgroup, failure::Failure, systemd::Systemd};
+
+/// From one look at what should be gone to the next.
+const ROUND: Duration = Duration::from_millis(20);
+
+/// Stops a unit, and waits until nothing of it and its parts is left.
+pub(crate) async fn stop(systemd: &Systemd, name: &str) -> Result<(), Failure> {
+    let unit = systemd.load(name).await?;
+    if !unit.state().await?.is_down() {
+        systemd.subscribe().await?;
+        let mut jobs = systemd.jobs().await?;
+        let job = unit.stop().await?;
+        jobs.end_of(systemd, &job).await?;
+        let state = unit.state().await?;
+        if !state.is_down() {
+            return Err(Failure::State(format!("{name} was stopped, and is {} ({})", state.active, state.sub)));
+        }
+    }
+    for name in systemd.with_parts(name).await? {
+        await_end(systemd, &name).await?;
+    }
+    Ok(())
+}
+
+/// Waits for the end of a unit. Stops it only if systemd is not doing so, since systemd knows the order.
+async fn await_end(systemd: &Systemd, name: &str) -> Result<(), Failure> {
+    let (unit, mut was_asked) = (systemd.load(name).await?, false);
+    loop {
+        let state = unit.state().await?;
+        if state.is_down() {
+            // By its `KillMode` it may leave processes behind.
+            if !cgroup::is_populated(&state.id) {
+                return Ok(());
+            }
+            cgroup::kill(&state.id);
+        } else if state.active == "activating" || state.is_up() && !state.queued {
+            if std::mem::replace(&mut was_asked, true) && !state.queued {
+                return Err(Failure::State(format!("{name} was stopped, and is {} ({})", state.active, state.sub)));
+            }
+            unit.stop().await?;
+        }
+        sleep(ROUND).await;
+    }
+}
+
+/// Stops a unit, and checks that the stop commands have done their work.
+pub(crate) async fn release(name: &str) -> Result<(), Failure> {
+    let systemd = Systemd::connect().await?;
+    stop(&systemd, name).await?;
+    for name in systemd.with_parts(name).await? {
+        let unit = systemd.load(&name).await?;
+        if unit.state().await?.active == "failed" && unit.outcome().await?.may_have_remains() {
+            return Err(Failure::State(format!("the stop command of {name} has failed")));
+        }
+    }
+    Ok(())
+}
+
+/// Kills those of a unit and its parts whose work is processes, and releases the others. Without an answer, it kills the unit.
+pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
+    let kill_daemons = async {
+        let systemd = Systemd::connect().await?;
+        for name in systemd.with_parts(name).await? {
+            // Another kind of unit may wait for a service that is not killed yet.
+            if name.ends_with(".service") && !systemd.load(&name).await?.outcome().await?.is_oneshot {
+                kill_one(&systemd, &name).await?;
+            }
+        }
+        Ok::<_, Failure>(())
+    };
+    kill_daemons.await.inspect_err(|_| cgroup::kill(&cgroup::own_name(name)))?;
+    release(name).await
+}
+
+/// Kills all processes of a unit and its parts, first without the bus.
+pub(crate) async fn kill(name: &str) -> Result<(), Failure> {
+    cgroup::kill(&cgroup::own_name(name));
+    let systemd = Systemd::connect().await?;
+    for name in systemd.with_parts(name).await? {
+        kill_one(&systemd, &name).await?;
+    }
+    Ok(())
+}
+
+/// Kills the processes of a unit until none is left. A job that stops it keeps systemd from starting it again.
+async fn kill_one(systemd: &Systemd, name: &str) -> Result<(), Failure> {
+    let unit = systemd.load(name).await?;
+    loop {
+        let state = unit.state().await?;
+        if state.is_down() && !cgroup::is_populated(&state.id) {
+            return Ok(());
+        }
+        unit.stop().await?;
+        unit.kill().await;
+        cgroup::kill(&state.id);
+        sleep(ROUND).await;
+    }
+}
