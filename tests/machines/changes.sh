@@ -150,3 +150,27 @@ test_history_has_a_kill_after_the_stop_timeout() {
   q service stop db --wait=60s
   await says 'db/0 did not stop in time on n., and was killed' q history
 }
+
+test_unknown_network_halts_a_change() {
+  start_cluster
+  apply <<<"services.web = { $(daemon web), placement.instances = 2 }"
+  exits 10 'halted' apply <<<"services.web = { $(daemon web), placement = { instances = 2, network = 'frnot' } }"
+  not traced 'web stops'
+}
+
+test_change_waits_for_the_first_report_of_health() {
+  local keys="placement.instances = 3, start_timeout = '2s', health.watchdog = '3s'"
+  start_cluster
+  apply <<<"services.web = { command = ['sh', '-c', 'while systemd-notify WATCHDOG=1; do sleep .2; done'], $keys }"
+  exits 10 'halted' apply <<<"services.web = { $(daemon web), $keys }"
+  says 'has sent no WATCHDOG=1' q history
+  is '.recovery.rollouts[0].queued_nodes | length == 2' recovery
+}
+
+test_check_that_hangs_is_killed_with_its_other_sessions() {
+  start_cluster
+  q service apply - --yes <<<"services.web = { $(daemon web), readiness = { command = ['setsid', '-fw', 'sleep', '77h'], timeout = '500ms' } }"
+  await pgrep -fx 'sleep 77h'
+  q service remove web --yes --wait=60s
+  await not pgrep -fx 'sleep 77h'
+}

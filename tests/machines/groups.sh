@@ -194,3 +194,17 @@ test_new_name_waits_for_the_failed_stop_of_the_old_one() {
   on n3 rm /run/busy
   await runs_on new n
 }
+
+test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3'] }"
+  signal_agent n2 TERM
+  await test -e "$R/n2.exit"
+  on n2 touch /run/unconfigured
+  start_agent n2
+  await says 'the probe of r fails there' q status
+  says 'starts nowhere while the probe of r fails on n2' q recovery what-if --drain n3
+  exits 5 'would stop and start nowhere' q service move r n1
+  exits 5 'would stop and start nowhere' q service restart r
+  runs_on r n3
+}

@@ -9,7 +9,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::program::{LANG, PATH};
+use crate::{
+    process::below,
+    program::{LANG, PATH},
+};
 
 /// Most bytes that are kept of the end of each output.
 const MAX_OUTPUT: usize = 256 * 1024;
@@ -27,7 +30,7 @@ pub struct CallOutput {
     pub stderr: String,
 }
 
-/// A process group that is killed when its call is abandoned. Drop it before its child, while the number is still taken.
+/// A process group that is killed with its descendants when its call is abandoned. Drop it before its child, while the number is still taken.
 #[derive(Debug)]
 pub(crate) struct Group(pub Option<Pid>);
 
@@ -40,7 +43,10 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         if let Some(group) = self.0 {
+            // A program such as `su` starts a session of its own.
+            let descendants = below(group.as_raw_pid()).unwrap_or_default();
             let _ = kill_process_group(group, Signal::KILL);
+            descendants.iter().for_each(|stat| drop(stat.id().signal(Signal::KILL)));
         }
     }
 }

@@ -37,6 +37,8 @@ pub struct Looks {
     pub readiness: Ready,
     /// Whether it is well: a check, how often, and how many failures in a row count.
     pub health: Option<(Check, Duration, Duration, u32)>,
+    /// The interval of `health` without a check, in which the program or `monitor` reports.
+    pub report_interval: Option<Duration>,
     /// The number of failed `monitor` actions in a row that count as a failure.
     pub monitor_failures: u32,
 }
@@ -205,7 +207,10 @@ pub(crate) fn looks(from: &v1::Service) -> Result<Looks, Fault> {
         Ok::<_, Fault>((check, limit, every, if health.failures == 0 { 3 } else { health.failures }))
     });
     let monitor_failures = monitor_settings(from).map_or(1, |health| health.failures.max(1));
-    Ok(Looks { readiness, health: health.transpose()?, monitor_failures })
+    let reports = matches!(from.kind, Some(Kind::Program(_) | Kind::Ocf(_)));
+    let unchecked = from.health.as_ref().filter(|health| health.check.is_none() && reports);
+    let interval = unchecked.map(|health| span("health.interval", health.interval.as_ref(), Duration::from_secs(5)));
+    Ok(Looks { readiness, health: health.transpose()?, report_interval: interval.transpose()?, monitor_failures })
 }
 
 /// Returns `health`, if it is about the `monitor` action of a resource agent.

@@ -318,6 +318,7 @@ fn refusal(why: &NotDirected) -> Option<Kind> {
         NotDirected::Unfenced(node) => {
             (R::CannotMove, format!("the instance may still run on {node}, which is absent"))
         }
+        NotDirected::NoStart(why) => (R::CannotMove, format!("the instance would stop and start nowhere, since {why}")),
         NotDirected::Obstacle(obstacle) => (R::CannotMove, format!("the instance cannot run on that node: {obstacle}")),
         NotDirected::WouldReturn => {
             (R::CannotMove, "the instance would move back at once: its definition places it on another node".to_owned())

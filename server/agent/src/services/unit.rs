@@ -21,7 +21,7 @@ use quorate_proto::v1::{self, service::Kind};
 use tokio::{
     sync::{Semaphore, mpsc, watch},
     task::spawn_blocking,
-    time::sleep,
+    time::{Sleep, sleep},
 };
 
 use super::{key_file, metadata, record::Record};
@@ -122,6 +122,10 @@ struct Watch {
     failures: u32,
     /// Whether the core waits for the first success of the health check.
     awaits_health: bool,
+    /// The time by which the program must have sent its first message to the watchdog. The runner checks all later ones.
+    first_sign: Option<Pin<Box<Sleep>>>,
+    /// Whether the program has sent such a message.
+    has_sign: bool,
     /// Failed `monitor` actions in a row.
     monitor_failures: u32,
     /// Why it is not ready, as the core was told last.
@@ -193,6 +197,8 @@ impl Unit {
         let mut told_kept = instance.kept();
         let kept = *told_kept.borrow_and_update();
         let mut watch = Watch {
+            first_sign: None,
+            has_sign: false,
             looks,
             signal,
             ready,
@@ -264,6 +270,10 @@ impl Unit {
                     let kept = *told_kept.borrow_and_update();
                     self.tell(ProcessFactKind::Kept(kept)).await;
                 }
+                () = result_of(&mut watch.first_sign) => {
+                    watch.first_sign = None;
+                    self.unwell("it has sent no WATCHDOG=1 since its start".to_owned()).await;
+                }
                 seen = result_of(&mut watch.look) => self.on_seen(&mut watch, seen).await,
                 order = result_of(&mut new_monitor) => {
                     new_monitor = None;
@@ -326,7 +336,19 @@ impl Unit {
             Event::Started { .. } if watch.looks.readiness == Ready::Started => self.ready(watch).await,
             Event::Ready if watch.looks.readiness == Ready::Told => self.ready(watch).await,
             Event::Monitor(Health::NotRunning) => self.unwell("the program does not run".to_owned()).await,
-            Event::Monitor(Health::Good) => watch.monitor_failures = 0,
+            Event::Monitor(Health::Good) | Event::Notify(Notice::Watchdog) => {
+                (watch.monitor_failures, watch.first_sign, watch.has_sign) = (0, None, true);
+                if watch.looks.health.is_none() {
+                    self.await_health(watch, false).await;
+                }
+            }
+            Event::Notify(Notice::Ready) => watch.first_sign = None,
+            Event::Notify(Notice::WatchdogEvery(every)) => {
+                (watch.first_sign, watch.has_sign) = (None, true);
+                if every.is_zero() && watch.looks.health.is_none() {
+                    self.await_health(watch, false).await;
+                }
+            }
             Event::Monitor(Health::Failed(why)) => {
                 watch.monitor_failures = watch.monitor_failures.saturating_add(1);
                 if watch.monitor_failures < watch.looks.monitor_failures {
@@ -350,7 +372,13 @@ impl Unit {
     async fn ready(&self, watch: &mut Watch) {
         if !std::mem::replace(&mut watch.ready, true) {
             watch.plan();
-            let has_check = watch.looks.health.as_ref().is_some_and(|(_, _, interval, _)| *interval <= HEALTH_WAIT);
+            let Looks { readiness, health, report_interval, .. } = &watch.looks;
+            // READY=1 starts the watchdog of the runner.
+            if let Some(interval) = report_interval.filter(|_| *readiness != Ready::Told && !watch.has_sign) {
+                watch.first_sign = Some(Box::pin(sleep(self.service.start_timeout + interval)));
+            }
+            let interval = health.as_ref().map(|(_, _, interval, _)| *interval).or(*report_interval);
+            let has_check = interval.is_some_and(|interval| interval <= HEALTH_WAIT);
             self.await_health(watch, has_check && self.service.rolls()).await;
             self.tell(ProcessFactKind::Ready).await;
         }

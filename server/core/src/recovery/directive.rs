@@ -1,5 +1,7 @@
 //! Directives: what operators ask of the primary.
 
+use alloc::string::String;
+
 use super::placement::Obstacle;
 use crate::types::{NodeName, ServiceName, Slot};
 
@@ -31,6 +33,8 @@ pub enum NotDirected {
     NotMember,
     /// The instance may still run on this absent node.
     Unfenced(NodeName),
+    /// The instance would stop, and start nowhere for this reason.
+    NoStart(String),
     /// The instance cannot run there.
     Obstacle(Obstacle),
     /// It would go back at once, for it does not stay where it is and suits another node better.

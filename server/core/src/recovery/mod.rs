@@ -322,10 +322,19 @@ impl Recovery {
     /// [`NotDirected`] says why it is not done.
     pub fn direct(&mut self, now: Instant, directive: Directive, out: Out<'_>) -> Result<(), NotDirected> {
         let lead = self.lead.as_mut().ok_or(NotDirected::NotLeader)?;
+        let check_start = |lead: &Lead, service: &ServiceName| {
+            lead.restart_obstacle(service).map_or(Ok(()), |why| Err(NotDirected::NoStart(why)))
+        };
         let say = match directive {
-            Directive::Restart(service) if lead.catalog.services.contains_key(&service) => lead.restart(now, &service),
+            Directive::Restart(service) if lead.catalog.services.contains_key(&service) => {
+                check_start(lead, &service)?;
+                lead.restart(now, &service)
+            }
             Directive::Restart(_) => return Err(NotDirected::Unknown),
-            Directive::RestartInstance(slot, node) => lead.restart_instance(now, &slot, node.as_ref())?,
+            Directive::RestartInstance(slot, node) => {
+                check_start(lead, &slot.service)?;
+                lead.restart_instance(now, &slot, node.as_ref())?
+            }
             Directive::CheckDevices => {
                 lead.fencer.check_now();
                 lead.review(now)
@@ -337,6 +346,7 @@ impl Recovery {
             Directive::ShutDown => lead.shut_down(now),
             Directive::Move(slot, node) => {
                 lead.check_move(&slot, &node)?;
+                check_start(lead, &slot.service)?;
                 lead.relocate(now, slot, node)
             }
         };

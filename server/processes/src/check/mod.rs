@@ -40,8 +40,8 @@ pub enum Check {
         #[serde(default)]
         service: String,
     },
-    /// A program exits with 0. It gets nothing to read, what it writes is not kept, and it is killed with its whole
-    /// process group when it takes too long.
+    /// A program exits with 0. It gets nothing to read, what it writes is not kept, and it is killed with its
+    /// descendants when it takes too long.
     Command {
         /// Program and arguments.
         argv: Vec<String>,

@@ -75,6 +75,11 @@ impl Lead {
                 shift.why = alloc::format!("only after the removed service {old} is known to have ended");
             }
         }
+        for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
+            if let Some(why) = then.restart_obstacle(&shift.slot.service) {
+                shift.why = alloc::format!("it starts nowhere while {why}");
+            }
+        }
         let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { self.rollouts.clone() };
         for shift in shifts.iter_mut().filter(|one| rollouts.halted.contains_key(&one.slot.service)) {
             let stays = |node: &NodeName| {

@@ -161,6 +161,31 @@ impl Lead {
         }
     }
 
+    /// Returns the reason why a running service, or a later member of its group, could not start again until an operator acts (U9).
+    pub(in crate::recovery) fn restart_obstacle(&self, name: &ServiceName) -> Option<String> {
+        let is_affected = |other: &ServiceName| {
+            let service = self.catalog.services.get(other).filter(|_| self.is_ready_anywhere(other));
+            service.is_some_and(|service| self.catalog.group_chain(service).any(|one| one.name == *name))
+        };
+        let on_members = self.posts.iter().find_map(|(node, post)| {
+            let mut copies = post.units.values().filter(|unit| unit.safety.is_from_probe && unit.safety.is_stuck);
+            let copy = copies.find(|unit| is_affected(&unit.slot.service));
+            let probe = self.failed_probes(node).iter().find(|other| is_affected(other));
+            let copy = copy.map(|unit| format!("a second copy of {} fails to stop on {node}", unit.slot));
+            copy.or_else(|| probe.map(|other| format!("the probe of {other} fails on {node}")))
+        });
+        on_members.or_else(|| {
+            let mut suspects = self.catalog.fencing.suspects.iter();
+            let (other, node) = suspects.find(|(other, node)| !self.posts.contains_key(node) && is_affected(other))?;
+            Some(format!("{other} may run on {node}, which is absent"))
+        })
+    }
+
+    fn is_ready_anywhere(&self, name: &ServiceName) -> bool {
+        let mut units = self.posts.values().flat_map(|post| post.units.values());
+        units.any(|unit| unit.slot.service == *name && unit.state == UnitState::Ready)
+    }
+
     /// Returns the reason why the resource of an instance may be in use elsewhere.
     pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);

@@ -232,9 +232,10 @@ impl Lead {
     /// Returns whether a ready instance must end for a reason that can wait.
     fn is_due(&self, service: &Service, unit: &UnitReport, node: &NodeName) -> bool {
         let (at, is_drained) = ((unit.slot.clone(), node.clone()), self.catalog.drained.contains_key(node));
-        let labels = &self.posts[node].site.labels;
-        let suits =
-            service.placement.allows(node) && service.placement.selector.iter().all(|label| labels.contains(label));
+        let (site, placement) = (&self.posts[node].site, &service.placement);
+        let suits = placement.allows(node)
+            && placement.selector.iter().all(|label| site.labels.contains(label))
+            && placement.network.iter().all(|name| site.networks.contains_key(name));
         if unit.state != UnitState::Ready
             || self.is_current(unit) && !is_drained && suits && !self.leaves_for_failback(service, &at)
             // An instance from maintenance may not have its name yet.
