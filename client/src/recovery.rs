@@ -88,7 +88,19 @@ impl Client {
         name: &str,
         expected_revision: u64,
     ) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide_once(Action::RollBack(v1::RollBackService { service: name.to_owned(), expected_revision })).await
+        self.roll_back_services(&[name], expected_revision).await
+    }
+
+    /// Returns several services to their previous definitions, all or none. Otherwise like
+    /// [`roll_back_service`](Self::roll_back_service).
+    pub async fn roll_back_services(
+        &self,
+        names: &[&str],
+        expected_revision: u64,
+    ) -> Result<v1::ControlServiceResponse, Error> {
+        let mut names = names.iter().map(|name| (*name).to_owned());
+        let (service, other_services) = (names.next().unwrap_or_default(), names.collect());
+        self.decide_once(Action::RollBack(v1::RollBackService { service, expected_revision, other_services })).await
     }
 
     /// Stops all services in order, and then all agents.

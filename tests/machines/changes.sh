@@ -174,3 +174,26 @@ test_check_that_hangs_is_killed_with_its_other_sessions() {
   q service remove web --yes --wait=60s
   await not pgrep -fx 'sleep 77h'
 }
+
+test_check_has_the_environment_of_its_service() {
+  start_cluster
+  apply <<<"services.web = { $(daemon web), environment.PORT = '80', readiness.command = ['printenv', 'PORT'] }"
+}
+
+test_member_cannot_run_apart_from_its_group() {
+  start_cluster
+  says 'c must run both with and apart from a' q service apply - --yes <<<"groups.g = ['a', 'b', 'c']
+    services = { a = { $(daemon a), placement.apart = ['c'] }, b = { $(daemon b) }, c = { $(daemon c) } }"
+}
+
+test_change_waits_for_a_dependent_that_restarts() {
+  local group="groups.g = ['base', 'web']" base web
+  base="$(daemon base), placement = { instances = 2, preferred = ['n1', 'n2'] }"
+  web="$(daemon web 3), placement.instances = 2"
+  start_cluster
+  apply <<<"$group"$'\n'"services = { base = { $base }, web = { $web } }"
+  q service restart web
+  await traced 'n2 web stops'
+  q service restart base --wait=90s
+  traced 'n2 web stops,n2 web ended,n2 web starts,n1 web stops'
+}

@@ -150,9 +150,14 @@ test_storage_that_restarts_in_a_transition_waits_for_its_users() {
   traced 'db starts,n3 db stops,n3 db ended,n3 fs stops'
 }
 
-test_two_groups_cannot_share_a_device() {
+# plan KEYS KEYS: shows the plan for two services with one device.
+plan() {
   local fs="ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '/dev/none', directory = '/mnt', fstype = 'ext4' } }"
-  plan() { q service apply - --dry-run <<<"services.a = { $fs, $1 }"$'\n'"services.b = { $fs, $2 }"; }
+  q service apply - --dry-run <<<"services.a = { $fs, $1 }
+    services.b = { $fs, $2 }"
+}
+
+test_two_groups_cannot_share_a_device() {
   start_cluster
   exits 0 'a and b both use the device /dev/none' plan 'level = 0' 'level = 0'
   says 'put them in one group' plan "fencing = 'required'" 'level = 0'
@@ -207,4 +212,27 @@ test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
   exits 5 'would stop and start nowhere' q service move r n1
   exits 5 'would stop and start nowhere' q service restart r
   runs_on r n3
+}
+
+test_drain_leaves_a_group_with_its_member_in_maintenance() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services = { fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }, db = { $(daemon db) } }"
+  q maintenance on --service fs --reason test
+  says 'not fenced while' q fence plan n3
+  exits 10 'fs and its group stay on n3' q drain n3 --reason test --wait=60s
+  not traced stops
+  q maintenance off --service fs
+  await runs_on db 'n[12]'
+}
+
+test_members_of_a_group_roll_back_in_one_step() {
+  local services
+  services="services = { a = { $(daemon a) }, b = { $(daemon b) } }"
+  start_cluster
+  apply <<<"groups.g = ['a', 'b']"$'\n'"$services"
+  apply <<<"groups.g = ['b', 'a']"$'\n'"$services"
+  says 'does not exist' q service rollback a b unknown
+  q service rollback b a --wait=60s
+  says 'with = "a"' q service show b --toml
 }

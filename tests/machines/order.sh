@@ -85,6 +85,7 @@ test_end_of_maintenance_probes_all_nodes() {
   on n2 touch /run/resource
   q maintenance off
   await not on n2 test -e /run/resource
+  await says 'a probe found service r/0 on n2' q history
 }
 
 test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
@@ -214,4 +215,37 @@ test_agent_leaves_a_resource_that_it_has_found_in_maintenance() {
   await test -e "$R/n3.exit"
   await stage_is n3 blocked
   on n3 test -e /run/resource
+}
+
+test_probe_checks_a_stop_after_a_failed_start() {
+  start_cluster
+  on n3 touch /run/misconfigured
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3'] }"
+  await says 'r/0 fails to stop on n3' q history
+  not traced resource
+}
+
+test_single_instance_waits_for_those_of_every_member() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.every_member = true }"
+  on n3 touch /run/busy
+  : >"$R/trace"
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', probe = false, placement.preferred = ['n1'] }"
+  await says 'must stop on n3 first' q service why r
+  await says 'r/0 fails to stop on n3' q history
+  not traced resource
+  on n3 rm /run/busy
+  await runs_on r n
+}
+
+test_change_during_a_probe_is_probed_too() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n1'] }"
+  on n3 touch /run/slow
+  for delay in 0.1 0.2; do
+    q service apply - --yes <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.delay = '$delay' }, placement.preferred = ['n1'] }"
+    await says 'n3 has not probed it yet' q service why r
+  done
+  on n3 rm /run/slow
+  await runs_on r n1
 }

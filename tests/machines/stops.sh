@@ -80,6 +80,10 @@ boot_with_systemd() {
   printf '%s\n' '[Unit]' Wants=part.service >"$units/app.target"
   printf '%s\n' '[Unit]' Wants=data.service >"$units/loose.target"
   printf '%s\n' '[Timer]' OnActiveSec=0 AccuracySec=1ms >"$units/data.timer"
+  printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStart=touch /run/steps' "ExecStart=sh -c 'sleep 2; test ! -e /run/broken'" \
+    'ExecStop=rm /run/steps' >"$units/steps.service"
+  printf '%s\n' '[Unit]' PartOf=store.target '[Mount]' What=none Type=tmpfs Where=/run/store >"$units/run-store.mount"
+  printf '%s\n' '[Unit]' {Requires,After}=run-store.mount >"$units/store.target"
   printf '%s\n' '[Unit]' 'Wants=quorated.service dbus.socket dbus.service' >"$units/default.target"
   printf '%s\n' '[Unit]' DefaultDependencies=no {Requires,After}=shutdown.target >"$units/down.target"
   (
@@ -166,4 +170,26 @@ test_parts_of_a_unit_end_before_it_starts_elsewhere() {
   q drain n3 --reason test --wait=60s
   await traced 'n3 part ended.*n[12] part starts'
   await traced 'n3 data ended.*n[12] data starts'
+}
+
+test_unit_that_has_started_in_part_is_not_released() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  q service apply - --yes <<<"services.steps = { systemd = 'steps.service', fencing = 'required', placement.preferred = ['n3', 'n2'] }"
+  await on n3 test -e /run/steps
+  on n2 touch /run/broken
+  q drain n3 --reason test
+  await says 'steps/0 fails to stop on n2' q history
+  not on n3 test -e /run/steps
+  not on n1 test -e /run/steps
+}
+
+test_mount_of_a_target_is_probed_and_monitored() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  await on n1 systemctl start run-store.mount
+  apply <<<"services.store = { systemd = 'store.target', fencing = 'required', health.interval = '1s', placement.preferred = ['n3'] }"
+  runs_on store n1
+  on n1 umount /run/store
+  await says 'a part of store.target, is not mounted' q history
 }

@@ -8292,6 +8292,9 @@ pub struct RollBackService {
     /// Revision of the definitions, from ListServices; required. With another one, the call fails with CONFLICT.
     #[prost(uint64, tag = "2")]
     pub expected_revision: u64,
+    /// Names of up to 999 more services that return in the same step, such as the members of a group. All return or none does.
+    #[prost(string, repeated, tag = "3")]
+    pub other_services: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Shuts the whole cluster down. Fails with CLUSTER_STATE during maintenance.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

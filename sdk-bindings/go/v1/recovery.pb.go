@@ -3226,8 +3226,10 @@ type RollBackService struct {
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Revision of the definitions, from ListServices; required. With another one, the call fails with CONFLICT.
 	ExpectedRevision uint64 `protobuf:"varint,2,opt,name=expected_revision,json=expectedRevision,proto3" json:"expected_revision,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Names of up to 999 more services that return in the same step, such as the members of a group. All return or none does.
+	OtherServices []string `protobuf:"bytes,3,rep,name=other_services,json=otherServices,proto3" json:"other_services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RollBackService) Reset() {
@@ -3272,6 +3274,13 @@ func (x *RollBackService) GetExpectedRevision() uint64 {
 		return x.ExpectedRevision
 	}
 	return 0
+}
+
+func (x *RollBackService) GetOtherServices() []string {
+	if x != nil {
+		return x.OtherServices
+	}
+	return nil
 }
 
 // Shuts the whole cluster down. Fails with CLUSTER_STATE during maintenance.
@@ -5894,10 +5903,11 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x0fRestartInstance\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\rR\binstance\x12\x1b\n" +
-	"\tnode_name\x18\x03 \x01(\tR\bnodeName\"X\n" +
+	"\tnode_name\x18\x03 \x01(\tR\bnodeName\"\x7f\n" +
 	"\x0fRollBackService\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12+\n" +
-	"\x11expected_revision\x18\x02 \x01(\x04R\x10expectedRevision\"\x11\n" +
+	"\x11expected_revision\x18\x02 \x01(\x04R\x10expectedRevision\x12%\n" +
+	"\x0eother_services\x18\x03 \x03(\tR\rotherServices\"\x11\n" +
 	"\x0fShutDownCluster\"B\n" +
 	"\x0eDisableService\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +

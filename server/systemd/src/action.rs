@@ -87,6 +87,17 @@ async fn check_wants(systemd: &Systemd, parts: &[String]) -> Result<(), Failure>
     Ok(())
 }
 
+/// Succeeds if the unit or one of its parts is active, or is starting or stopping.
+pub(crate) async fn probe(name: &str) -> Result<(), Failure> {
+    let systemd = Systemd::connect().await?;
+    for part in systemd.with_parts(name).await? {
+        if !matches!(systemd.load(&part).await?.state().await?.active.as_str(), "inactive" | "failed") {
+            return Ok(());
+        }
+    }
+    Err(Failure::State(format!("{name} is not active")))
+}
+
 /// Succeeds when it is active for so long. That systemd cannot be asked for a while is no failure of the unit: it may
 /// execute itself anew, as it does when it is upgraded.
 pub(crate) async fn watch(name: &str, hold: Duration) -> Result<(), Failure> {
@@ -109,6 +120,12 @@ async fn look(name: &str, end: Instant) -> Result<(), Failure> {
         let state = unit.state().await?;
         if !state.is_up() {
             return Err(Failure::State(state.in_words(name, &unit.outcome().await.unwrap_or_default())));
+        }
+        // systemd keeps a target active when somebody unmounts its part.
+        for mount in state.wants.iter().filter(|unit| unit.ends_with(".mount") && state.parts.contains(unit)) {
+            if systemd.load(mount).await?.state().await?.is_down() {
+                return Err(Failure::State(format!("{mount}, a part of {name}, is not mounted")));
+            }
         }
         match timeout_at(end, changes.next()).await {
             Ok(changed) => changed?,

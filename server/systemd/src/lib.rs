@@ -41,6 +41,7 @@ pub fn main(arguments: impl Iterator<Item = String>, begun: impl FnOnce() -> io:
         match verb {
             Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
+            Verb::Probe => action::probe(&unit).await,
             Verb::Stop => stop::stop(&systemd::Systemd::connect().await?, &unit).await,
             Verb::Kill => stop::kill(&unit).await,
             Verb::Release => stop::release(&unit).await,

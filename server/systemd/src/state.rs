@@ -44,8 +44,12 @@ pub(crate) struct Outcome {
     pub status: i32,
     /// Whether it is a service with `Type=oneshot` or `RemainAfterExit=`. Its work is no process, so only its stop command ends that.
     pub is_oneshot: bool,
+    /// Whether it has `RemainAfterExit=`.
+    pub remains_active: bool,
     /// Whether a stop command has exited with an error that counts.
     pub has_stop_error: bool,
+    /// Whether a start command may have done its work, and only `ExecStop=` undoes that. systemd does not run it after a failed start.
+    pub needs_stop: bool,
 }
 
 impl State {
@@ -107,20 +111,32 @@ impl Outcome {
             _ => 0,
         };
         let value = |name: &str| properties.get(name).map(|value| &**value);
-        let is_oneshot =
-            text(properties, "Type") == "oneshot" || matches!(value("RemainAfterExit"), Some(Variant::Bool(true)));
+        let remains_active = matches!(value("RemainAfterExit"), Some(Variant::Bool(true)));
+        let is_oneshot = remains_active || text(properties, "Type") == "oneshot";
         let main_end =
             if let Some(Variant::U64(time @ 1..)) = value("ExecMainExitTimestampMonotonic") { *time } else { u64::MAX };
         // After a crash, `ExecStop=` usually fails because there is nothing left to stop.
         let has_stop_error = failed_commands(properties, "ExecStop").any(|start| start < main_end)
             || failed_commands(properties, "ExecStopPost").next().is_some();
+        let has_worked = |command: Command| matches!(command.exit, (1, 0) | (2.., _));
+        let needs_stop = commands(properties, "ExecStart").any(has_worked)
+            && commands(properties, "ExecStop").next().is_some()
+            && commands(properties, "ExecStopPost").next().is_none();
         let (code, status) = (number("ExecMainCode"), number("ExecMainStatus"));
-        Self { result: text(properties, "Result"), code, status, is_oneshot, has_stop_error }
+        Self {
+            result: text(properties, "Result"),
+            code,
+            status,
+            is_oneshot,
+            remains_active,
+            has_stop_error,
+            needs_stop,
+        }
     }
 
     /// Returns whether a failed service may have left something that is no process.
     pub(crate) fn may_have_remains(&self) -> bool {
-        self.has_stop_error || self.is_oneshot && (self.code, self.status) == (1, 0)
+        self.has_stop_error || self.is_oneshot && (self.needs_stop || (self.code, self.status) == (1, 0))
     }
 
     fn in_words(&self) -> String {
@@ -157,18 +173,32 @@ fn unmet(properties: &Properties) -> Option<String> {
     })
 }
 
-/// Returns the monotonic start times of the commands that have exited with an error. A command with the prefix `-` may do so.
-fn failed_commands(properties: &Properties, name: &str) -> impl Iterator<Item = u64> {
+/// The last run of a command of a service.
+struct Command {
+    /// Whether it has the prefix `-`.
+    may_fail: bool,
+    /// Its monotonic start time.
+    start: u64,
+    /// Its `si_code` and `si_status`.
+    exit: (i32, i32),
+}
+
+fn commands(properties: &Properties, name: &str) -> impl Iterator<Item = Command> {
     list(properties, name).into_iter().filter_map(|command| {
         let Variant::Structure(command) = command else { return None };
         // Path, arguments, prefix, two start times, two end times, pid, `si_code` and `si_status`.
-        match command.fields() {
-            [_, _, Variant::Bool(false), _, Variant::U64(start), .., Variant::I32(1), Variant::I32(1..)] => {
-                Some(*start)
-            }
-            _ => None,
-        }
+        let [_, _, Variant::Bool(may_fail), _, Variant::U64(start), .., Variant::I32(code), Variant::I32(status)] =
+            command.fields()
+        else {
+            return None;
+        };
+        Some(Command { may_fail: *may_fail, start: *start, exit: (*code, *status) })
     })
+}
+
+/// Returns the start times of the commands that have exited with an error that counts.
+fn failed_commands(properties: &Properties, name: &str) -> impl Iterator<Item = u64> {
+    commands(properties, name).filter(|one| !one.may_fail && matches!(one.exit, (1, 1..))).map(|one| one.start)
 }
 
 fn list<'a>(properties: &'a Properties, name: &str) -> Vec<&'a Variant<'static>> {

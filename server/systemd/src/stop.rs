@@ -52,11 +52,21 @@ async fn await_end(systemd: &Systemd, name: &str) -> Result<(), Failure> {
 /// Stops a unit, and checks that the stop commands have done their work.
 pub(crate) async fn release(name: &str) -> Result<(), Failure> {
     let systemd = Systemd::connect().await?;
+    // systemd runs no `ExecStop=` for a unit whose start it interrupts.
+    for name in systemd.with_parts(name).await? {
+        let unit = systemd.load(&name).await?;
+        let is_starting = async || Ok::<_, Failure>(unit.state().await?.active == "activating");
+        while is_starting().await? && unit.outcome().await?.remains_active {
+            sleep(ROUND).await;
+        }
+    }
     stop(&systemd, name).await?;
     for name in systemd.with_parts(name).await? {
         let unit = systemd.load(&name).await?;
         if unit.state().await?.active == "failed" && unit.outcome().await?.may_have_remains() {
-            return Err(Failure::State(format!("the stop command of {name} has failed")));
+            return Err(Failure::State(format!(
+                "the stop command of {name} has failed, or has not run after a failed start"
+            )));
         }
     }
     Ok(())

@@ -9,6 +9,8 @@ pub enum Verb {
     Start,
     /// Succeeds when it is active for so long, and fails as soon as it is not.
     Watch(Duration),
+    /// Succeeds if it or one of its parts is there.
+    Probe,
     /// Stops it, and waits until nothing of it is left.
     Stop,
     /// Kills all its processes, and sees to it that systemd does not start it again.
@@ -28,6 +30,7 @@ impl Verb {
         let (word, more) = match self {
             Self::Start => ("start", None),
             Self::Watch(hold) => ("watch", Some(humantime::format_duration(hold).to_string())),
+            Self::Probe => ("probe", None),
             Self::Stop => ("stop", None),
             Self::Kill => ("kill", None),
             Self::Acquire => ("acquire", None),
@@ -42,6 +45,7 @@ pub(crate) fn parse(arguments: &[String]) -> Option<(Verb, String)> {
     let (verb, unit) = match arguments {
         [word, unit] if word == "start" => (Verb::Start, unit),
         [word, unit, hold] if word == "watch" => (Verb::Watch(humantime::parse_duration(hold).ok()?), unit),
+        [word, unit] if word == "probe" => (Verb::Probe, unit),
         [word, unit] if word == "stop" => (Verb::Stop, unit),
         [word, unit] if word == "kill" => (Verb::Kill, unit),
         [word, unit] if word == "acquire" => (Verb::Acquire, unit),

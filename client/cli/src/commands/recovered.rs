@@ -190,6 +190,14 @@ impl<'a> Goal<'a> {
                 "{instance} may still run on {name}, which is lost; see `quorate fence list`"
             )));
         }
+        let mut unattended = recovery.instances.iter().filter(|one| one.unattended);
+        if let Some(one) = unattended.find(|one| self.empty == Some(&one.node_name))
+            && recovery.stage() == RecoveryStage::Recovered
+            && recovery.revision >= self.revision
+        {
+            let (service, node) = (&one.service, &one.node_name);
+            return Some(clean(&format!("{service} and its group stay on {node} until `quorate maintenance off`")));
+        }
         let is_final = |one: &v1::Rollout| {
             let instances = || recovery.instances.iter().filter(|instance| instance.service == one.service);
             one.halted && (instances().any(has_failed) || instances().all(|instance| !instance.wanted))

@@ -157,8 +157,10 @@ pub async fn undrain(mut app: App, args: UndrainArgs) -> Result<(), Failure> {
     let answer = app.client.undrain_node(&args.node).await?;
     let goal = Goal::after(answer.revision, Up::Nothing);
     let recovery = follow(&app, args.follow, goal).await?;
-    let text =
-        format!("services may run on {} again; only services that prefer this node move there", clean(&args.node));
+    let text = format!(
+        "services may run on {} again; services that prefer this node, and groups that need it, move there",
+        clean(&args.node)
+    );
     let decision = Decision { action: "undrain", node_name: Some(args.node), ..Decision::default() };
     app.report(&decision.answered(&answer, recovery.as_ref()), &text)
 }

@@ -238,13 +238,14 @@ enum Wish<'a> {
 /// Decides one after the other; a failure ends that, and is told after what was done.
 async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Failure> {
     let about = Up::These(args.names.iter().filter_map(|name| name.split('/').next()).collect());
+    let rollback = if matches!(wish, Wish::RollBack) { roll_back(&app, &args.names).await? } else { <_>::default() };
     for (index, name) in args.names.iter().enumerate() {
         let client = &app.client;
         let (action, done, answer) = match wish {
             Wish::Start => ("start", "will start", client.start_service(name).await?),
             Wish::Stop => ("stop", "will stop", client.stop_service(name).await?),
             Wish::Restart(node) => ("restart", "will restart", restart(&app, name, node).await?),
-            Wish::RollBack => ("rollback", "has its previous definition", roll_back(&app, name).await?),
+            Wish::RollBack => ("rollback", "has its previous definition", rollback.clone()),
             Wish::Enable => ("enable", "is enabled", client.enable_service(name).await?),
         };
         let last = index + 1 == args.names.len();
@@ -286,15 +287,16 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
     Ok(app.client.restart_instance(&service, index, node.unwrap_or_default()).await?)
 }
 
-/// Returns a service to its previous definition, and warns if that one lacks fencing.
-async fn roll_back(app: &App, name: &str) -> Result<v1::ControlServiceResponse, Failure> {
-    let requires_fencing = |all: &v1::ListServicesResponse| {
+/// Returns services to their previous definitions in one step, and warns of those that lack fencing.
+async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResponse, Failure> {
+    let requires_fencing = |all: &v1::ListServicesResponse, name: &str| {
         let mut services = all.services.iter().filter_map(|one| one.service.as_ref());
         services.any(|one| one.name == name && one.fencing() == v1::Fencing::Required)
     };
-    let before = app.client.services().await?;
-    let answer = app.client.roll_back_service(name, before.revision).await?;
-    if requires_fencing(&before) && app.client.services().await.is_ok_and(|after| !requires_fencing(&after)) {
+    let (names, before) = (Vec::from_iter(names.iter().map(String::as_str)), app.client.services().await?);
+    let answer = app.client.roll_back_services(&names, before.revision).await?;
+    let Ok(after) = app.client.services().await else { return Ok(answer) };
+    for name in names.iter().filter(|name| requires_fencing(&before, name) && !requires_fencing(&after, name)) {
         app.out.warn("fencing", &clean(&format!("the previous definition of {name} lacks fencing = \"required\"")));
     }
     Ok(answer)

@@ -27,8 +27,8 @@ pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
     let end = follow(&app, before).await.ok_or_else(|| Failure::NotRecovered(unknown.into()))?;
     if let Some(stuck) = end.failed_stops.first() {
         let is_guarded = end.fencing.iter().any(|node| node.node_name == stuck.node_name && node.watchdog.is_some());
-        let reset = if is_guarded { ", or its watchdog resets the machine" } else { "" };
-        let text = format!("{}; its agent stays until it has ended{reset}", failed_stop(stuck));
+        let reset = if is_guarded { ", until its watchdog resets the machine" } else { "" };
+        let text = format!("{}; it may still be in use there after the agent has exited{reset}", failed_stop(stuck));
         return Err(Failure::Unsound(clean(&text)));
     }
     if let Some(node) =

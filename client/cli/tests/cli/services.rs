@@ -242,6 +242,7 @@ async fn decisions_are_what_was_asked_for() {
         "Move db/0 n2",
         "Undrain n3",
         "EndMaintenance /db",
+        "GetRecovery",
         "ListServices",
         "ConfirmStopped n3",
     ];

@@ -266,7 +266,11 @@ fn looks_as(from: &v1::Service) -> Option<RunAs> {
     let given = |text: &String| (!text.is_empty()).then(|| text.clone());
     let (user, group) = (given(&program.user), given(&program.group));
     let variables = || program.environment.clone().into_iter().collect();
-    (user.is_some() || group.is_some()).then(|| RunAs { user, group, variables: variables() })
+    (user.is_some() || group.is_some() || !program.environment.is_empty()).then(|| RunAs {
+        user,
+        group,
+        variables: variables(),
+    })
 }
 
 fn look(field: &'static str, from: &v1::Check, run_as: Option<RunAs>) -> Result<(Check, Duration), Fault> {
@@ -402,7 +406,7 @@ pub(crate) fn probe(from: &v1::Service, program: &Program) -> Option<(Vec<String
     // Resource agents recognise a probe by the interval 0.
     let interval = "OCF_RESKEY_CRM_meta_interval=";
     let argv = match &from.kind {
-        Some(Kind::Systemd(unit)) => unit_command(unit, Verb::Watch(Duration::ZERO)),
+        Some(Kind::Systemd(unit)) => unit_command(unit, Verb::Probe),
         _ => monitor
             .iter()
             .map(|word| if word.starts_with(interval) { format!("{interval}0") } else { word.clone() })

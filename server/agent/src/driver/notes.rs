@@ -151,6 +151,9 @@ fn write_recovery(news: &News) {
         News::Failure(UnitReport { slot, why, safety, .. }) if safety.is_stuck => {
             warn!(%slot, why, "service fails to stop")
         }
+        News::Failure(UnitReport { slot, state: UnitState::Stopping, safety, .. }) if safety.is_from_probe => {
+            warn!(%slot, "a probe found a service that must not run here")
+        }
         News::Failure(UnitReport { slot, state: UnitState::Stopping, .. }) => {
             warn!(%slot, "service did not stop in time, and was killed")
         }

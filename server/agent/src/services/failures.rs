@@ -21,6 +21,9 @@ pub async fn record_failures(node: &str, mut failures: mpsc::Receiver<UnitReport
             count += 1;
             record(match state {
                 _ if safety.is_stuck => format!("service {slot:?} fails to stop on {node}: {why}"),
+                UnitState::Stopping if safety.is_from_probe => {
+                    format!("a probe found service {slot:?} on {node}, where it must not run, so it is stopped there")
+                }
                 UnitState::Stopping => format!("service {slot:?} did not stop in time on {node}, and was killed"),
                 UnitState::Failed => {
                     format!("service {slot:?} failed on {node}, and moves if it can (failure {tries}): {why}")

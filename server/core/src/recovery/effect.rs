@@ -241,7 +241,7 @@ pub enum Call {
 pub enum News {
     /// An instance of this node changed.
     Unit(UnitReport),
-    /// An instance of this node has failed, has failed to stop, or was killed in its stop.
+    /// An instance of this node has failed, has failed to stop, was killed in its stop, or is a stray copy that is stopped.
     Failure(UnitReport),
     /// An instance of this node is gone.
     Over(Slot),

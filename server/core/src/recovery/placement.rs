@@ -385,7 +385,7 @@ impl<'a> Places<'a> {
         if self.catalog.is_maintained(&service.name, &site.name) && !slots.iter().any(is_finished) {
             return Some(Obstacle::Maintenance);
         }
-        if self.catalog.drained.contains_key(&site.name) {
+        if self.catalog.drained.contains_key(&site.name) && !self.follows_maintenance(service, site) {
             return Some(Obstacle::Drained);
         }
         if let Some(obstacle) = self.unmet_need(service, site) {
@@ -402,6 +402,14 @@ impl<'a> Places<'a> {
         apart
             .or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
             .or_else(|| self.awaited_proof(service))
+    }
+
+    /// Returns whether a service runs beside an earlier member of its group that maintenance keeps on the node (U9).
+    fn follows_maintenance(&self, service: &Service, site: &Site) -> bool {
+        let is_kept = |one: &Service| self.catalog.is_maintained(&one.name, &site.name) && self.runs(&one.name, site);
+        !self.catalog.maintained.is_empty()
+            && of_service(&self.facts.running, &service.name).any(|(_, node)| *node == site.name)
+            && self.catalog.group_chain(service).skip(1).any(is_kept)
     }
 
     /// Returns the obstacle of a service that does not run, and starts after one that waits for a proof.

@@ -25,7 +25,7 @@ pub struct RunAs {
     /// The group; otherwise the user's own.
     #[serde(default)]
     pub group: Option<String>,
-    /// Its environment, beside PATH, HOME and LANG. Of the agent's own, which may hold secrets, it gets only the PATH.
+    /// Its environment, beside PATH, HOME and LANG. With a user or group, it gets only the PATH of the agent's own, which may hold secrets.
     #[serde(default)]
     pub variables: BTreeMap<String, String>,
 }
@@ -54,8 +54,11 @@ fn become_other(command: &mut Command, run_as: &RunAs) -> Result<Account, Unwell
     let account = Account::of(run_as.user.as_deref(), run_as.group.as_deref());
     let account = account.map_err(|why| Unwell::Check(why.to_string()))?;
     let path = env::var_os("PATH").unwrap_or_else(|| PATH.into());
-    command.env_clear().env("PATH", path).env("LANG", LANG);
-    command.env("HOME", account.home.as_deref().unwrap_or(Path::new("/"))).envs(&run_as.variables);
+    if run_as.user.is_some() || run_as.group.is_some() {
+        command.env_clear().env("PATH", path).env("LANG", LANG);
+        command.env("HOME", account.home.as_deref().unwrap_or(Path::new("/")));
+    }
+    command.envs(&run_as.variables);
     if let Some(group) = account.group {
         command.gid(group);
     }

@@ -1680,19 +1680,25 @@ class RollBackService(_message.Message):
 
     SERVICE_FIELD_NUMBER: _builtins.int
     EXPECTED_REVISION_FIELD_NUMBER: _builtins.int
+    OTHER_SERVICES_FIELD_NUMBER: _builtins.int
     service: _builtins.str
     """Name of the service."""
     expected_revision: _builtins.int
     """Revision of the definitions, from ListServices; required. With another one, the call fails with CONFLICT."""
+    @_builtins.property
+    def other_services(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Names of up to 999 more services that return in the same step, such as the members of a group. All return or none does."""
+
     def __init__(
         self,
         *,
         service: _builtins.str = ...,
         expected_revision: _builtins.int = ...,
+        other_services: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["expected_revision", b"expected_revision", "service", b"service"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["expected_revision", b"expected_revision", "other_services", b"other_services", "service", b"service"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

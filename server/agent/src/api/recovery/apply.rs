@@ -196,6 +196,13 @@ fn check(catalog: &Catalog, edits: &[Edit], most: Duration) -> Result<Catalog, A
     });
     let mut faults: Vec<String> = changed.faults_within(most).iter().map(Fault::to_string).collect();
     faults.extend(shared_units(&changed));
+    if faults.is_empty() {
+        let (known, all) = (catalog.separated_members(), changed.separated_members());
+        faults.extend(
+            all.difference(&known)
+                .map(|(one, other)| format!("service {one} must run both with and apart from {other}")),
+        );
+    }
     faults.extend(vain.map(|fault| fault.to_string()));
     if faults.is_empty() { Ok(changed) } else { Err(ApiError::ServiceInvalid(faults.join("; "))) }
 }

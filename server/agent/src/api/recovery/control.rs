@@ -63,7 +63,9 @@ impl Recoveries {
             Action::ConfirmStopped(name) => self.confirm(&name).await,
             Action::RestartInstance(asked) => self.restart_instance(asked).await,
             Action::RollBack(asked) => {
-                self.roll_back(&service("action.roll_back.service", &asked.service)?, asked.expected_revision).await
+                let others = asked.other_services.iter().map(|name| service("action.roll_back.other_services", name));
+                let names = others.chain([service("action.roll_back.service", &asked.service)]);
+                self.roll_back(&names.collect::<Result<_, _>>()?, asked.expected_revision).await
             }
             Action::ShutDown(_) => self.shut_down().await,
         }

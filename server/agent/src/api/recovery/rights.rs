@@ -44,6 +44,10 @@ fn to_define(service: &Service) -> Right {
 
 /// Checks an action of an operator.
 pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
+    let check = |service: &str| require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)));
+    if let Action::RollBack(asked) = action {
+        asked.other_services.iter().try_for_each(|service| check(service))?;
+    }
     let service = match action {
         Action::Start(name) | Action::Stop(name) | Action::Restart(name) | Action::Enable(name) => name,
         Action::Move(asked) => &asked.service,
@@ -53,5 +57,5 @@ pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
         Action::Maintain(asked) | Action::EndMaintenance(asked) => &asked.service,
         Action::Drain(_) | Action::Undrain(_) | Action::ConfirmStopped(_) | Action::ShutDown(_) => "",
     };
-    require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
+    check(service)
 }

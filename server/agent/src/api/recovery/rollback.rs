@@ -41,19 +41,25 @@ impl Recoveries {
         Ok(())
     }
 
-    /// Applies the previous definition of a service, and returns the new revision.
-    pub(super) async fn roll_back(&self, name: &ServiceName, expected_revision: u64) -> Result<u64, ApiError> {
+    /// Applies the previous definitions of services, and returns the new revision.
+    pub(super) async fn roll_back(
+        &self,
+        names: &BTreeSet<ServiceName>,
+        expected_revision: u64,
+    ) -> Result<u64, ApiError> {
         let catalog = self.catalog().await?;
-        if !catalog.services.contains_key(name) {
+        if let Some(name) = names.iter().find(|name| !catalog.services.contains_key(*name)) {
             return Err(ApiError::ServiceNotFound { name: name.to_string() });
         } else if expected_revision != catalog.revision {
             return Err(ApiError::Conflict("the service definitions are not at that revision"));
         }
-        let previous = catalog
-            .previous
-            .get(name)
-            .ok_or(ApiError::ClusterState { state: "unchanged", text: "the service has no previous definition" })?;
-        let services = vec![definition::message(previous)];
+        let previous = names.iter().map(|name| catalog.previous.get(name).map(|old| definition::message(old)));
+        let text = if names.len() > 1 {
+            "one of the services has no previous definition"
+        } else {
+            "the service has no previous definition"
+        };
+        let services = previous.collect::<Option<_>>().ok_or(ApiError::ClusterState { state: "unchanged", text })?;
         Ok(self.apply(ApplyServicesRequest { services, expected_revision, ..<_>::default() }).await?.revision)
     }
 }

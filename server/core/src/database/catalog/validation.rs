@@ -103,6 +103,19 @@ impl Catalog {
         faults
     }
 
+    /// Returns the services that `apart` keeps from an earlier member of their own group, each with that member. Stored catalogs may have some.
+    #[must_use]
+    pub fn separated_members(&self) -> BTreeSet<(&ServiceName, &ServiceName)> {
+        let mut pairs = BTreeSet::new();
+        for service in self.services.values() {
+            let is_apart = |other: &&Service| {
+                service.placement.apart.contains(&other.name) || other.placement.apart.contains(&service.name)
+            };
+            pairs.extend(self.group_chain(service).skip(1).filter(is_apart).map(|other| (&service.name, &other.name)));
+        }
+        pairs
+    }
+
     fn faults_of(&self, service: &Service, most_loss: Duration) -> Vec<Fault> {
         let known = |name: &&ServiceName| !self.services.contains_key(*name);
         let named = service.needs().chain(&service.placement.apart).filter(known);

@@ -177,14 +177,14 @@ impl Lead {
     }
 
     /// Whether an instance may start on a node: its service is admitted, and everything that it requires is ready.
-    fn may_start(&self, service: &Service, slot: &Slot, node: &NodeName, ending: &Ending<'_>) -> bool {
+    pub(super) fn may_start(&self, service: &Service, slot: &Slot, node: &NodeName, ending: &Units) -> bool {
         let (name, now) = self.present(service);
         self.admitted.get(&name) == Some(&now)
             && self.start_obstacle(slot, node).is_none()
             && !self.rollouts.delays(service, slot, node)
-            && service.requires.iter().all(|on| self.serves(on, node, &ending.units))
+            && service.requires.iter().all(|on| self.serves(on, node, ending))
             && !self.awaits_earlier_starts(service, slot, node)
-            && !self.lacks_storage(service, node, &ending.units)
+            && !self.lacks_storage(service, node, ending)
     }
 
     /// The present orders for a member.
@@ -198,7 +198,7 @@ impl Lead {
             if keeps && unit.state != UnitState::Stopping {
                 let UnitReport { slot, level, version, generation, .. } = unit.clone();
                 let service = self.catalog.services.get(&slot.service).filter(|_| self.is_current(unit));
-                let start = service.is_some_and(|service| self.may_start(service, &slot, node, ending));
+                let start = service.is_some_and(|service| self.may_start(service, &slot, node, &ending.units));
                 let start = start && (!unit.safety.is_stray || self.goal.units.contains(&(slot.clone(), node.clone())));
                 let revision = service.map_or(version, |service| service.revision);
                 let is_maintained = self.catalog.is_maintained(&slot.service, node);
@@ -228,7 +228,8 @@ impl Lead {
             // Failures are remembered while the instance waits.
             let known = post.units.get(slot).is_some_and(|unit| unit.tries > 0 && self.is_current(unit));
             let is_maintained = self.catalog.is_maintained(&slot.service, node);
-            let start = !waits && !is_maintained && self.may_start(service, slot, node, ending) && !is_restarted(slot);
+            let start =
+                !waits && !is_maintained && self.may_start(service, slot, node, &ending.units) && !is_restarted(slot);
             if start || known {
                 let (level, (_, (version, generation))) = (self.level_of(&slot.service), self.present(service));
                 let revision = service.revision;
@@ -300,7 +301,11 @@ impl Lead {
     /// Says that to a member, if it was not told.
     pub(super) fn send(&mut self, node: &NodeName, orders: Orders) -> Say {
         let Some(post) = self.posts.get_mut(node) else { return Say::new() };
-        if post.sent.as_ref() == Some(&orders) {
+        // Orders name a probe without its version.
+        let is_known = |name: &ServiceName| {
+            self.catalog.services.get(name).is_none_or(|service| post.known.get(name) == Some(&service.revision))
+        };
+        if post.sent.as_ref() == Some(&orders) && orders.node.probes.iter().all(is_known) {
             return Say::new();
         }
         let mut say = Say::new();

@@ -10,7 +10,7 @@ use crate::{
     recovery::placement::{Obstacle, of_service},
     types::{
         NodeName, Reach, ServiceName, Slot,
-        service::{Placement, Service, Units},
+        service::{Failover, Placement, Service, Units},
     },
     wire::{UnitReport, UnitState},
 };
@@ -74,13 +74,27 @@ impl Lead {
         for (service, units) in order.into_iter().rev() {
             self.roll(service, units, awaited.contains(&service.name), &holds, &mut rollouts);
             self.hold_requirements(service, units, &rollouts, &mut holds);
-            if awaited.contains(&service.name)
-                || units.iter().any(|(unit, _)| unit.state == UnitState::Starting && !unit.late)
-            {
+            if !service.requires.is_empty() && (awaited.contains(&service.name) || self.is_restarting(service, units)) {
                 awaited.extend(&service.requires);
             }
         }
         rollouts
+    }
+
+    /// Returns whether an instance of a service is between its stop and the proof that it works. That ends without another turn.
+    fn is_restarting(&self, service: &Service, units: &[(&UnitReport, &NodeName)]) -> bool {
+        let is_changing = |(unit, _): &(&UnitReport, &NodeName)| match unit.state {
+            UnitState::Starting | UnitState::Stopping => !unit.late && !unit.safety.is_stuck,
+            UnitState::Ready => unit.safety.is_recent && !unit.kept,
+            _ => false,
+        };
+        let is_about_to_start = |(slot, node): &(Slot, NodeName)| {
+            self.unit(slot, node).is_none_or(|unit| !unit.state.is_live() && !self.has_failed(unit))
+                && service.failover == Failover::Auto
+                && !self.catalog.is_maintained(&service.name, node)
+                && self.may_start(service, slot, node, &Units::new())
+        };
+        units.iter().any(is_changing) || of_service(&self.goal.units, &service.name).any(is_about_to_start)
     }
 
     /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of turn.

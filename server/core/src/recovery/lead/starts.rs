@@ -9,6 +9,7 @@ use crate::{
         NodeName, ServiceName, Slot,
         service::{Service, Units},
     },
+    wire::UnitReport,
 };
 
 impl Lead {
@@ -52,7 +53,13 @@ impl Lead {
                 && definition(slot)
                     .is_some_and(|later| self.catalog.storage_below(later).any(|name| *name == service.name))
         };
-        let (slot, at) = self.misplaced.iter().find(|unit| is_apart(unit) || uses_it(unit))?;
+        // An instance from the time of `every_member` holds no name.
+        let is_nameless = |(slot, at): &&(Slot, NodeName)| {
+            let is_old =
+                |unit: &UnitReport| unit.token.is_none() && !unit.safety.is_stray && unit.version != service.version;
+            slot.service == service.name && service.is_exclusive() && self.unit(slot, at).is_some_and(is_old)
+        };
+        let (slot, at) = self.misplaced.iter().find(|unit| is_apart(unit) || uses_it(unit) || is_nameless(unit))?;
         Some(format!("{slot} must stop on {at} first"))
     }
 }

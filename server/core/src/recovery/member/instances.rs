@@ -90,6 +90,10 @@ impl Member {
             (unit.safety.is_stray, unit.safety.is_from_probe) = (false, false);
         }
         let was_live = unit.is_live();
+        // A runner believes a `stop` that reports a wrong configuration after a failed start. A probe checks that (F1).
+        let needs_probe = matches!(kind, ProcessFactKind::Gone(_))
+            && (unit.guard.watchdog || unit.service.is_storage())
+            && matches!(unit.state, State::Starting(_) | State::Stopping { failed: true });
         match kind {
             ProcessFactKind::Gone(why) if unit.kept => {
                 (unit.kept, unit.state) = (false, State::Waiting);
@@ -158,6 +162,9 @@ impl Member {
         let has_failed = |unit: &&Unit| was_live && matches!(unit.state, State::Backoff(_) | State::Failed(_));
         if let Some(unit) = self.units.get(&slot).filter(has_failed) {
             out.push(Effect::Publish(News::Failure(unit.report(&slot, None))));
+        }
+        if needs_probe && self.safety.probes.remove(&slot.service).is_some() {
+            self.probe(out);
         }
         self.advance(now, &slot, out);
     }

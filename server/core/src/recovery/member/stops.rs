@@ -13,6 +13,7 @@ use crate::{
         Duration, Instant, ServiceName, Slot,
         service::{Service, WithoutQuorum, stop_time},
     },
+    wire::{UnitReport, UnitState},
 };
 
 /// Time beyond its limit after which a stop has failed.
@@ -138,6 +139,12 @@ impl Member {
     pub(super) fn stop(&mut self, now: Instant, slot: &Slot, within: Duration, failed: bool, out: Out<'_>) {
         let Some(unit) = self.units.get_mut(slot) else { return };
         let within = if is_lost(&unit.service, &self.lost) { unit.service.loss_timeout.min(within) } else { within };
+        if unit.state == State::Stray && unit.safety.is_from_probe {
+            out.push(Effect::Publish(News::Failure(UnitReport {
+                state: UnitState::Stopping,
+                ..unit.report(slot, None)
+            })));
+        }
         out.push(Effect::Order(if unit.state == State::Stray {
             self.runs += 1;
             (unit.run, unit.is_adoption) = (self.runs, false);
