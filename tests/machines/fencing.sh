@@ -354,7 +354,13 @@ test_later_member_inherits_fence_on_stop_failure() {
   pdu a | q fence apply - --yes
   apply <<<"services.fs = { $(daemon fs), fencing = 'required', fence_on_stop_failure = true, placement.preferred = ['n3'] }"
   stuck_resource "placement.with = 'fs'"
-  q service move fs n2
+  # The node is fenced only under a later grant, when quorum lasts without it.
+  signal_agent n1 TERM
+  await test -e "$R/n1.exit"
+  AT=n2 await has_members 2
+  AT=n2 q service move fs n2
+  AT=n2 await says 'as soon as quorum lasts without it' q fence list
+  start_agent n1
   await runs_on r 'n[12]'
   says n3 cat "$R/power-cuts"
 }

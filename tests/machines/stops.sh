@@ -193,3 +193,16 @@ test_mount_of_a_target_is_probed_and_monitored() {
   on n1 umount /run/store
   await says 'a part of store.target, is not mounted' q history
 }
+
+test_unit_without_its_file_is_not_released() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  apply <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
+  mv "$R/n3.units/volume.service" "$R"
+  on n3 systemctl daemon-reload
+  q drain n3 --reason test
+  await says 'the file of volume.service is gone' q history
+  mv "$R/volume.service" "$R/n3.units"
+  on n3 systemctl daemon-reload
+  await runs_on volume 'n[12]'
+}

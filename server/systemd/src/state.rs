@@ -85,6 +85,11 @@ impl State {
         matches!(self.active.as_str(), "inactive" | "failed") && !self.queued
     }
 
+    /// Returns whether it is active without processes, and systemd no longer knows how to stop it.
+    pub(crate) fn has_lost_its_file(&self) -> bool {
+        self.load != "loaded" && self.sub == "exited"
+    }
+
     /// Whether systemd starts it by itself when the machine starts.
     pub(crate) fn is_enabled(&self) -> bool {
         self.file.starts_with("enabled")

@@ -55,6 +55,11 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
     // systemd runs no `ExecStop=` for a unit whose start it interrupts.
     for name in systemd.with_parts(name).await? {
         let unit = systemd.load(&name).await?;
+        if unit.state().await?.has_lost_its_file() {
+            return Err(Failure::State(format!(
+                "the file of {name} is gone, and with it the stop command: restore it"
+            )));
+        }
         let is_starting = async || Ok::<_, Failure>(unit.state().await?.active == "activating");
         while is_starting().await? && unit.outcome().await?.remains_active {
             sleep(ROUND).await;
@@ -78,7 +83,11 @@ pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
         let systemd = Systemd::connect().await?;
         for name in systemd.with_parts(name).await? {
             // Another kind of unit may wait for a service that is not killed yet.
-            if name.ends_with(".service") && !systemd.load(&name).await?.outcome().await?.is_oneshot {
+            let unit = systemd.load(&name).await?;
+            if name.ends_with(".service")
+                && !unit.outcome().await?.is_oneshot
+                && !unit.state().await?.has_lost_its_file()
+            {
                 kill_one(&systemd, &name).await?;
             }
         }

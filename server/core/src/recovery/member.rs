@@ -269,10 +269,12 @@ impl Member {
                 self.halt(now, out);
             }
             self.led = Some((epoch, from.clone()));
-            // All instances have their full time again, except those that keep failing, also while they are tried
-            // again.
+            // All instances have their full time again, except those that keep failing or fail to stop, also while they
+            // are tried again.
             for unit in self.units.values_mut() {
-                unit.late &= matches!(unit.state, State::Failed(_)) || unit.tries > unit.service.restart.tries;
+                unit.late &= matches!(unit.state, State::Failed(_))
+                    || unit.tries > unit.service.restart.tries
+                    || unit.safety.is_stuck;
             }
             // Run numbers restart with this node's agent, but never within one grant.
             self.runs = self.runs.max(self.first_run + (epoch.0 << 20));
