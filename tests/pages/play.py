@@ -135,9 +135,10 @@ class Player:
         elif (cat := re.fullmatch(r"cat ([\w./-]+\.toml)", step.command)) and not Path(cat[1]).exists():
             Path(cat[1]).write_text("\n".join(step.shown) + "\n")
         shown = [line for line in step.shown if line.strip() and line != "^C"]
+        forms = [shown]
         if shown and shown[0].endswith("[y/N] y"):
-            # What is typed is shown first here, and the answer follows the question.
-            shown = ["y", shown[0][:-1] + shown[1], *shown[2:]]
+            # The terminal usually echoes the input before the question appears. The result then follows on its line.
+            forms.append(["y", shown[0][:-1] + shown[1], *shown[2:]])
             step.command = f"script --quiet --return --command {shlex.quote(step.command)} /dev/null <<<y"
         if FOLLOWS.search(step.command) and not (step.must_succeed or step.command.endswith("&")):
             self._follow(step, shown, causes)
@@ -152,7 +153,8 @@ class Player:
             if step.must_succeed and any(line.startswith("waited in vain") for line in started.printed):
                 raise Stale(step, started)
             others = [line for command in self._background for line in command.printed]
-            if self._know(compare(shown, started.printed, others)) and (started.code in SUCCESS or not step.must_succeed):
+            is_alike = any(self._know(compare(form, started.printed, others)) for form in forms)
+            if is_alike and (started.code in SUCCESS or not step.must_succeed):
                 return True
             if ASKS.search(step.command):
                 answer = started
