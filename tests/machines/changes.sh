@@ -100,6 +100,7 @@ test_resource_runs_on_with_new_limits_for_its_monitor() {
   start_cluster
   local keys="ocf.agent = 'lab:Resource', placement.preferred = ['n3']"
   apply <<<"services.r = { $keys, health = { interval = '1h', timeout = '1h' }, secrets.key = '$R/daemon' }"
+  says 'health.interval: "1h" -> "2h"' q service apply - --dry-run <<<"services.r = { $keys, health.interval = '2h' }"
   exits 0 'keeps running' apply <<<"services.r = { $keys, health = { interval = '200ms', timeout = '20s' }, secrets.key = '$R/daemon' }"
   traced '^n3 resource starts$'
   on n3 rm /run/resource

@@ -139,7 +139,7 @@ test_faulty_levels_give_no_proof() {
   says 'after n3 is fenced' q fence plan n3
   echo lies >"$R/d.fault"
   exits 10 'running node' q fence test n3
-  await says 'n3: d called the running node off' q fence list
+  says 'n3: d called the running node off' q fence list
   echo fails >"$R/a.fault" && echo hangs >"$R/b.fault" && echo ignores >"$R/c.fault"
   q events --follow >"$R/events" &
   cable n3 down
@@ -177,6 +177,7 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   exits 10 'called the running node off' q fence test n3 --power-off --yes
   rm "$R/a.fault"
   exits 10 'gives no proof' q fence test n3
+  q fence apply - --yes <<<'[fencing]'
   pdu b | q fence apply - --yes
   exits 10 'b called .* gives no proof' q fence test n3
   q fence test n3 --power-off --yes

@@ -60,7 +60,7 @@ test_new_resource_waits_for_the_probe_of_a_lost_voter() {
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
   cable n3 down
   await has_members 2
-  await says 'an absent voter has not probed it' q service why r
+  await says 'n3: lost' q service why r
   on n3 rm /run/slow
   cable n3 up
   await runs_on r n3
@@ -164,6 +164,8 @@ test_two_groups_cannot_share_a_device() {
   not says 'both use' plan "fencing = 'required'" "placement.with = 'a'"
   not says 'both use' plan "fencing = 'none'" "fencing = 'none'"
   exits 0 'b: several nodes use the device' plan "fencing = 'none'" 'placement.instances = 2'
+  apply <<<"services.base = { command = ['sleep', '1d'], placement.instances = 2 }"
+  says 'put them in one group' plan "fencing = 'required', placement.with = 'base'" "placement.with = 'base'"
   exits 0 'm is storage without fencing' q service apply - --dry-run <<<"services.m.systemd = 'srv.mount'"
 }
 
@@ -182,7 +184,8 @@ test_agent_leaves_once_only_a_failed_stop_is_left() {
   q service move fs n2
   await says 'r/0 fails to stop on n3' q history
   says 'r/0 +n3 +n2 +only after an operator' q recovery what-if --fail n3
-  signal_agent n3 TERM
+  says 'fs/0 +n3 +n2 +only after r has ended on n3' q recovery what-if --drain n3
+  AT=n3 exits 10 '1 instance failed to stop on n3' q leave --yes
   await test -e "$R/n3.exit"
   traced 'n3 fs ended'
   await stage_is n3 blocked

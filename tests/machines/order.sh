@@ -94,12 +94,16 @@ test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
   on n3 cp "$R/password" /run
   on n2 touch /run/resource /run/busy
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', secrets.key = '/run/password', fencing = 'required', fence_on_stop_failure = true }"
+  await says 'its probe fails on n1' q service why r
+  says 'cannot read the secret key' cat "$R/n1.log"
+  on n1 cp "$R/password" /run
   await says 'r/0 fails to stop on n2' q history
   sentinel n2
   runs_on sentinel n2
   not traced 'resource starts'
   on n2 rm /run/busy
-  await runs_on r n3
+  on n2 cp "$R/password" /run
+  await runs_on r n
   not test -s "$R/power-cuts"
 }
 

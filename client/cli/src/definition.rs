@@ -65,6 +65,11 @@ pub fn fields(definition: &Definition) -> BTreeMap<String, String> {
     let mut fields = BTreeMap::new();
     if let Ok(toml::Value::Table(table)) = toml::Value::try_from(definition) {
         flatten("", &table, &mut fields);
+        // Resources have no watchdog, though the long form uses that key for the interval of their monitor.
+        if table.contains_key("ocf") || table.contains_key("systemd") {
+            let interval = fields.remove("health.watchdog").filter(|value| value != "true");
+            fields.extend(interval.map(|value| ("health.interval".to_owned(), value)));
+        }
     }
     fields
 }

@@ -284,6 +284,9 @@ pub struct FenceState {
     /// Resources that may be on a node without a duty.
     #[prost(message, repeated, tag = "9")]
     pub suspects: ::prost::alloc::vec::Vec<ServiceNode>,
+    /// Catalog revisions at which services got their present resources.
+    #[prost(message, repeated, tag = "10")]
+    pub acquisitions: ::prost::alloc::vec::Vec<Acquisition>,
 }
 impl ::prost::Name for FenceState {
     const NAME: &'static str = "FenceState";
@@ -293,6 +296,26 @@ impl ::prost::Name for FenceState {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.FenceState".into()
+    }
+}
+/// The change that gave a service its resource.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Acquisition {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Catalog revision of the change.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+}
+impl ::prost::Name for Acquisition {
+    const NAME: &'static str = "Acquisition";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.Acquisition".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.Acquisition".into()
     }
 }
 /// The fence devices of a cluster.
@@ -359,7 +382,7 @@ impl ::prost::Name for DeviceNode {
     }
 }
 /// The record that an instance may run on a node.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Duty {
     /// The instance.
     #[prost(message, optional, tag = "1")]
@@ -379,9 +402,15 @@ pub struct Duty {
     /// Watchdog that guards it.
     #[prost(message, optional, tag = "6")]
     pub watchdog: ::core::option::Option<super::super::peer::v1::WatchdogTerm>,
-    /// Catalog revision at which the service was removed.
+    /// First catalog revision in which one of its resources has lost its service.
     #[prost(uint64, optional, tag = "7")]
     pub removal: ::core::option::Option<u64>,
+    /// Its service, and the earlier members of its group.
+    #[prost(message, repeated, tag = "8")]
+    pub members: ::prost::alloc::vec::Vec<ServiceResource>,
+    /// Storage that it may have open.
+    #[prost(message, repeated, tag = "9")]
+    pub storage: ::prost::alloc::vec::Vec<Storage>,
 }
 impl ::prost::Name for Duty {
     const NAME: &'static str = "Duty";
@@ -391,6 +420,46 @@ impl ::prost::Name for Duty {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.Duty".into()
+    }
+}
+/// A service with the resource that it had.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ServiceResource {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Hash of its command, unit or resource agent; 0 if that is unknown.
+    #[prost(fixed64, tag = "2")]
+    pub fingerprint: u64,
+}
+impl ::prost::Name for ServiceResource {
+    const NAME: &'static str = "ServiceResource";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.ServiceResource".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.ServiceResource".into()
+    }
+}
+/// Storage that a resource opens.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Storage {
+    /// Its kind and name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// True if the resource uses only a part of it.
+    #[prost(bool, tag = "2")]
+    pub part: bool,
+}
+impl ::prost::Name for Storage {
+    const NAME: &'static str = "Storage";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.Storage".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.Storage".into()
     }
 }
 /// An instance, and the number under which its agent asked for the duty.

@@ -2399,6 +2399,9 @@ pub struct LeaveResponse {
     /// True if the other members confirmed the departure; false if `leave_timeout` passed first.
     #[prost(bool, tag = "2")]
     pub confirmed: bool,
+    /// Number of service instances that have failed to stop on the node. They may still be in use there.
+    #[prost(uint32, tag = "3")]
+    pub failed_stops: u32,
 }
 /// Request message for EvictNode.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

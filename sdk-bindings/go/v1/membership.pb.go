@@ -984,7 +984,9 @@ type LeaveResponse struct {
 	// Cluster state that this response reflects.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// True if the other members confirmed the departure; false if `leave_timeout` passed first.
-	Confirmed     bool `protobuf:"varint,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	Confirmed bool `protobuf:"varint,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// Number of service instances that have failed to stop on the node. They may still be in use there.
+	FailedStops   uint32 `protobuf:"varint,3,opt,name=failed_stops,json=failedStops,proto3" json:"failed_stops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1031,6 +1033,13 @@ func (x *LeaveResponse) GetConfirmed() bool {
 		return x.Confirmed
 	}
 	return false
+}
+
+func (x *LeaveResponse) GetFailedStops() uint32 {
+	if x != nil {
+		return x.FailedStops
+	}
+	return 0
 }
 
 // Request message for EvictNode.
@@ -1296,10 +1305,11 @@ const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\bBookmark\"-\n" +
 	"\fLeaveRequest\x12\x1d\n" +
 	"\n" +
-	"end_quorum\x18\x01 \x01(\bR\tendQuorum\"a\n" +
+	"end_quorum\x18\x01 \x01(\bR\tendQuorum\"\x84\x01\n" +
 	"\rLeaveResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n" +
-	"\tconfirmed\x18\x02 \x01(\bR\tconfirmed\"f\n" +
+	"\tconfirmed\x18\x02 \x01(\bR\tconfirmed\x12!\n" +
+	"\ffailed_stops\x18\x03 \x01(\rR\vfailedStops\"f\n" +
 	"\x10EvictNodeRequest\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +

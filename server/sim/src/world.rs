@@ -38,7 +38,7 @@ use clients::Turn;
 use conn::Conn;
 pub use consensus::Consensus;
 use consensus::{Seat, Step};
-pub use fencing::{DeviceFault, Fences};
+pub use fencing::{DISK, DeviceFault, Fences};
 pub use operators::Operators;
 use operators::Part;
 pub use prompt::{PROMPT, Promptness};

@@ -7,7 +7,7 @@ use crate::args::{EvictArgs, LeaveArgs, ReadmitArgs};
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::json::{Change, Header};
-use crate::words::clean;
+use crate::words::{clean, count};
 
 /// Has the node behind the one endpoint leave.
 pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
@@ -22,7 +22,14 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     let header = answer.header.as_ref().map(Header::from);
     let change = Change { action: "leave", node_name: node, header, confirmed };
     report(&mut app, &change, &format!("{name} left the cluster"))?;
-    if answer.confirmed { Ok(()) } else { Err(Failure::Unconfirmed(name)) }
+    match answer.failed_stops {
+        _ if !answer.confirmed => Err(Failure::Unconfirmed(name)),
+        0 => Ok(()),
+        number => Err(Failure::Unsound(format!(
+            "{} failed to stop on {name}, and may still be in use there: see `quorate fence list` on another node",
+            count(number as usize, "instance")
+        ))),
+    }
 }
 
 /// Evicts a node.

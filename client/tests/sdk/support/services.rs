@@ -127,7 +127,7 @@ impl MembershipService for Mock {
 
     async fn leave(&self, _: Request<v1::LeaveRequest>) -> Reply<v1::LeaveResponse> {
         let header = self.header();
-        self.unary("Leave".to_owned(), |_| Ok(v1::LeaveResponse { header, confirmed: true })).await
+        self.unary("Leave".to_owned(), |_| Ok(v1::LeaveResponse { header, confirmed: true, failed_stops: 0 })).await
     }
 
     async fn evict_node(&self, request: Request<v1::EvictNodeRequest>) -> Reply<v1::EvictNodeResponse> {

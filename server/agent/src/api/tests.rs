@@ -541,7 +541,7 @@ async fn health_follows_readiness() {
     assert_eq!(check("").await, ServingStatus::NotServing);
     api.fake.readiness.send_replace(READY);
     becomes("", ServingStatus::Serving).await;
-    assert!(api.fake.handle.leave().await.unwrap());
+    assert!(api.fake.handle.leave().await.unwrap().confirmed);
     becomes("", ServingStatus::NotServing).await;
     becomes("quorate.v1.MembershipService", ServingStatus::NotServing).await;
 }

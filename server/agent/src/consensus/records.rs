@@ -436,6 +436,7 @@ fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
         catalog.previous.insert(service.name.clone(), service);
     }
     catalog.fencing = fencing::state(from.fencing.unwrap_or_default())?;
+    catalog.index_groups();
     for known in from.intents {
         let (name, intent) = intent(known)?;
         catalog.intents.extend(intent.map(|intent| (name, intent)));

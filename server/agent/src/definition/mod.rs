@@ -14,6 +14,7 @@ use std::{sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::types::{
     Features, Network, NodeName, ServiceName,
+    resource::Storage,
     service::{Count, Failover, Fencing, InTransition, Placement, Restart, Safeguards, Service, WithoutQuorum},
 };
 use quorate_processes::check::url_fault;
@@ -22,7 +23,6 @@ use quorate_proto::v1::{self, check, placement, readiness, service::Kind};
 use self::fault::{Fault, span};
 pub use self::{
     program::{BUS, UNIT},
-    storage::Storage,
     warnings::warnings,
 };
 
@@ -77,14 +77,10 @@ pub fn goes_on(known: &Service, new: &Service) -> bool {
     known.may_become(new) && run(known) == run(new)
 }
 
-/// Returns the storage that a service must not share between nodes, as far as it is known.
+/// Returns the storage that a service must not share between nodes, without the links of this node. Blocks.
 #[must_use]
 pub fn exclusive_storage(service: &Service) -> Vec<Storage> {
-    let message = message(service);
-    match &message.kind {
-        Some(Kind::Ocf(agent)) if message.fencing() != v1::Fencing::None => storage::opened_by(agent),
-        _ => Vec::new(),
-    }
+    storage::exclusive(&message(service), storage::resolve_links)
 }
 
 /// Returns the features that a definition needs.
@@ -143,6 +139,7 @@ fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
         loss_timeout: span("loss_timeout", from.loss_timeout.as_ref(), program::loss_timeout_of(from))?,
         failover: failover(from)?,
         safeguards: safeguards(from)?,
+        resource: storage::resource(from),
         in_transition: in_transition(from)?,
         start_timeout: span("start_timeout", from.start_timeout.as_ref(), program::start_timeout_of(from))?,
         stop_timeout: span("stop_timeout", from.stop_timeout.as_ref(), program::stop_timeout_of(from))?,

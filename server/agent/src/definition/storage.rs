@@ -1,23 +1,38 @@
 //! The resources that two nodes must not use at once, and the names of what they open.
 
-use std::fs;
+use std::{collections::BTreeMap, fs};
 
-use quorate_proto::v1;
+use quorate_core::types::resource::{Fingerprint, Resource, Storage};
+use quorate_proto::v1::{self, service::Kind};
 
 use super::ocf::name;
 
-/// Something that a resource opens.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Storage {
-    /// Its kind and name, such as "the device /dev/sdb".
-    pub name: String,
-    /// Whether the resource uses only a part of it, as a file system does with a volume group.
-    pub is_part: bool,
+/// Returns the resource of a definition. It is the same on all nodes.
+pub(super) fn resource(from: &v1::Service) -> Resource {
+    let (words, pairs) = match &from.kind {
+        Some(Kind::Ocf(agent)) => (vec![&agent.agent], Some(&agent.parameters)),
+        Some(Kind::Systemd(systemd)) => (vec![&systemd.unit], None),
+        Some(Kind::Program(program) | Kind::Task(program)) => {
+            (program.command.iter().chain([&program.folder]).collect(), Some(&program.environment))
+        }
+        Some(Kind::SiteGroup(_)) | None => (Vec::new(), None),
+    };
+    let pairs: BTreeMap<_, _> = pairs.into_iter().flatten().chain(&from.secrets).collect();
+    let words = words.into_iter().chain(pairs.into_iter().flat_map(<[_; 2]>::from));
+    Resource { fingerprint: Fingerprint::of(words), storage: exclusive(from, str::to_owned) }
+}
+
+/// Returns the storage that a service must not share between nodes. `resolve` gives the name of a path.
+pub(super) fn exclusive(from: &v1::Service, resolve: fn(&str) -> String) -> Vec<Storage> {
+    match &from.kind {
+        Some(Kind::Ocf(agent)) if from.fencing() != v1::Fencing::None => opened_by(agent, resolve),
+        _ => Vec::new(),
+    }
 }
 
 /// Returns whether a resource is storage that two nodes must not use at once.
 pub(super) fn is_storage(agent: &v1::OcfAgent) -> bool {
-    const STORAGE: [&str; 13] = [
+    const STORAGE: [&str; 14] = [
         "LVM",
         "LVM-activate",
         "Raid1",
@@ -30,6 +45,7 @@ pub(super) fn is_storage(agent: &v1::OcfAgent) -> bool {
         "iSCSITarget",
         "iscsi",
         "mdraid",
+        "nvmet-namespace",
         "vdo-vol",
     ];
     const NO_BLOCK_DEVICE: [&str; 10] =
@@ -42,21 +58,33 @@ pub(super) fn is_storage(agent: &v1::OcfAgent) -> bool {
     }
 }
 
-/// Returns what a resource opens, unless that is made for several nodes. Links are resolved on this node.
-pub(super) fn opened_by(agent: &v1::OcfAgent) -> Vec<Storage> {
+/// Returns what a resource opens, unless that is made for several nodes.
+fn opened_by(agent: &v1::OcfAgent, resolve: fn(&str) -> String) -> Vec<Storage> {
     let value = |key: &str| agent.parameters.get(key).map(String::as_str);
     let is_shared = matches!(value("fstype"), Some("gfs2" | "ocfs2")) || value("activation_mode") == Some("shared");
     let whole = |noun: &str, name: &str| Storage { name: format!("the {noun} {name}"), is_part: false };
     let volume = |(group, volume): (String, String)| {
         [whole("volume", &format!("{group}/{volume}")), Storage { is_part: true, ..whole("volume group", &group) }]
     };
+    let device = |name: &str| -> Vec<Storage> {
+        let path = device_path(name);
+        logical_volume(&path).into_iter().flat_map(volume).chain([whole("device", &resolve(&path))]).collect()
+    };
+    let mapping = |name: &str| device(&format!("/dev/mapper/{name}"));
     let kind = name(&agent.agent).ok().filter(|_| is_storage(agent) && !is_shared).map(|(_, kind)| kind);
     let opened = || {
         Some(match kind? {
-            "Filesystem" => {
-                let path = device_path(value("device")?);
-                let volumes = logical_volume(&path).into_iter().flat_map(volume);
-                volumes.chain([whole("device", &resolve(&path))]).collect()
+            "Filesystem" => device(value("device")?),
+            "iSCSILogicalUnit" => device(value("path")?),
+            "nvmet-namespace" => device(value("backing_path")?),
+            "mdraid" => device(value("md_dev")?),
+            "Raid1" => value("raiddev").filter(|all| *all != "auto")?.split_whitespace().flat_map(device).collect(),
+            "vdo-vol" => mapping(value("volume")?),
+            "drbd" => vec![whole("DRBD resource", value("drbd_resource")?)],
+            "crypt" => {
+                let backing = value("encrypted_dev")?;
+                let tag = if backing.contains(['/', '=']) { "" } else { "UUID=" };
+                [device(&format!("{tag}{backing}")), value("crypt_dev").map(mapping).unwrap_or_default()].concat()
             }
             "LVM" => vec![whole("volume group", value("volgrpname")?)],
             "LVM-activate" => match (value("vgname")?, value("lvname")) {
@@ -88,7 +116,8 @@ fn device_path(device: &str) -> String {
     TAGS.into_iter().find_map(tagged).unwrap_or_else(|| device.to_owned())
 }
 
-fn resolve(path: &str) -> String {
+/// Returns a path without the links that exist on this node. Blocks.
+pub(super) fn resolve_links(path: &str) -> String {
     fs::canonicalize(path).map_or_else(|_| path.to_owned(), |path| path.display().to_string())
 }
 
@@ -109,7 +138,7 @@ mod tests {
 
     fn names(kind: &str, parameters: &[(&str, &str)]) -> Vec<String> {
         let parameters = parameters.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let opened = opened_by(&v1::OcfAgent { agent: format!("heartbeat:{kind}"), parameters });
+        let opened = opened_by(&v1::OcfAgent { agent: format!("heartbeat:{kind}"), parameters }, resolve_links);
         opened.into_iter().map(|storage| storage.name).collect()
     }
 
@@ -121,6 +150,18 @@ mod tests {
         assert_eq!(first("UUID=\"12\""), first("/dev/disk/by-uuid/12"));
         assert_eq!(first("-U 12"), first("/dev/disk/by-uuid/12"));
         assert_eq!(first("/proc/self/root/dev/null"), "the device /dev/null");
+    }
+
+    #[test]
+    fn different_agents_give_a_device_one_name() {
+        let name = names("Filesystem", &[("device", "/dev/md0")]);
+        for (kind, key) in
+            [("iSCSILogicalUnit", "path"), ("mdraid", "md_dev"), ("Raid1", "raiddev"), ("crypt", "encrypted_dev")]
+        {
+            assert_eq!(names(kind, &[(key, "/dev/md0")]), name, "{kind}");
+        }
+        let crypt = names("crypt", &[("encrypted_dev", "12"), ("crypt_dev", "data")]);
+        assert_eq!(crypt, ["the device /dev/disk/by-uuid/12", "the device /dev/mapper/data"]);
     }
 
     #[test]

@@ -211,7 +211,10 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             Request::Subscribe { cursor, reply } => {
                 let _ = reply.send(state.log.subscribe(cursor, state.now.clone(), &state.history));
             }
-            Request::Leave => drop(departure.send_replace(Departure::Departed { confirmed: true })),
+            Request::Leave => drop(departure.send_replace(Departure::Departed(super::handle::DepartureResult {
+                confirmed: true,
+                failed_stops: 0,
+            }))),
             Request::Evict { name, reply, .. } => drop(reply.send(outcome(&name))),
             Request::Readmit { name, reply } => drop(reply.send(outcome(&name))),
         }

@@ -66,10 +66,16 @@ pub enum Departure {
     /// It was asked to leave.
     Leaving,
     /// It has left.
-    Departed {
-        /// Whether the others agreed in time.
-        confirmed: bool,
-    },
+    Departed(DepartureResult),
+}
+
+/// The result of a departure.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct DepartureResult {
+    /// Whether the others agreed in time.
+    pub confirmed: bool,
+    /// The number of instances that have failed to stop.
+    pub failed_stops: u32,
 }
 
 /// A ticket that the cluster has in the cluster above.
@@ -478,13 +484,13 @@ impl Handle {
     ///
     /// # Errors
     /// [`HandleError::Stopping`] when the driver was stopped otherwise.
-    pub async fn leave(&self) -> Result<bool, HandleError> {
+    pub async fn leave(&self) -> Result<DepartureResult, HandleError> {
         let mut departure = self.departure.clone();
         // A driver that no longer listens has departed already, or never will.
         let _ = self.requests.send(Request::Leave).await;
-        let departed = departure.wait_for(|now| matches!(now, Departure::Departed { .. })).await;
+        let departed = departure.wait_for(|now| matches!(now, Departure::Departed(_))).await;
         match *departed.map_err(|_| HandleError::Stopping)? {
-            Departure::Departed { confirmed } => Ok(confirmed),
+            Departure::Departed(result) => Ok(result),
             Departure::Staying | Departure::Leaving => Err(HandleError::Stopping),
         }
     }

@@ -262,7 +262,7 @@ impl<T: Connections> Driver<T> {
         self.take_leftovers();
         let (mut cancelled, mut polling) = (pin!(cancel.cancelled()), Polling::new(self.busy_poll));
         let ended = loop {
-            if let Departure::Departed { confirmed } = *self.departure.borrow() {
+            if let Departure::Departed(handle::DepartureResult { confirmed, .. }) = *self.departure.borrow() {
                 break Ended::Departed { confirmed, is_shutdown: self.node.recovers().shutdown_time().is_some() };
             }
             if let Some(ended) = self.unfit {
@@ -470,7 +470,9 @@ impl<T: Connections> Driver<T> {
             Effect::Superseded => self.unfit = Some(Ended::Superseded),
             Effect::Unsupported(features) => self.unfit = Some(Ended::Unsupported(features)),
             Effect::Departed { confirmed } => {
-                self.departure.send_replace(Departure::Departed { confirmed });
+                let failed_stops =
+                    self.node.recovers().units().iter().map(|unit| u32::from(unit.safety.is_stuck)).sum();
+                self.departure.send_replace(Departure::Departed(handle::DepartureResult { confirmed, failed_stops }));
             }
         }
     }

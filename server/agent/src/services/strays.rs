@@ -5,10 +5,7 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
 };
 
-use quorate_core::{
-    recovery::ProcessFactKind,
-    types::service::{Fencing, Service},
-};
+use quorate_core::{recovery::ProcessFactKind, types::service::Service};
 use quorate_processes::{Instance, Kind, Launch, Program, Right, RunId, call};
 use quorate_proto::v1::service::Kind as ServiceKind;
 use tokio::time::sleep;
@@ -18,8 +15,10 @@ use crate::definition::{self, circumstances::Circumstances, program};
 
 /// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
 const PRESENT: [i32; 5] = [0, 8, 9, 190, 191];
-/// Exit codes for one that is not: parameters that do not suit this node, not installed, stopped, no program to run.
-const ABSENT: [i32; 5] = [2, 5, 7, 126, 127];
+/// Exit codes for one that is not: parameters that do not suit this node, stopped.
+const ABSENT: [i32; 2] = [2, 7];
+/// Exit codes for one that cannot be there: not installed, no program to run.
+const NOT_INSTALLED: [i32; 3] = [5, 126, 127];
 
 /// Pause before a probe without a result is repeated.
 pub(super) const PROBE_PAUSE: std::time::Duration = std::time::Duration::from_secs(5);
@@ -33,15 +32,17 @@ pub fn machine() -> u64 {
     hasher.finish()
 }
 
-/// Returns the program of a resource, if need be without its secrets. A resource can run on a node that lacks their files.
+/// Returns the program of a resource, and the reason if it lacks its secrets. A resource can run on a node that lacks their files.
 async fn prepare_anyway(
     service: &Service,
     about: &Circumstances,
     users: Option<&[String]>,
-) -> Result<Program, ProcessFactKind> {
+) -> Result<(Program, Option<String>), ProcessFactKind> {
     match prepare(service, about, users).await {
-        Err(_) => prepare_without_secrets(service, about, users).await,
-        program => program,
+        Err(ProcessFactKind::Unfit(why) | ProcessFactKind::Gone(why)) => {
+            Ok((prepare_without_secrets(service, about, users).await?, Some(why)))
+        }
+        program => Ok((program?, None)),
     }
 }
 
@@ -50,17 +51,22 @@ async fn prepare_anyway(
 /// In doubt, storage and resources with fencing are. Their probe has no result after an error that `stop` would meet as well.
 pub(super) async fn probe(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<bool> {
     let message = definition::message(service);
-    let Ok(program) = prepare_anyway(service, about, users).await else { return Some(false) };
+    let Ok((program, secret_error)) = prepare_anyway(service, about, users).await else { return Some(false) };
     let Some((argv, limit)) = program::probe(&message, &program) else { return Some(false) };
     let code = call(&argv, &program.environment.variables, "", limit, None).await.ok().and_then(|output| output.code);
     let is_unit = matches!(message.kind, Some(ServiceKind::Systemd(_)));
     match code {
         Some(code) if PRESENT.contains(&code) => Some(true),
+        Some(code) if NOT_INSTALLED.contains(&code) => Some(false),
+        _ if secret_error.is_some() && service.is_storage() => {
+            tracing::warn!(service = %service.name, why = secret_error, "the probe has failed");
+            None
+        }
         Some(code) if ABSENT.contains(&code) => Some(false),
         Some(code) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Some(false),
         code => {
             tracing::warn!(service = %service.name, exit_code = code, "the probe has failed");
-            let is_careful = service.safeguards.fencing != Fencing::None;
+            let is_careful = service.is_storage();
             (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
         }
     }
@@ -86,7 +92,7 @@ impl Unit {
     }
 
     async fn launch_without_start(&self, start: &Start) -> Result<Instance, String> {
-        let mut program =
+        let (mut program, _) =
             prepare_anyway(&self.service, &start.about, start.users.as_deref()).await.map_err(|fact| match fact {
                 ProcessFactKind::Unfit(why) | ProcessFactKind::Gone(why) => why,
                 _ => String::new(),

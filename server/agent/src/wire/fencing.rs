@@ -3,10 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
-    database::fencing::{Duty, DutyKind, FenceChange, FenceState, Proof, ProofRecord},
+    database::{
+        catalog::Usage,
+        fencing::{Duty, DutyKind, FenceChange, FenceState, Proof, ProofRecord},
+    },
     types::{
         DeviceName, Epoch, NodeName, ServiceName, Slot, Token, WallTime,
         fencing::{FenceConfig, Level},
+        resource::{Fingerprint, Storage},
     },
 };
 use quorate_proto::{
@@ -60,7 +64,9 @@ pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
         last_off_unix_millis: record.last_off.map(|time| time.0),
         power_on: record.power_on,
     };
+    let acquisition = |(name, &revision): (&ServiceName, &u64)| pb::Acquisition { service: name.to_string(), revision };
     pb::FenceState {
+        acquisitions: state.acquisitions.iter().map(acquisition).collect(),
         config: Some(config_out(&state.config)),
         duties: state.duties.iter().map(|(slot, duty)| duty_out(slot, duty)).collect(),
         proofs: state.proofs.values().map(record).collect(),
@@ -80,6 +86,9 @@ pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         Ok((holder.name.clone(), ProofRecord { holder, proof, time, last_off, power_on: from.power_on }))
     };
     Ok(FenceState {
+        acquisitions: all(from.acquisitions, |one| {
+            Ok((service_name("acquisition.service", &one.service)?, one.revision))
+        })?,
         config: config(from.config.unwrap_or_default())?,
         duties: all(from.duties, duty)?,
         proofs: all(from.proofs, record)?,
@@ -168,6 +177,11 @@ fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
         DutyKind::FailedStop => pb::DutyKind::FailedStop,
         DutyKind::Fencing => pb::DutyKind::Fencing,
     };
+    let member = |(name, one): &(ServiceName, Fingerprint)| pb::ServiceResource {
+        service: name.to_string(),
+        fingerprint: one.0,
+    };
+    let storage = |one: &Storage| pb::Storage { name: one.name.clone(), part: one.is_part };
     pb::Duty {
         id: Some(id_out(slot, duty.serial)),
         holder: Some(identity_out(&duty.holder)),
@@ -176,6 +190,8 @@ fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
         loss_nanos: nanos(duty.loss_time),
         watchdog: duty.watchdog.map(term_out),
         removal: duty.removal,
+        members: duty.usage.members.iter().map(member).collect(),
+        storage: duty.usage.storage.iter().map(storage).collect(),
     }
 }
 
@@ -190,7 +206,13 @@ fn duty(from: pb::Duty) -> Result<(Slot, Duty), WireError> {
     let ((slot, serial), holder) = (id(required("duty.id", from.id)?)?, identity("duty.holder", from.holder)?);
     let token = from.token.map(|peer::Token { epoch, counter }| Token { epoch: Epoch(epoch), counter });
     let (loss_time, watchdog) = (Duration::from_nanos(from.loss_nanos), from.watchdog.map(term));
-    Ok((slot, Duty { holder, serial, token, kind, loss_time, watchdog, removal: from.removal }))
+    let usage = Usage {
+        members: all(from.members, |one| {
+            Ok((service_name("duty.members", &one.service)?, Fingerprint(one.fingerprint)))
+        })?,
+        storage: from.storage.into_iter().map(|one| Storage { name: one.name, is_part: one.part }).collect(),
+    };
+    Ok((slot, Duty { holder, serial, token, kind, loss_time, watchdog, usage, removal: from.removal }))
 }
 
 fn proof_out(proof: &Proof) -> pb::Proof {
@@ -221,6 +243,7 @@ mod tests {
     fn outlets_distrust_and_open_probes_are_stored() {
         let pair = |device| (DeviceName::new(device).unwrap(), NodeName::new("n1").unwrap());
         let stored = FenceState {
+            acquisitions: [(service_name("service", "fs").unwrap(), 7)].into(),
             outlets: [pair("a")].into(),
             distrusted: [pair("b")].into(),
             former_nodes: [name("node", "n9").unwrap()].into(),

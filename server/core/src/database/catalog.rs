@@ -1,6 +1,8 @@
 //! The catalog: all service definitions, and the operators' decisions about them. It is part of the cluster database,
 //! and is checked as a whole.
 
+mod groups;
+mod usage;
 mod validation;
 
 use alloc::{
@@ -11,12 +13,12 @@ use alloc::{
 };
 use core::fmt;
 
-pub use self::validation::Fault;
+pub use self::{groups::GroupIndex, usage::Usage, validation::Fault};
 use super::fencing::FenceState;
 use crate::types::{
     NodeName, ServiceName, Slot,
     fencing::FenceConfig,
-    service::{Count, Failover, Fencing, Service, Units},
+    service::{Count, Failover, Service, Units},
 };
 
 /// Most services of a cluster (L1).
@@ -50,6 +52,8 @@ pub struct Catalog {
     pub previous: BTreeMap<ServiceName, Arc<Service>>,
     /// Fence devices, duties and proofs.
     pub fencing: FenceState,
+    /// The groups that require fencing. This is derived, and not stored.
+    pub groups: GroupIndex,
 }
 
 /// The scope of maintenance.
@@ -160,6 +164,7 @@ impl Catalog {
         let changed: Vec<Edit> = changed.cloned().map(Edit::Put).collect();
         *self = Self { revision: revision.max(backup.revision), services, finished, kept, fencing, ..backup.clone() };
         self.previous.values_mut().for_each(|service| Arc::make_mut(service).version = 0);
+        self.fencing.acquisitions.retain(|name, _| self.services.contains_key(name));
         self.apply(changed);
         // Tasks that had finished by then do not run again.
         for (finished, version) in &backup.finished {
@@ -187,6 +192,7 @@ impl Catalog {
                 Edit::Remove(name) => {
                     self.previous.remove(&name);
                     self.services.remove(&name);
+                    self.fencing.acquisitions.remove(&name);
                     self.intents.remove(&name);
                     self.maintained.remove(&Scope::Service(name));
                 }
@@ -203,9 +209,8 @@ impl Catalog {
                 }
             }
         }
-        for (slot, duty) in &mut self.fencing.duties {
-            duty.removal = (!self.services.contains_key(&slot.service)).then(|| duty.removal.unwrap_or(self.revision));
-        }
+        self.index_groups();
+        self.update_removals();
         let mut unprobed = core::mem::take(&mut self.fencing.unprobed);
         unprobed.retain(|name| self.needs_all_probes(name));
         self.fencing.unprobed = unprobed;
@@ -217,6 +222,12 @@ impl Catalog {
     fn put(&mut self, service: &Service, version: u64) {
         if !self.services.contains_key(&service.name) {
             self.fencing.unprobed.insert(service.name.clone());
+        }
+        let known = self.services.get(&service.name).map(|old| old.resource.fingerprint);
+        // Without a duty or a doubt, no instance can be left whose resource this one takes.
+        let may_succeed = !self.fencing.duties.is_empty() || !self.fencing.suspects.is_empty() || service.is_storage();
+        if known != Some(service.resource.fingerprint) && may_succeed {
+            self.fencing.acquisitions.insert(service.name.clone(), self.revision);
         }
         let new = Arc::new(Service { version, revision: self.revision, ..service.clone() });
         if let Some(old) = self.services.insert(service.name.clone(), new).filter(|old| !old.is_defined_as(service)) {
@@ -231,44 +242,19 @@ impl Catalog {
         self.previous.get(name).filter(|old| old.version == version && present.version != version).or(Some(present))
     }
 
-    /// Returns a service and those before it in its chain of `with`.
-    pub fn group_chain<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
-        let next = |member: &&Service| self.services.get(member.placement.with.as_ref()?).map(AsRef::as_ref);
-        core::iter::successors(Some(service), next).take(MAX_SERVICES)
-    }
-
-    /// Returns whether the failover of a service needs proof. Later members of a group inherit that need, since they use its storage.
-    #[must_use]
-    pub fn requires_fencing(&self, service: &Service) -> bool {
-        self.group_chain(service).any(|member| match member.safeguards.fencing {
-            Fencing::None => false,
-            Fencing::IfConfigured => !self.fencing.config.devices.is_empty(),
-            Fencing::Required => true,
-        })
-    }
-
-    /// Returns the earlier members with one instance in the group of a service that requires fencing. They fail over only after it.
-    pub fn storage_below<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
-        let earlier = self.requires_fencing(service).then(|| self.group_chain(service).skip(1));
-        earlier.into_iter().flatten().filter(|one| one.placement.count == Count::Exactly(1)).map(|one| &one.name)
-    }
-
-    /// Returns the earlier members of a service's group that are storage. It runs only while they do.
-    pub fn storage_of<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
-        self.group_chain(service).skip(1).filter(|one| one.is_storage()).map(|one| &one.name)
-    }
-
-    /// Returns the services without which a service stops: those that it requires, and its storage.
-    pub fn requirements<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
-        service.requires.iter().chain(self.storage_of(service))
-    }
-
     /// Returns whether a service waits for the probes of absent nodes. The takeover by a site must not depend on them.
     #[must_use]
     pub fn needs_all_probes(&self, name: &ServiceName) -> bool {
         self.services
             .get(name)
             .is_some_and(|one| one.safeguards.probe && one.ticket.is_none() && self.requires_fencing(one))
+    }
+
+    /// Returns whether an operator may move the resource of a service by hand now.
+    #[must_use]
+    pub fn is_unmanaged(&self, name: &ServiceName) -> bool {
+        self.is_maintained(name, &NodeName::least())
+            || self.fencing.holders(name).any(|node| self.is_maintained(name, node))
     }
 
     /// Returns the nodes on which an operator may have started storage while it was in the maintenance of a scope.
@@ -278,9 +264,7 @@ impl Catalog {
         next.maintained.remove(scope);
         let mut suspects = Vec::new();
         for name in self.services.keys().filter(|name| self.needs_all_probes(name)) {
-            let duties = self.fencing.duties.range(Slot { service: name.clone(), index: 0 }..);
-            let holders: Vec<_> =
-                duties.take_while(|(slot, _)| slot.service == *name).map(|(_, duty)| &duty.holder.name).collect();
+            let holders: Vec<_> = self.fencing.holders(name).collect();
             let ends = |node: &NodeName| self.is_maintained(name, node) && !next.is_maintained(name, node);
             let was_unmanaged = match holders.is_empty() {
                 true => nodes.iter().all(|node| self.is_maintained(name, node)),
@@ -426,6 +410,7 @@ pub(crate) mod tests {
             loss_timeout: Duration::from_millis(500),
             failover: Failover::Auto,
             safeguards: <_>::default(),
+            resource: <_>::default(),
             in_transition: InTransition::Keep,
             start_timeout: Duration::from_secs(30),
             stop_timeout: Duration::from_secs(10),

@@ -9,6 +9,7 @@ use alloc::{
 };
 use core::fmt;
 
+use super::catalog::Usage;
 use crate::types::{
     DeviceName, Duration, Identity, NodeName, ServiceName, Slot, Token, WallTime,
     fencing::{FenceConfig, Level, WatchdogTerm},
@@ -29,11 +30,13 @@ pub struct FenceState {
     pub config: Arc<FenceConfig>,
     /// The instances that start nowhere else.
     pub duties: BTreeMap<Slot, Duty>,
-    /// New resources with fencing, until their first duty. All voters must probe them.
+    /// The catalog revision at which each service got its present resource.
+    pub acquisitions: BTreeMap<ServiceName, u64>,
+    /// New resources with fencing, until their first duty or suspect. All voters must probe them.
     pub unprobed: BTreeSet<ServiceName>,
     /// Nodes of a lost cluster. Its last duties are unknown, so each may run any instance until it joins or an operator confirms it.
     pub former_nodes: BTreeSet<NodeName>,
-    /// Resources with fencing that may be on a node without a duty: a probe has found them, or is due after maintenance.
+    /// Resources with fencing that may be on a node without a duty: a probe has found them, or is still due.
     pub suspects: BTreeSet<(ServiceName, NodeName)>,
     /// The last proof for each node.
     pub proofs: BTreeMap<NodeName, ProofRecord>,
@@ -60,7 +63,9 @@ pub struct Duty {
     pub loss_time: Duration,
     /// The watchdog that guards the instance.
     pub watchdog: Option<WatchdogTerm>,
-    /// Catalog revision at which the service was removed.
+    /// The resources that the instance may have open.
+    pub usage: Usage,
+    /// The first catalog revision in which one of them has lost its service. The catalog keeps this up to date.
     pub removal: Option<u64>,
 }
 
@@ -157,15 +162,23 @@ impl fmt::Display for Proof {
 }
 
 impl FenceState {
-    /// Replaces the devices. Distrust outlasts a change of a device, and passes to the devices that replace it.
+    /// Replaces the devices. Distrust outlasts a change of a device, and passes to the devices that replace it, however late.
     pub(super) fn configure(&mut self, config: Arc<FenceConfig>) {
         for (name, node) in core::mem::take(&mut self.distrusted) {
             let (old, new) = (self.config.levels_of(&node).concat(), config.levels_of(&node).concat());
             let inherits = |one: &DeviceName| if new.contains(&name) { *one == name } else { !old.contains(one) };
-            self.distrusted.extend(new.iter().filter(|one| inherits(one)).map(|one| (one.clone(), node.clone())));
+            let mut heirs: Vec<_> = new.iter().filter(|one| inherits(one)).collect();
+            heirs.extend(heirs.is_empty().then_some(&name));
+            self.distrusted.extend(heirs.into_iter().map(|one| (one.clone(), node.clone())));
         }
         self.outlets.retain(|(name, node)| config.devices.get(name).is_some_and(|one| one.nodes.contains(node)));
         self.config = config;
+    }
+
+    /// Returns the nodes that have a duty for a service.
+    pub fn holders<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
+        let duties = self.duties.range(Slot { service: service.clone(), index: 0 }..);
+        duties.take_while(move |(slot, _)| slot.service == *service).map(|(_, duty)| &duty.holder.name)
     }
 
     /// Returns the nodes that may run a service although no duty says so.
@@ -223,8 +236,10 @@ impl FenceState {
         match change {
             FenceChange::Begin(slot, duty) => {
                 self.unprobed.remove(&slot.service);
-                if self.duties.get(&slot).is_none_or(|known| known.holder.name == duty.holder.name) {
-                    self.duties.insert(slot, duty);
+                let known = self.duties.get(&slot);
+                if known.is_none_or(|known| known.holder.name == duty.holder.name) {
+                    let removal = known.and_then(|known| known.removal).or(duty.removal);
+                    self.duties.insert(slot, Duty { removal, ..duty });
                 }
                 None
             }
@@ -274,6 +289,7 @@ impl FenceState {
                 self.former_nodes.remove(&node).then(|| format!("{node} of the lost cluster is accounted for"))
             }
             FenceChange::Suspect(pair, true) => {
+                self.unprobed.remove(&pair.0);
                 self.suspects.insert(pair);
                 None
             }

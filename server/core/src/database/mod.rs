@@ -166,6 +166,7 @@ impl Database {
                         self.note_by(wall, RecordKind::Action(format!("fencing: {line}")), author.clone());
                     }
                 }
+                Arc::make_mut(&mut self.rules.catalog).update_removals();
             }
             ChangeKind::LongestTtl { ttl, epoch } => {
                 let longest = &mut self.rules.longest_ttl;

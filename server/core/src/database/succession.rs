@@ -20,9 +20,8 @@ impl Database {
             && (catalog.proof_slots().next().is_some() || !catalog.fencing.config.devices.is_empty())
     }
 
-    /// Returns the nodes on which the cluster may have started services after this copy was made.
-    #[must_use]
-    pub fn known_nodes(&self) -> BTreeSet<NodeName> {
+    /// Returns the nodes that the history shows as members in its last week.
+    pub fn recent_members(&self) -> impl Iterator<Item = &NodeName> {
         let mut departures: BTreeMap<&NodeName, Option<WallTime>> = BTreeMap::new();
         for record in self.history.iter() {
             if let RecordKind::View { came, went, .. } = &record.kind {
@@ -32,12 +31,18 @@ impl Database {
         }
         let end = self.history.iter().next_back().map_or(0, |record| record.time.0);
         departures.retain(|_, time| time.is_none_or(|time| end.saturating_sub(time.0) < ABSENCE_MILLIS));
+        departures.into_keys()
+    }
+
+    /// Returns the nodes on which the cluster may have started services after this copy was made.
+    #[must_use]
+    pub fn known_nodes(&self) -> BTreeSet<NodeName> {
         let (catalog, state) = (&self.rules.catalog, &self.rules.catalog.fencing);
         let holders =
             state.duties.values().map(|duty| &duty.holder).chain(self.grant.iter().map(|grant| &grant.primary));
         let preferred = catalog.services.values().flat_map(|service| &service.placement.preferred);
         let named = state.config.nodes().into_iter().chain(&state.former_nodes).chain(preferred);
-        departures.into_keys().chain(named).chain(holders.map(|holder| &holder.name)).cloned().collect()
+        self.recent_members().chain(named).chain(holders.map(|holder| &holder.name)).cloned().collect()
     }
 
     /// Makes a forced cluster wait for the nodes of the old one. Its unfinished work on devices is dropped.

@@ -46,7 +46,7 @@ impl Node {
         let epoch = self.quorum.granted(now).map(|(epoch, ..)| epoch);
         Conditions {
             has_quorum: self.is_settled() && epoch == self.recovery.revision().map(|(epoch, _)| epoch),
-            has_all_voters: !self.recovery.catalog().fencing.unprobed.is_empty() && self.has_all_voters(now),
+            absent_voters: (!self.recovery.catalog().fencing.unprobed.is_empty()).then(|| self.absent_voters(now)),
             duties,
             quorum_ends: !leaving.is_empty() && !lasts_without(&BTreeSet::new()),
             expendable: if targets.is_empty() || lasts_without(&targets) { targets } else { BTreeSet::new() },
@@ -55,9 +55,10 @@ impl Node {
         }
     }
 
-    fn has_all_voters(&self, now: Now) -> bool {
+    fn absent_voters(&self, now: Now) -> BTreeSet<NodeName> {
         let members = self.member_features();
-        self.quorum_status(now).voters.iter().all(|voter| members.iter().any(|(name, _)| *name == voter.name))
+        let voters = self.quorum_status(now).voters.into_iter().map(|voter| voter.name);
+        voters.filter(|voter| members.iter().all(|(name, _)| name != voter)).collect()
     }
 
     fn duty_support(&self, now: Now) -> DutySupport {
@@ -69,7 +70,7 @@ impl Node {
             return DutySupport::None;
         }
         // A voter that is away with an earlier release could not return.
-        let is_possible = self.has_all_voters(now)
+        let is_possible = self.absent_voters(now).is_empty()
             && self.member_features().iter().all(|(_, features)| features.contains(Features::FENCING));
         if is_possible { DutySupport::OnDemand } else { DutySupport::None }
     }

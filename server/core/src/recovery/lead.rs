@@ -18,6 +18,7 @@
 //! So failures, moves, new definitions and new members are one case, and a new primary needs only the members' reports.
 
 mod admission;
+mod conflicts;
 mod departures;
 mod duties;
 mod failback;
@@ -36,12 +37,13 @@ use alloc::{
     vec::Vec,
 };
 
+use self::{conflicts::UsageIndex, probes::Probes, rolling::Rollouts};
 pub use self::{
+    duties::runner_releases,
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
     fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
     forecast::failover_times,
 };
-use self::{probes::Probes, rolling::Rollouts};
 use super::{
     directive::NotDirected,
     fencer::Fencer,
@@ -102,16 +104,17 @@ pub struct Lead {
     pub(super) fencer: Fencer,
     /// The changes of duties that follow from the reports.
     duty_changes: Vec<FenceChange>,
-    /// The duties of removed services, each with the revision of the removal.
-    removals: Vec<(Slot, u64)>,
+    usage_index: UsageIndex,
     /// Lost holders of duties, each with a time since which it has had no right to act.
     lost_since: BTreeMap<Identity, Instant>,
     /// Lost holders of duties that were connected again, each with the first time of that.
     connected_since: BTreeMap<NodeName, Instant>,
     /// The holders and serial numbers of the duties that were lost in the last grant of this primary.
     earlier_losses: BTreeSet<(Identity, u64)>,
+    /// The same of the duties that runners have ended in this grant.
+    runner_releases: BTreeSet<(Identity, u64)>,
     probes: Probes,
-    /// Resources whose maintenance has ended, until all members have probed them.
+    /// Resources that are new or whose maintenance has ended, until all members have probed them.
     rechecks: BTreeSet<ServiceName>,
     /// The services that are still starting, or wait for one that is.
     unsettled: BTreeSet<ServiceName>,
@@ -192,6 +195,7 @@ impl Lead {
             since: now,
             order: in_order(&catalog, &levels),
             levels,
+            usage_index: UsageIndex::new(&catalog),
             catalog,
             posts: sites.into_iter().map(post).collect(),
             generations: BTreeMap::new(),
@@ -211,10 +215,10 @@ impl Lead {
             conditions: Conditions::default(),
             fencer: Fencer::new(now),
             duty_changes: Vec::new(),
-            removals: Vec::new(),
             lost_since: BTreeMap::new(),
             connected_since: BTreeMap::new(),
             earlier_losses: BTreeSet::new(),
+            runner_releases: BTreeSet::new(),
             probes: Probes::default(),
             rechecks: BTreeSet::new(),
             unsettled: BTreeSet::new(),
@@ -243,6 +247,7 @@ impl Lead {
 
     /// The catalog is another one.
     pub fn on_catalog(&mut self, now: Instant, catalog: Arc<Catalog>) -> Say {
+        self.note_runner_releases(&catalog);
         self.set_catalog(catalog);
         self.review(now)
     }
@@ -254,6 +259,7 @@ impl Lead {
         self.note_end_of_maintenance(&catalog);
         self.levels = catalog.levels();
         self.order = in_order(&catalog, &self.levels);
+        self.usage_index = UsageIndex::new(&catalog);
         self.catalog = catalog;
         self.found_by = None;
     }
@@ -419,7 +425,6 @@ impl Lead {
             self.stage = Stage::Prepare;
             return Say::new();
         }
-        self.review_duties();
         self.review_probes();
         self.decide();
         self.rollouts = self.find_rollouts();
@@ -431,7 +436,10 @@ impl Lead {
             // Moved instances are on their nodes, or cannot get there.
             self.moves.clear();
         }
-        let (ending, stop_time) = (self.ending(), self.stop_time());
+        let ending = self.ending_units();
+        self.review_duties(&ending);
+        self.review_suspects();
+        let (ending, stop_time) = (self.order_stops(ending), self.stop_time());
         let orders: Vec<_> =
             self.posts.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();
         let stops = ending

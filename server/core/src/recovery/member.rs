@@ -327,6 +327,9 @@ impl Member {
             ordered.iter().map(|slot| &slot.service).chain(&self.orders.probes).collect();
         self.definitions.retain(|name, _| named.contains(name));
         for (slot, unit) in &mut self.units {
+            if unit.why == stops::NO_QUORUM && self.right > now {
+                unit.say(if matches!(unit.state, State::Stopping { .. }) { "its node had lost quorum" } else { "" });
+            }
             // The primary decides about a stray instance only when it knows of it.
             let is_unknown = unit.state == State::Stray && !self.orders.strays.contains(slot);
             if is_unknown {

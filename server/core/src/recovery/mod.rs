@@ -55,7 +55,7 @@ use effect::Out;
 pub use fencer::DeviceCheck;
 pub use lead::{
     Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, freeze_warning,
-    storage_warning,
+    runner_releases, storage_warning,
 };
 use lead::{Lead, Say};
 use member::Member;

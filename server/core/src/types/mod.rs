@@ -8,6 +8,7 @@ mod ids;
 mod loss;
 mod networks;
 mod quorum;
+pub mod resource;
 pub mod service;
 mod time;
 mod view;

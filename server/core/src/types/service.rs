@@ -9,7 +9,7 @@ use alloc::{
 };
 use core::ops::RangeInclusive;
 
-use super::{Duration, Network, NodeName, ServiceName, Slot};
+use super::{Duration, Network, NodeName, ServiceName, Slot, resource::Resource};
 
 /// Levels that may be given.
 pub const LEVEL: RangeInclusive<u32> = 0..=1000;
@@ -91,6 +91,8 @@ pub struct Service {
     pub failover: Failover,
     /// Protection of its resources.
     pub safeguards: Safeguards,
+    /// The resource that it controls.
+    pub resource: Resource,
     /// What it does in a transition.
     pub in_transition: InTransition,
     /// Time to become ready.
@@ -234,6 +236,12 @@ impl Service {
         matches!(self.placement.count, Count::Exactly(_))
     }
 
+    /// Returns whether it has exactly one instance.
+    #[must_use]
+    pub fn is_single(&self) -> bool {
+        self.placement.count == Count::Exactly(1)
+    }
+
     /// The key under which the catalog records that an instance has finished.
     #[must_use]
     pub fn finished(&self, slot: &Slot, node: &NodeName) -> (Slot, Option<NodeName>) {
@@ -254,7 +262,7 @@ impl Service {
     /// Returns whether changes take one instance after the other (U8).
     #[must_use]
     pub fn rolls(&self) -> bool {
-        !self.task && self.placement.count != Count::Exactly(1)
+        !self.task && !self.is_single()
     }
 
     /// Returns how long a name stays reserved after its holder is gone. By then the instance has ended, or has a duty.

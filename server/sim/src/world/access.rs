@@ -29,7 +29,8 @@ impl World {
     /// Changes the access rules, if a leader can commit that. Returns the new rules.
     pub fn change_access(&mut self, edit: impl FnOnce(&mut AccessState)) -> Option<Arc<AccessState>> {
         self.access.is_on = true;
-        let rules = self.commit_change(|rules| {
+        let rules = self.commit_change(|database| {
+            let rules = &database.rules;
             let mut next = AccessState { revision: rules.access.revision + 1, ..(*rules.access).clone() };
             edit(&mut next);
             Some(ChangeKind::Access(Arc::new(next)))

@@ -420,7 +420,7 @@ impl World {
     /// An agent that leads has a change of the catalog taken, if there is one that can and the catalog is sound then.
     pub(super) fn commit_catalog(&mut self, edits: Vec<Edit>) -> Option<Arc<Catalog>> {
         let most = self.most_loss_time();
-        let rules = self.commit_change(|rules| {
+        let rules = self.commit_change(|Database { rules, .. }| {
             let mut catalog = Catalog::clone(&rules.catalog);
             catalog.apply(edits.clone());
             catalog
@@ -431,13 +431,13 @@ impl World {
         Some(rules?.catalog)
     }
 
-    /// The same for any change that an operator derives from the rules. Returns the rules after it.
-    pub(super) fn commit_change(&mut self, change: impl FnOnce(&Rules) -> Option<ChangeKind>) -> Option<Rules> {
+    /// The same for any change that an operator derives from the database. Returns the rules after it.
+    pub(super) fn commit_change(&mut self, change: impl FnOnce(&Database) -> Option<ChangeKind>) -> Option<Rules> {
         let leads = |host: &usize| self.is_leader(*host) && self.has_majority(*host);
         let host = (0..self.hosts.len()).find(leads)?;
         let wall = self.hosts[host].now(self.time).wall;
         let log = self.log_mut(host)?;
-        let kind = change(&log.database.rules)?;
+        let kind = change(&log.database)?;
         log.index += 1;
         log.database.apply(Change { wall, kind });
         let rules = log.database.rules.clone();

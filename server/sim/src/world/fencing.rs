@@ -1,4 +1,4 @@
-//! Fence devices, watchdogs and instances that cannot end, with the checkers of F1 to F7. The checkers look at processes and power.
+//! Fence devices, watchdogs and instances that cannot end, with the checkers of F1 to F8. The checkers look at processes and power.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,19 +7,21 @@ use std::{
 
 use quorate_core::{
     Command, Event,
-    database::{catalog::Edit, fencing::Proof},
-    recovery::{FenceFact, FenceWork},
+    database::{ChangeKind, catalog::Edit, fencing::Proof},
+    recovery::{FenceFact, FenceWork, runner_releases},
     types::{
-        DeviceName, Duration, Epoch, Features, Instant, Slot,
+        DeviceName, Duration, Epoch, Features, Instant, ServiceName, Slot,
         fencing::{Device, FenceConfig, WatchdogTerm},
         service::{Fencing, Service},
     },
-    wire::{FenceAction, FenceJob, FenceResult, Watchdog},
+    wire::{Act, FenceAction, FenceJob, FenceResult, Watchdog},
 };
 
 use super::{SimEvent, World};
 use crate::host::{self, Time};
 
+/// Prefix of the body of a service that opens disks. Each further byte is the number of one.
+pub const DISK: &[u8] = b"disk";
 const STEP: Duration = Duration::from_millis(20);
 /// Timeout of each watchdog, and of each action of the fence agent.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -44,6 +46,8 @@ pub struct Fences {
     pub fault: Option<DeviceFault>,
     /// The hosts on which instances with fencing do not end, until the power fails.
     pub stuck: BTreeSet<usize>,
+    /// The same for single services, with or without fencing.
+    pub stuck_services: BTreeSet<(usize, ServiceName)>,
     /// The hosts that have left in order, with quorum (F5).
     pub spared: BTreeSet<usize>,
     /// The number of hosts that the fence agent has switched off, and that watchdogs have reset.
@@ -61,6 +65,8 @@ pub struct Fences {
 struct Feeder {
     fed: Time,
     deadlines: BTreeMap<Slot, Instant>,
+    /// The deadlines from earlier starts of the agent, until their instances have ended.
+    inherited: BTreeMap<Slot, Instant>,
     /// The start of the agent and the serial numbers that it was last told.
     confirmed: (u64, BTreeSet<u64>),
 }
@@ -68,10 +74,12 @@ struct Feeder {
 impl Fences {
     pub(super) fn is_stuck(&self, host: usize, service: &Service) -> bool {
         self.stuck.contains(&host) && service.safeguards.fencing == Fencing::Required
+            || self.stuck_services.contains(&(host, service.name.clone()))
     }
 
     pub(super) fn on_power_loss(&mut self, host: usize) {
         self.stuck.remove(&host);
+        self.stuck_services.retain(|(at, _)| *at != host);
         self.feeders.remove(&host);
     }
 }
@@ -101,6 +109,16 @@ impl World {
         self.use_features(Features::FENCING) && self.amend(vec![Edit::Fencing(Arc::new(config))])
     }
 
+    /// Records the word of a runner that its instance has ended.
+    pub(super) fn end_duty(&mut self, act: &Act) {
+        if let (true, Act::HolderEnded { path, token }) = (self.fences.is_active, act) {
+            self.commit_change(|database| {
+                let changes = runner_releases(&database.rules.catalog.fencing, path, *token, |_| true);
+                Some(ChangeKind::Fencing { epoch: database.epoch, changes })
+            });
+        }
+    }
+
     pub(super) fn step_fences(&mut self) {
         self.schedule(self.time + STEP, SimEvent::Fencing);
         for host in 0..self.hosts.len() {
@@ -121,10 +139,20 @@ impl World {
 
     fn update_feeder(&mut self, host: usize, work: &FenceWork) {
         let Some(device) = &work.watchdog else { return };
-        let new = Feeder { fed: self.time, deadlines: BTreeMap::new(), confirmed: <_>::default() };
+        let new = Feeder {
+            fed: self.time,
+            deadlines: BTreeMap::new(),
+            inherited: BTreeMap::new(),
+            confirmed: <_>::default(),
+        };
         let feeder = self.fences.feeders.entry(host).or_insert(new);
         let confirmed = (self.hosts[host].starts, work.deadlines.iter().map(|(_, serial, _)| *serial).collect());
+        if feeder.confirmed.0 != confirmed.0 {
+            feeder.inherited.append(&mut feeder.deadlines);
+        }
         feeder.deadlines = work.deadlines.iter().map(|(slot, _, deadline)| (slot.clone(), *deadline)).collect();
+        let is_left = |slot: &Slot| self.runners.of(host).iter().any(|one| one.slot == *slot);
+        feeder.inherited.retain(|slot, _| !feeder.deadlines.contains_key(slot) && is_left(slot));
         if feeder.confirmed != confirmed {
             feeder.confirmed = confirmed.clone();
             let watchdog =
@@ -136,11 +164,9 @@ impl World {
     fn step_watchdog(&mut self, host: usize) {
         let Some(feeder) = self.fences.feeders.get_mut(&host) else { return };
         let now = self.hosts[host].now(self.time).at;
-        let is_overdue = self
-            .runners
-            .of(host)
-            .iter()
-            .any(|one| feeder.deadlines.get(&one.slot).is_some_and(|deadline| *deadline <= now));
+        let is_overdue = self.runners.of(host).iter().any(|one| {
+            feeder.deadlines.get(&one.slot).or(feeder.inherited.get(&one.slot)).is_some_and(|deadline| *deadline <= now)
+        });
         if !is_overdue && !self.hosts[host].suspended {
             feeder.fed = self.time;
         } else if feeder.fed + TIMEOUT <= self.time {
@@ -198,6 +224,24 @@ impl World {
             return;
         };
         self.check.fail(self.time, invariant, format!("n{host} switches n{target} off {why}"));
+    }
+
+    /// Returns the disks that a new process opens: its own, and those of the process that it follows. No other host may have one (F8).
+    pub(super) fn open_disks(&mut self, host: usize, service: &Service) -> BTreeSet<u8> {
+        let earlier =
+            self.runners.of(host).iter().filter(|one| service.placement.with.as_ref() == Some(&one.slot.service));
+        let own = service.body.strip_prefix(DISK).unwrap_or_default();
+        let disks: BTreeSet<u8> = earlier.flat_map(|one| &one.disks).chain(own).copied().collect();
+        for other in (0..self.hosts.len()).filter(|other| *other != host) {
+            if let Some(user) = self.runners.of(other).iter().find(|one| !one.disks.is_disjoint(&disks)) {
+                let what = format!(
+                    "{} opens {disks:?} on n{host}, and {} has {:?} on n{other}",
+                    service.name, user.slot, user.disks
+                );
+                self.check.fail(self.time, "F8", what);
+            }
+        }
+        disks
     }
 
     /// Checks that nothing of an instance with fencing is left elsewhere when it starts, not even on a suspended machine.

@@ -432,6 +432,7 @@ fn draw(dice: &mut Dice, number: usize, lower: &[ServiceName], hosts: usize) -> 
         without_quorum,
         failover: Failover::Auto,
         safeguards: <_>::default(),
+        resource: <_>::default(),
         grace: if dice.chance(0.3) { Duration::ZERO } else { dice.span(ms(1), ms(800)) },
         loss_timeout: dice.span(ms(50), ms(600)),
         in_transition,

@@ -13,7 +13,7 @@
 
 mod leftover;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
     Command, Event,
@@ -72,6 +72,8 @@ pub struct Process {
     pub slot: Slot,
     /// Of which service.
     pub service: Arc<Service>,
+    /// The disks that it has open.
+    pub disks: BTreeSet<u8>,
     /// It has said that it is ready.
     pub ready: bool,
     /// It is stopped by a signal.
@@ -307,6 +309,7 @@ impl World {
             start,
             run,
             slot: slot.clone(),
+            disks: self.open_disks(host, &service),
             service,
             ready: false,
             frozen: false,
@@ -516,6 +519,7 @@ impl World {
         }
         let to = others[self.runners.dice.below(others.len())];
         self.say(|| format!("n{host} tells n{to} what has ended: {:?}", request.act));
+        self.end_duty(&request.act);
         self.runners.next += 1;
         let (ticket, patience) = (ENDED + self.runners.next, Patience::Answer);
         self.handle(to, Event::Command(Command::Coordinate { ticket, request, patience }));

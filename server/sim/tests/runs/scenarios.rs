@@ -1,5 +1,6 @@
 //! Repeats faults that random runs rarely bring at the right moment. The checkers judge, and `server/sim/mutants/run` relies on that.
 
+mod disks;
 mod fencing;
 mod services;
 

@@ -501,8 +501,11 @@ class LeaveResponse(_message.Message):
 
     HEADER_FIELD_NUMBER: _builtins.int
     CONFIRMED_FIELD_NUMBER: _builtins.int
+    FAILED_STOPS_FIELD_NUMBER: _builtins.int
     confirmed: _builtins.bool
     """True if the other members confirmed the departure; false if `leave_timeout` passed first."""
+    failed_stops: _builtins.int
+    """Number of service instances that have failed to stop on the node. They may still be in use there."""
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
@@ -512,10 +515,11 @@ class LeaveResponse(_message.Message):
         *,
         header: _common_pb2.ResponseHeader | None = ...,
         confirmed: _builtins.bool = ...,
+        failed_stops: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["confirmed", b"confirmed", "header", b"header"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["confirmed", b"confirmed", "failed_stops", b"failed_stops", "header", b"header"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

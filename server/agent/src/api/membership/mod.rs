@@ -160,8 +160,12 @@ impl MembershipService for Membership {
             in_time(LAST_RECORD, self.0.gate.audit.recorded()).await;
         }
         turn.keep_until_gone(&self.0, me);
-        let confirmed = self.0.handle.leave().await.map_err(ApiError::from)?;
-        Ok(Response::new(LeaveResponse { header: self.0.header(), confirmed }))
+        let result = self.0.handle.leave().await.map_err(ApiError::from)?;
+        Ok(Response::new(LeaveResponse {
+            header: self.0.header(),
+            confirmed: result.confirmed,
+            failed_stops: result.failed_stops,
+        }))
     }
 
     async fn evict_node(&self, request: Request<EvictNodeRequest>) -> Result<Response<EvictNodeResponse>, Status> {

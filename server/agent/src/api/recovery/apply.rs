@@ -65,7 +65,10 @@ impl Recoveries {
             response
                 .warnings
                 .extend(services.values().filter_map(|service| rolling_warning(catalog, &changed, service)));
-            response.warnings.extend(check_shared_storage(&changed, &edits)?);
+            let (next, new) = (changed.clone(), edits.clone());
+            let shared = tokio::task::spawn_blocking(move || check_shared_storage(&next, &new)).await;
+            response.warnings.extend(shared.map_err(|_| ApiError::Internal("the check of shared storage failed"))??);
+            self.check_open_probes(catalog, &changed)?;
             response.warnings.extend(self.check_absences(catalog, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);

@@ -102,6 +102,11 @@ impl Recoveries {
                 state: "maintenance",
                 text: "services in maintenance would not stop: end the maintenance first",
             });
+        } else if !catalog.fencing.tests.is_empty() {
+            return Err(ApiError::ClusterState {
+                state: "testing",
+                text: "a power-off test is under way: wait for its end",
+            });
         }
         self.0.ask_leader(Asked::ShutDown(true)).await?;
         self.0.audit("shutdown of the cluster requested");

@@ -12,22 +12,24 @@ use quorate_core::{
     },
     recovery::{freeze_warning, storage_warning},
     types::{
-        ServiceName,
+        resource::Storage,
         service::{Fencing, Service},
     },
 };
 
 use super::{ApiError, Recoveries, TRIES};
-use crate::definition::{self, Storage};
+use crate::definition;
 
 impl Recoveries {
-    /// Records that all voters must probe the storage whose maintenance is about to end, also those that are absent (F1).
+    /// Records that all voters and recent members must probe the storage whose maintenance is about to end, also those that are absent (F1).
     pub(super) async fn record_suspects(&self, scope: &Scope) -> Result<(), ApiError> {
         let mut result = Ok(());
         for _ in 0..TRIES {
             let database = self.0.latest_database().await?;
-            let voters: Vec<_> = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name).collect();
-            let suspects = database.rules.catalog.suspects_after(scope, &voters);
+            let voters = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name);
+            let members = database.recent_members().filter(|node| !database.rules.evictions.has(node)).cloned();
+            let nodes = Vec::from_iter(voters.chain(members).collect::<BTreeSet<_>>());
+            let suspects = database.rules.catalog.suspects_after(scope, &nodes);
             let changes = suspects.into_iter().map(|pair| FenceChange::Suspect(pair, true)).collect();
             result = self.0.change_fencing(database.epoch, changes).await;
             if !matches!(result, Err(ApiError::Conflict(_))) {
@@ -35,6 +37,33 @@ impl Recoveries {
             }
         }
         result
+    }
+
+    /// Refuses to replace or remove a resource that an operator may have moved by hand. Only its present definition can find it (F1).
+    pub(super) fn check_open_probes(&self, before: &Catalog, after: &Catalog) -> Result<(), ApiError> {
+        let view = self.0.handle.view().view;
+        for (name, old) in before.services.iter().filter(|(name, _)| before.needs_all_probes(name)) {
+            let is_replaced = |new: &Arc<Service>| {
+                new.resource.fingerprint != old.resource.fingerprint && definition::message(new).probe != Some(false)
+            };
+            if !after.services.get(name).is_none_or(is_replaced) {
+                continue;
+            }
+            let mut suspects = before.fencing.suspect_nodes(name);
+            let why = if before.is_unmanaged(name) {
+                "it is in maintenance, and may have been moved by hand: end the maintenance first".to_owned()
+            } else if let Some(node) =
+                suspects.find(|node| view.as_ref().is_some_and(|view| view.member(node).is_none()))
+            {
+                format!("it may run on {node}, which is absent: bring that node back or confirm it first")
+            } else {
+                continue;
+            };
+            return Err(ApiError::ServiceInvalid(format!(
+                "service {name}: a probe could not find its resource after this change, and {why}, or set probe = false if it is on no other node"
+            )));
+        }
+        Ok(())
     }
 
     /// Returns warnings if an absent voter cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses new
@@ -78,44 +107,38 @@ impl Recoveries {
     }
 }
 
-/// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances.
+/// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances. Blocks.
 ///
 /// # Errors
 /// [`ApiError::ServiceInvalid`] if two groups that require fencing share storage.
 pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
-    struct User<'a> {
-        service: &'a Service,
-        group: Option<&'a ServiceName>,
-        is_part: bool,
-    }
-    let mut all: BTreeMap<String, Vec<User<'_>>> = BTreeMap::new();
-    for service in catalog.services.values() {
-        for Storage { name, is_part } in definition::exclusive_storage(service) {
-            let group = catalog.group_chain(service).last().map(|first| &first.name);
-            all.entry(name).or_default().push(User { service, group, is_part });
+    let mut all: BTreeMap<String, Vec<(&Service, Storage)>> = BTreeMap::new();
+    for service in catalog.services.values().filter(|service| !service.resource.storage.is_empty()) {
+        for storage in definition::exclusive_storage(service) {
+            all.entry(storage.name.clone()).or_default().push((service, storage));
         }
     }
+    let follows = |one: &Service, other: &Service| catalog.group_chain(one).any(|member| member.name == other.name);
+    let are_tied = |one, other| catalog.share_a_node(one, other) || follows(one, other) || follows(other, one);
     let changed: BTreeSet<_> = edits
         .iter()
         .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
         .collect();
     let mut warnings = BTreeMap::new();
     for (storage, users) in &all {
-        for user in users.iter().filter(|user| changed.contains(&user.service.name)) {
-            let name = &user.service.name;
-            if let Some(other) =
-                users.iter().find(|other| other.group != user.group && !(other.is_part && user.is_part))
-            {
-                let text = format!(
-                    "services {name} and {} both use {storage}, and may run on different nodes",
-                    other.service.name
-                );
-                if catalog.requires_fencing(user.service) {
+        // The change of an earlier member can divide a group.
+        let is_changed = |service| catalog.group_chain(service).any(|member| changed.contains(&member.name));
+        for (service, own) in users.iter().filter(|(service, _)| is_changed(service)) {
+            let name = &service.name;
+            if let Some((other, _)) = users.iter().find(|(other, its)| its.overlaps(own) && !are_tied(service, other)) {
+                let text =
+                    format!("services {name} and {} both use {storage}, and may run on different nodes", other.name);
+                if catalog.requires_fencing(service) || catalog.requires_fencing(other) {
                     let advice = "put them in one group, or set fencing = \"none\" if that is safe";
                     return Err(ApiError::ServiceInvalid(format!("{text}: {advice}")));
                 }
                 warnings.insert(name, text);
-            } else if user.service.rolls() {
+            } else if service.rolls() {
                 let text = format!("service {name}: several nodes use {storage} at once, so each needs its own");
                 warnings.entry(name).or_insert(text);
             }

@@ -5,7 +5,7 @@ use quorate_core::{
         Applied, ChangeKind, Database,
         fencing::{Duty, DutyKind, FenceChange, Proof},
     },
-    recovery::instance_path,
+    recovery::{instance_path, runner_releases},
     types::{Epoch, Identity, Path, Slot, Token},
 };
 
@@ -79,18 +79,10 @@ impl Context {
 
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.
     pub async fn end_duty(&self, path: &Path, token: Token, is_sender: impl Fn(&Identity) -> bool) {
-        let is_it = |slot: &Slot, duty: &Duty| {
-            duty.token == Some(token) && instance_path(slot).as_ref() == Some(path) && is_sender(&duty.holder)
-        };
         for _ in 0..TRIES {
             let Ok(database) = self.latest_database().await else { continue };
-            let state = &database.rules.catalog.fencing;
-            let is_notable = state.duties.iter().any(|(slot, duty)| duty.kind != DutyKind::Timed && is_it(slot, duty));
-            if self
-                .change_fencing(database.epoch, state.releases(is_notable.then_some(&Proof::Node), is_it))
-                .await
-                .is_ok()
-            {
+            let changes = runner_releases(&database.rules.catalog.fencing, path, token, &is_sender);
+            if self.change_fencing(database.epoch, changes).await.is_ok() {
                 return;
             }
         }

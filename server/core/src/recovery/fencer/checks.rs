@@ -81,9 +81,14 @@ impl Fencer {
         }
     }
 
-    /// Returns the checks of a node's devices.
-    pub fn checks_of(&self, target: &NodeName) -> Vec<DeviceCheck> {
-        self.checks.by_target.get(target).cloned().unwrap_or_default()
+    /// Returns the checks of a node's devices. A false "off" shows only when the distrust is on record, which a restart cannot undo.
+    pub fn checks_of(&self, target: &NodeName, state: &FenceState) -> Vec<DeviceCheck> {
+        let mut checks = self.checks.by_target.get(target).cloned().unwrap_or_default();
+        for check in &mut checks {
+            let pair = (check.device.clone(), target.clone());
+            check.result.take_if(|_| self.checks.suspects.contains_key(&pair) && !state.distrusted.contains(&pair));
+        }
+        checks
     }
 
     /// Makes all checks due, and forgets their results.

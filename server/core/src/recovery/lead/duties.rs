@@ -9,12 +9,13 @@ use core::cmp::Reverse;
 use super::{DutySupport, Lead, Post};
 use crate::{
     database::{
-        catalog::Catalog,
-        fencing::{Duty, DutyKind, FenceChange, Proof},
+        catalog::{Catalog, Usage},
+        fencing::{Duty, DutyKind, FenceChange, FenceState, Proof},
     },
+    recovery::instance_path,
     types::{
-        Duration, NodeName, ServiceName, Slot,
-        service::{Failover, LossTimes, MAX_LOSS_TIME, Service, WithoutQuorum},
+        Duration, Identity, NodeName, Path, ServiceName, Slot, Token,
+        service::{Failover, LossTimes, MAX_LOSS_TIME, Service, Units, WithoutQuorum},
     },
     wire::{Guard, UnitReport, UnitState},
 };
@@ -36,6 +37,20 @@ pub fn stop_delays<'a>(services: impl Iterator<Item = &'a Service>) -> BTreeMap<
     delays
 }
 
+/// Returns the end of a duty, after the runner of a killed agent has reported the end of the instance with this name and token (F5).
+pub fn runner_releases(
+    state: &FenceState,
+    path: &Path,
+    token: Token,
+    is_sender: impl Fn(&Identity) -> bool,
+) -> Vec<FenceChange> {
+    let is_it = |slot: &Slot, duty: &Duty| {
+        duty.token == Some(token) && instance_path(slot).as_ref() == Some(path) && is_sender(&duty.holder)
+    };
+    let is_notable = state.duties.iter().any(|(slot, duty)| duty.kind != DutyKind::Timed && is_it(slot, duty));
+    state.releases(is_notable.then_some(&Proof::Node), is_it)
+}
+
 /// Returns whether an instance was found in maintenance, so that it is neither adopted nor stopped.
 pub(super) fn is_unmanaged(catalog: &Catalog, unit: &UnitReport, node: &NodeName) -> bool {
     unit.safety.is_stray && unit.state == UnitState::Starting && catalog.is_maintained(&unit.slot.service, node)
@@ -46,6 +61,19 @@ impl Lead {
     pub(super) fn heir(&self, duty: &Duty) -> Option<&Post> {
         let is_heir = |post: &&Post| post.safety.as_ref().is_none_or(|safety| safety.succeeds(&duty.holder));
         self.posts.get(&duty.holder.name).filter(is_heir)
+    }
+
+    /// Notes the duties that a runner ends while its killed agent is still a member. The last report of that agent must not renew them (F5).
+    pub(super) fn note_runner_releases(&mut self, next: &Catalog) {
+        for (slot, duty) in
+            self.catalog.fencing.duties.iter().filter(|(slot, _)| !next.fencing.duties.contains_key(*slot))
+        {
+            let proof = next.fencing.proofs.get(&duty.holder.name).filter(|record| record.holder == duty.holder);
+            let is_reported = self.unit(slot, &duty.holder.name).is_some_and(|unit| unit.safety.serial == duty.serial);
+            if is_reported && proof.is_some_and(|record| record.proof == Proof::Node) && duty.kind != DutyKind::Timed {
+                self.runner_releases.insert((duty.holder.clone(), duty.serial));
+            }
+        }
     }
 
     /// Returns the duties of lost nodes.
@@ -83,7 +111,7 @@ impl Lead {
     }
 
     /// Returns the kind of duty that a service needs before it starts.
-    fn required_duty(&self, service: &Service) -> Option<DutyKind> {
+    pub(super) fn required_duty(&self, service: &Service) -> Option<DutyKind> {
         if self.is_seat || !service.is_exclusive() {
             None
         } else if service.failover == Failover::Manual && self.conditions.duties != DutySupport::None {
@@ -95,24 +123,9 @@ impl Lead {
         }
     }
 
-    /// Returns an instance of a removed service that may still run, if this service may be the same resource under a new name.
-    pub(super) fn predecessor(&self, service: &Service) -> Option<&Slot> {
-        let previous = self.catalog.previous.get(&service.name).map(|old| old.version).filter(|version| *version != 0);
-        let first_version = previous.map_or(service.version, |version| version.min(service.version));
-        // A member repeats a failed stop, which would also stop the new resource.
-        let is_open = |duty: &Duty| self.heir(duty).is_none() || duty.kind != DutyKind::Timed;
-        let conflicts = |(slot, revision): &&(Slot, u64)| {
-            let may_be_same = service.safeguards.is_resource || *revision == first_version;
-            self.required_duty(service).is_some()
-                || may_be_same && self.catalog.fencing.duties.get(slot).is_some_and(is_open)
-        };
-        self.removals.iter().filter(|(_, revision)| *revision <= first_version).find(conflicts).map(|(slot, _)| slot)
-    }
-
     /// Computes the delays for ordered stops, and the changes of duties that follow from the reports.
-    pub(super) fn review_duties(&mut self) {
+    pub(super) fn review_duties(&mut self, ending: &Units) {
         let duties = &self.catalog.fencing.duties;
-        self.removals = duties.iter().filter_map(|(slot, duty)| Some((slot.clone(), duty.removal?))).collect();
         if self.conditions.duties == DutySupport::InUse {
             for post in self.posts.values_mut() {
                 let live = post.units.values().filter(|unit| unit.state.is_live());
@@ -123,8 +136,9 @@ impl Lead {
             }
         }
         let units = self.posts.values().flat_map(|post| post.units.values().map(move |unit| (post, unit)));
-        let wanted: BTreeMap<&Slot, Duty> =
-            units.filter_map(|(post, unit)| Some((&unit.slot, self.wanted_duty(post, unit)?))).collect();
+        let mut wanted: BTreeMap<&Slot, Duty> =
+            units.filter_map(|(post, unit)| Some((&unit.slot, self.wanted_duty(post, unit, ending)?))).collect();
+        self.drop_rival_duties(&mut wanted);
         let reporter = |duty: &Duty| self.heir(duty).and_then(|post| post.safety.as_ref());
         let is_over = |slot: &Slot, duty: &Duty| reporter(duty).is_some() && !wanted.contains_key(slot);
         let is_proof = |duty: &Duty| duty.kind != DutyKind::Timed && self.has_returned(duty);
@@ -155,7 +169,7 @@ impl Lead {
     }
 
     /// Returns the duty that the cluster database should have for a reported instance.
-    fn wanted_duty(&self, post: &Post, unit: &UnitReport) -> Option<Duty> {
+    fn wanted_duty(&self, post: &Post, unit: &UnitReport, ending: &Units) -> Option<Duty> {
         let safety = post.safety.as_ref().filter(|_| unit.safety.serial != 0 && !self.is_seat)?;
         let holder = &safety.identity;
         let known = self.catalog.fencing.duties.get(&unit.slot);
@@ -163,13 +177,31 @@ impl Lead {
             true => duty.serial == unit.safety.serial || unit.state.is_live(),
             false => safety.succeeds(&duty.holder) && unit.state.is_live(),
         };
-        if !known.map_or(unit.state.is_live() || unit.token.is_some(), continues) {
+        let begins = || {
+            (unit.state.is_live() || unit.token.is_some())
+                && !self.runner_releases.contains(&(holder.clone(), unit.safety.serial))
+        };
+        if !known.map_or_else(begins, continues) {
             return None;
         }
         let delay = post.stop_delays.get(&unit.slot.service).copied().unwrap_or_default();
         let service =
             self.catalog.definition(&unit.slot.service, unit.version).filter(|one| one.version == unit.version);
-        let required = service.map_or(known.map(|duty| duty.kind), |service| self.required_duty(service));
+        // An instance that must end is still what it was, whatever the definitions say now.
+        let is_up_to_date = self.is_current(unit)
+            && unit.state != UnitState::Stopping
+            && !ending.contains(&(unit.slot.clone(), post.site.name.clone()))
+            && !self.catalog.is_maintained(&unit.slot.service, &post.site.name);
+        let past = known.filter(|_| !is_up_to_date);
+        let present = self.catalog.services.get(&unit.slot.service).and_then(|service| self.required_duty(service));
+        let required = match service.map_or(known.map(|duty| duty.kind), |service| self.required_duty(service)) {
+            None | Some(DutyKind::Timed)
+                if [past.map(|duty| duty.kind), present].contains(&Some(DutyKind::Fencing)) =>
+            {
+                Some(DutyKind::Fencing)
+            }
+            kind => kind,
+        };
         let kind = match required {
             // No device switches a node off that has left in order (F5).
             Some(DutyKind::Fencing)
@@ -191,9 +223,19 @@ impl Lead {
             // The runner may still have the longer time.
             loss_time: (unit.safety.loss_time + delay).max(known.map_or(Duration::ZERO, |duty| duty.loss_time)),
             watchdog: unit.safety.watchdog.filter(|_| kind == DutyKind::Fencing && !unit.kept),
-            removal: (!self.catalog.services.contains_key(&unit.slot.service))
-                .then(|| known.and_then(|duty| duty.removal).unwrap_or(self.catalog.revision)),
+            usage: if kind == DutyKind::Timed { Usage::default() } else { self.usage_of(unit, past) },
+            removal: known.and_then(|duty| duty.removal),
         })
+    }
+
+    /// Returns the resources of an instance: those of its past duty, or else those of its definition.
+    fn usage_of(&self, unit: &UnitReport, past: Option<&Duty>) -> Usage {
+        let name = &unit.slot.service;
+        match (past, self.catalog.definition(name, unit.version)) {
+            (Some(duty), _) if !duty.usage.members.is_empty() => duty.usage.clone(),
+            (_, Some(service)) if service.version == unit.version => self.catalog.usage(service),
+            _ => Usage { members: [(name.clone(), <_>::default())].into(), ..Usage::default() },
+        }
     }
 
     /// Returns the conditions under which an instance runs on a member.

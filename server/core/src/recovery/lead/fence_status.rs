@@ -117,7 +117,7 @@ impl Lead {
 
     fn node_fencing(&self, node: &NodeName, duties: &[(&Slot, &Duty)], executors: &[&NodeName]) -> NodeFencing {
         let state = &self.catalog.fencing;
-        let (levels, checks) = (state.config.levels_of(node), self.fencer.checks_of(node));
+        let (levels, checks) = (state.config.levels_of(node), self.fencer.checks_of(node, state));
         let reported = self.posts.get(node).and_then(|post| post.safety.as_ref()?.watchdog.clone());
         let watchdog = state.config.watchdog(node).map(|device| device.name.clone());
         let mut problems = self.device_problems(node, &checks);
@@ -143,7 +143,7 @@ impl Lead {
             }
             (FenceStage::Absent, _) if is_doubtful => (
                 FenceStage::Blocked,
-                "a probe has found a resource there, or it has not probed since maintenance".into(),
+                "a probe has found a resource there, or it has not probed one that is new or was in maintenance".into(),
             ),
             stage => stage,
         };
@@ -163,18 +163,19 @@ impl Lead {
     }
 
     fn device_problems(&self, node: &NodeName, checks: &[DeviceCheck]) -> Vec<String> {
-        let distrusted: Vec<_> =
-            self.catalog.fencing.distrusted.iter().filter(|(_, at)| at == node).map(|(device, _)| device).collect();
+        let state = &self.catalog.fencing;
+        let mut distrusted = BTreeSet::from_iter(state.config.levels_of(node).concat());
+        distrusted.retain(|device| state.distrusted.contains(&(device.clone(), node.clone())));
         let failures =
             checks.iter().filter_map(|DeviceCheck { device, executor, result, .. }| match result.as_ref()? {
                 FenceResult::Failed(why) => Some(format!("{device} fails on {executor}: {why}")),
-                FenceResult::Off if self.posts.contains_key(node) && !distrusted.contains(&device) => {
+                FenceResult::Off if self.posts.contains_key(node) && !distrusted.contains(device) => {
                     Some(format!("{device} tells {executor} that the running node is off"))
                 }
                 FenceResult::On | FenceResult::Off => None,
             });
         let lies = distrusted.iter().map(|device| {
-            format!("{device} called the running node off, or a test hit the wrong node: it gives no proof until `quorate fence test {node} --power-off` passes")
+            format!("{device} called the running node off, or a test hit the wrong node or was interrupted: it gives no proof until `quorate fence test {node} --power-off` passes")
         });
         lies.chain(failures).collect()
     }

@@ -38,8 +38,8 @@ pub enum DutySupport {
 pub struct Conditions {
     /// Whether the primary has the right to act under its grant (F2).
     pub has_quorum: bool,
-    /// Whether all voters are members. It is determined only while a new resource waits for that.
-    pub has_all_voters: bool,
+    /// The voters that are no members. They are determined only while a new resource waits for its probes.
+    pub absent_voters: Option<BTreeSet<NodeName>>,
     /// Whether duties can be recorded.
     pub duties: DutySupport,
     /// Whether quorum ends when the leaving members are gone.
@@ -272,13 +272,13 @@ impl Lead {
         changes.extend(
             state.releases(Some(&Proof::Watchdog), |slot, duty| duty.kind == DutyKind::Fencing && is_over(slot, duty)),
         );
-        changes.extend(
-            state
-                .tests
-                .iter()
-                .filter(|target| self.has_test_failed(target))
-                .map(|target| FenceChange::Test(target.clone(), false)),
-        );
+        for target in state.tests.iter().filter(|target| self.has_test_failed(target)) {
+            changes.push(FenceChange::Test(target.clone(), false));
+            // The test was interrupted after its call, so the device may have switched any machine, or none.
+            let calls = state.outlets.iter().filter(|(_, node)| *node == target.name && !self.fencer.has_failed(node));
+            changes.extend(calls.cloned().map(|(device, node)| FenceChange::Trust(device, node, false)));
+        }
+        changes.extend(self.first_suspects());
         changes.extend(self.false_proofs());
         changes.extend(self.duty_changes.iter().take(BATCH).cloned());
         (!changes.is_empty()).then_some(ChangeKind::Fencing { epoch: self.epoch, changes })

@@ -7,7 +7,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Lead, duties::stop_delays, fencing::with_margin, in_order};
+use super::{Lead, conflicts::Conflict, duties::stop_delays, fencing::with_margin, in_order};
 use crate::{
     database::{
         catalog::{Catalog, Intent},
@@ -31,12 +31,11 @@ const NAMED: usize = 16;
 pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = in_order(catalog, &catalog.levels());
     let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
-    let mut unbounded: BTreeSet<_> = order.iter().flat_map(|service| catalog.storage_below(service)).collect();
+    let mut unbounded = BTreeSet::new();
     let mut times = BTreeMap::new();
     for service in order.iter().filter(|service| service.is_exclusive()) {
         if service.failover == Failover::Manual
             || catalog.requires_fencing(service)
-            || unbounded.contains(&service.name)
             || service.needs().any(|on| unbounded.contains(on))
         {
             unbounded.insert(&service.name);
@@ -62,17 +61,15 @@ impl Lead {
         then.set_catalog(Arc::new(catalog));
         then.posts.retain(|node, _| !question.gone.contains(node));
         then.goal.units.retain(|(_, node)| !question.gone.contains(node));
-        then.review_duties();
         then.decide();
         let goal = |lead: &Self| place(&lead.catalog, &lead.levels, &lead.facts());
-        let mut shifts = shifts(&self.before_moves(goal(self), &question.gone), &goal(&then), &then.catalog);
+        let mut shifts =
+            shifts(&self.before_moves(goal(self), &(&question.gone | &question.drained)), &goal(&then), &then.catalog);
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
             if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
                 shift.why = self.failover_condition(&shift.slot, node);
-            } else if let Some(old) =
-                then.catalog.services.get(&shift.slot.service).and_then(|one| then.predecessor(one))
-            {
-                shift.why = alloc::format!("only after the removed service {old} is known to have ended");
+            } else if let Some(why) = shift.to.as_ref().and_then(|node| then.start_condition(&shift.slot, node)) {
+                shift.why = why;
             }
         }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
@@ -95,6 +92,29 @@ impl Lead {
         }
         shifts.extend(then.restarts(!question.gone.is_empty()));
         shifts
+    }
+
+    /// Returns the instance whose end a start would wait for, unless an orderly stop brings that end.
+    fn start_condition(&self, slot: &Slot, node: &NodeName) -> Option<String> {
+        let service = self.catalog.services.get(&slot.service)?;
+        let is_in_group = |other: &Slot| {
+            let member = self.catalog.services.get(&other.service);
+            other == slot || member.is_some_and(|member| self.catalog.share_a_node(service, member))
+        };
+        let failed_stop = self.posts.iter().find_map(|(at, post)| {
+            let unit = post.units.values().find(|unit| unit.safety.is_stuck && is_in_group(&unit.slot))?;
+            Some(alloc::format!("only after {} has ended on {at}, where it fails to stop", unit.slot))
+        });
+        failed_stop.or_else(|| {
+            self.conflicts(service, slot, node).find_map(|Conflict { slot, duty }| {
+                let at = &duty.holder.name;
+                if !self.catalog.services.contains_key(&slot.service) {
+                    return Some(alloc::format!("only after the removed service {slot} is known to have ended"));
+                }
+                let stays = self.unit(slot, at).is_none_or(|unit| unit.safety.is_stuck || unit.kept);
+                stays.then(|| alloc::format!("only after {slot} has ended on {at}, since it may use the same storage"))
+            })
+        })
     }
 
     /// Returns a goal in which the instances that have not yet left these nodes are still there, such as after a failed stop.
@@ -124,13 +144,18 @@ impl Lead {
         let is_manual =
             group.any(|one| one.failover == Failover::Manual) || self.catalog.fencing.duties.iter().any(is_below);
         let is_awaited = |(other, duty): &(&Slot, &Duty)| {
-            let mut below =
-                self.catalog.services.get(&other.service).into_iter().flat_map(|one| self.catalog.storage_below(one));
-            duty.kind != DutyKind::Timed
-                && (*other == slot || duty.holder.name == *node && below.any(|name| *name == slot.service))
+            let pair = self.catalog.services.get(&slot.service).zip(self.catalog.services.get(&other.service));
+            let is_in_group = pair.is_some_and(|(own, other)| {
+                self.catalog.share_a_node(own, other) && self.catalog.requires_fencing(own)
+            });
+            duty.kind != DutyKind::Timed && (*other == slot || duty.holder.name == *node && is_in_group)
         };
         let duties = &self.catalog.fencing.duties;
-        match duties.get_key_value(slot).into_iter().chain(duties).find(is_awaited) {
+        match duties
+            .iter()
+            .filter(is_awaited)
+            .max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot))
+        {
             Some((slot, duty))
                 if duty.kind == DutyKind::Fencing && (self.may_fence(node) || self.expiry(slot, duty).is_some()) =>
             {
@@ -148,7 +173,7 @@ impl Lead {
         }
     }
 
-    /// Returns the instances that restart on their nodes although their definitions stay.
+    /// Returns the instances that restart on their nodes although their definitions stay, or whose restart must wait.
     fn restarts(mut self, has_transition: bool) -> Vec<Shift> {
         let services =
             self.catalog.services.values().filter(|one| has_transition && one.in_transition == InTransition::Restart);
@@ -156,12 +181,13 @@ impl Lead {
         for name in &by_transition {
             *self.generations.entry(name.clone()).or_default() += 1;
         }
-        let ending = self.ending().units;
+        let ending = self.ending_units();
         let restart = |(slot, node): &(Slot, NodeName)| {
             let why = if by_transition.contains(&slot.service) {
                 String::from("it restarts at each change of members")
+            } else if !self.is_current(self.unit(slot, node)?) {
+                alloc::format!("it stops, and starts {}", self.start_condition(slot, node)?)
             } else {
-                self.unit(slot, node).filter(|unit| self.is_current(unit))?;
                 let mut required = self.catalog.requirements(self.catalog.services.get(&slot.service)?);
                 alloc::format!(
                     "it restarts, since it requires {}",

@@ -37,7 +37,7 @@ pub(super) struct Ending<'a> {
 impl Lead {
     /// The live instances that must stop: they are on the wrong node, have an old definition, or require something that
     /// is not ready any more.
-    pub(super) fn ending(&self) -> Ending<'_> {
+    pub(super) fn ending_units(&self) -> Units {
         let mut live: Vec<(&UnitReport, &NodeName)> = Vec::new();
         for (name, post) in &self.posts {
             live.extend(post.units.values().filter(|unit| unit.state.is_live()).map(|unit| (unit, name)));
@@ -81,7 +81,7 @@ impl Lead {
                 ending.insert(unit_at);
             }
         }
-        self.with_what_is_below(ending)
+        ending
     }
 
     /// Returns whether a requirement is ready on another node, while one of its instances is only arriving on this one.
@@ -100,7 +100,8 @@ impl Lead {
             && goal.any(|(_, at)| self.serves(on, at, ending))
     }
 
-    fn with_what_is_below(&self, units: Units) -> Ending<'_> {
+    /// Returns the order in which these instances stop.
+    pub(super) fn order_stops(&self, units: Units) -> Ending<'_> {
         let (pins, mut barrier, mut highest) = (self.pins(), None, None);
         let mut above: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         let mut own: BTreeMap<&ServiceName, u32> = BTreeMap::new();

@@ -56,10 +56,22 @@ impl Lead {
         }
     }
 
-    /// Determines the probes, and records their doubts, so that these outlast the loss of the node (F1).
+    /// Determines the probes.
     pub(super) fn review_probes(&mut self) {
+        self.rechecks.extend(self.catalog.fencing.unprobed.iter().cloned());
         self.probes = self.find_probes();
         self.rechecks.retain(|name| self.probes.missing.contains_key(name));
+    }
+
+    /// Returns the records that absent voters have not probed the new resources.
+    pub(super) fn first_suspects(&self) -> impl Iterator<Item = FenceChange> {
+        self.conditions.absent_voters.iter().flatten().flat_map(|node| {
+            self.catalog.fencing.unprobed.iter().map(|name| FenceChange::Suspect((name.clone(), node.clone()), true))
+        })
+    }
+
+    /// Records the doubts of the probes, so that these outlast the loss of the node (F1).
+    pub(super) fn review_suspects(&mut self) {
         let (Probes { suspects, clean, .. }, catalog) = (&self.probes, &self.catalog);
         let new = suspects.difference(&catalog.fencing.suspects).filter(|(name, _)| catalog.needs_all_probes(name));
         let is_over = |pair: &&(ServiceName, NodeName)| {
@@ -193,18 +205,18 @@ impl Lead {
         if let Some(node) = self.probes.missing.get(&slot.service) {
             let fails = self.failed_probes(node).contains(&slot.service);
             Some(if fails { format!("its probe fails on {node}") } else { format!("{node} has not probed it yet") })
-        } else if self.catalog.fencing.unprobed.contains(&slot.service) && !self.conditions.has_all_voters {
-            Some("an absent voter has not probed it: bring it back, or set probe = false".into())
+        } else if self.catalog.fencing.unprobed.contains(&slot.service)
+            && self.conditions.absent_voters.as_ref().is_none_or(|voters| !voters.is_empty())
+        {
+            Some("not all voters have probed it yet".into())
         } else if let Some(node) = self.catalog.fencing.suspect_nodes(&slot.service).find(is_absent) {
             Some(format!("it may run on {node}, which is absent (see `quorate fence list`)"))
         } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {
             Some(format!("it must stop on {node} first"))
         } else {
             let service = self.catalog.services.get(&slot.service)?;
-            let old = self
-                .predecessor(service)
-                .map(|old| format!("the removed service {old} may still run (see `quorate fence list`)"));
-            old.or_else(|| self.awaited_stop(service, node))
+            let conflict = self.conflicts(service, slot, node).next().map(|other| self.conflict_text(&other));
+            conflict.or_else(|| self.awaited_stop(service, node))
         }
     }
 }

@@ -74,8 +74,10 @@ impl Lead {
         for (service, units) in order.into_iter().rev() {
             self.roll(service, units, awaited.contains(&service.name), &holds, &mut rollouts);
             self.hold_requirements(service, units, &rollouts, &mut holds);
-            if !service.requires.is_empty() && (awaited.contains(&service.name) || self.is_restarting(service, units)) {
-                awaited.extend(&service.requires);
+            if self.catalog.requirements(service).next().is_some()
+                && (awaited.contains(&service.name) || self.is_restarting(service, units))
+            {
+                awaited.extend(self.catalog.requirements(service));
             }
         }
         rollouts
@@ -124,7 +126,12 @@ impl Lead {
             else {
                 continue;
             };
-            for on in self.catalog.definition(&service.name, unit.version).into_iter().flat_map(|old| &old.requires) {
+            for on in self
+                .catalog
+                .definition(&service.name, unit.version)
+                .into_iter()
+                .flat_map(|old| self.catalog.requirements(old))
+            {
                 let known = holds.entry((on, at.1.clone())).or_default();
                 *known = known.take().or_else(|| failure.clone());
             }

@@ -50,8 +50,10 @@ impl Lead {
         };
         let uses_it = |(slot, at): &&(Slot, NodeName)| {
             at != node
-                && definition(slot)
-                    .is_some_and(|later| self.catalog.storage_below(later).any(|name| *name == service.name))
+                && slot.service != service.name
+                && definition(slot).is_some_and(|other| {
+                    self.catalog.share_a_node(service, other) && self.catalog.requires_fencing(other)
+                })
         };
         // An instance from the time of `every_member` holds no name.
         let is_nameless = |(slot, at): &&(Slot, NodeName)| {

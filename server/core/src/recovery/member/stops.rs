@@ -16,6 +16,8 @@ use crate::{
     wire::{UnitReport, UnitState},
 };
 
+/// Reason of an instance that stops without quorum. It holds until the next orders.
+pub(super) const NO_QUORUM: &str = "there is no quorum";
 /// Time beyond its limit after which a stop has failed.
 pub(super) const STOP_SLACK: Duration = Duration::from_secs(1);
 /// Time for which an agent stays after the last stop of a shutdown, so that clients see the result.
@@ -124,7 +126,7 @@ impl Member {
                 continue;
             }
             let has_ticket = self.leases.deadline(&unit.service).is_none_or(|deadline| deadline > now);
-            unit.say(if has_ticket { "there is no quorum" } else { "its ticket was not renewed" });
+            unit.say(if has_ticket { NO_QUORUM } else { "its ticket was not renewed" });
             if unit.service.without_quorum == WithoutQuorum::Freeze && unit.state == State::Ready {
                 unit.state = State::Frozen;
                 out.push(Effect::Order(ProcessOrder::Freeze { slot: slot.clone(), run: unit.run }));

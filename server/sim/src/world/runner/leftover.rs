@@ -52,7 +52,7 @@ impl World {
             }
             let (service, generation, level) = (process.service.clone(), process.generation, process.level);
             let (ready, kept) = (process.ready, process.kept);
-            let kind = if self.fences.is_stuck(host, &service) {
+            let kind = if self.fences.is_stuck(host, &service) && !kept {
                 ProcessFactKind::Leftover { service, level }
             } else {
                 ProcessFactKind::Adopted { service, generation, level, ready, kept }

@@ -105,6 +105,20 @@ fn f5_a_node_that_leaves_in_order_is_not_fenced() {
 }
 
 #[test]
+fn f5_the_last_report_of_a_killed_agent_does_not_undo_the_proof_of_its_runner() {
+    for seed in 0..60 {
+        let mut world = quorate(seed, 3);
+        let mut storage = world.script_service(0, None);
+        (storage.safeguards.fencing, storage.placement.preferred) = (Fencing::Required, vec![host::name(2)]);
+        assert!(world.install_fencing(true, false));
+        run_services(&mut world, vec![storage], 1);
+        world.fences.spared.insert(2);
+        world.crash(2);
+        expect(&mut world, "recovery", S * 30, |world| world.instances().iter().any(|(host, ..)| *host != 2));
+    }
+}
+
+#[test]
 fn f5_a_node_that_is_connected_again_is_not_fenced_during_its_damping() {
     for seed in 0..8 {
         let mut world = with_storage(seed, 3, true, false);
@@ -148,20 +162,15 @@ fn random_faults_never_run_storage_twice() {
             let longest = *dice.pick(&[S / 2, S * 3, S * 12]);
             world.run_for(dice.span(S / 100, longest));
         }
-        world.fences.stuck.clear();
-        world.fences.fault = None;
-        world.heal();
-        for _ in 0..3 {
-            world.run_for(S * 30);
-            world.start_all();
-        }
+        repair(&mut world);
         expect(&mut world, "recovery", S * 120, |world| world.instances().len() == 2);
         power_offs += world.fences.power_offs;
     }
     assert!(power_offs > 10, "{power_offs}");
 }
 
-fn strike(world: &mut World, dice: &mut Dice) {
+/// Applies a random fault, or ends the faults of the network.
+pub fn strike(world: &mut World, dice: &mut Dice) {
     let owner = (0..world.hosts.len()).find(|host| !world.runners.of(*host).is_empty());
     let host = owner.filter(|_| dice.chance(0.6)).unwrap_or_else(|| dice.below(world.hosts.len()));
     world.fences.stuck.extend(dice.chance(0.3).then_some(host));
@@ -186,5 +195,17 @@ fn strike(world: &mut World, dice: &mut Dice) {
             world.heal();
             world.start_all();
         }
+    }
+}
+
+/// Ends all faults.
+pub fn repair(world: &mut World) {
+    world.fences.stuck.clear();
+    world.fences.stuck_services.clear();
+    world.fences.fault = None;
+    world.heal();
+    for _ in 0..3 {
+        world.run_for(S * 30);
+        world.start_all();
     }
 }

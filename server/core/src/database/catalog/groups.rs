@@ -1,0 +1,64 @@
+//! Groups: chains of `with`, and the fencing that their members share.
+
+use alloc::collections::BTreeSet;
+
+use super::{Catalog, MAX_SERVICES};
+use crate::types::{
+    ServiceName,
+    service::{Fencing, Service},
+};
+
+/// The members with one instance that require fencing, or come before a member that does.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct GroupIndex(BTreeSet<ServiceName>);
+
+impl Catalog {
+    /// Computes the index of the groups. Call it after filling `services` or `fencing` directly.
+    pub fn index_groups(&mut self) {
+        let members = self.services.values().filter(|service| self.has_own_fencing(service));
+        let singles = members.flat_map(|member| self.single_members(member));
+        self.groups = GroupIndex(singles.map(|one| one.name.clone()).collect());
+    }
+
+    /// Returns a service and those before it in its chain of `with`.
+    pub fn group_chain<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
+        let next = |member: &&Service| self.services.get(member.placement.with.as_ref()?).map(AsRef::as_ref);
+        core::iter::successors(Some(service), next).take(MAX_SERVICES)
+    }
+
+    /// Returns those of them that have one instance. Services that share such a member run on one node.
+    pub fn single_members<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
+        self.group_chain(service).filter(|member| member.is_single())
+    }
+
+    /// Returns whether placement keeps two services on one node.
+    #[must_use]
+    pub fn share_a_node(&self, one: &Service, other: &Service) -> bool {
+        let first = self.single_members(one).last();
+        first.is_some_and(|first| self.group_chain(other).any(|member| member.name == first.name))
+    }
+
+    /// Returns whether the failover of a service needs proof. A group shares that need, since any member may be its storage or use it.
+    #[must_use]
+    pub fn requires_fencing(&self, service: &Service) -> bool {
+        self.group_chain(service).any(|member| self.has_own_fencing(member) || self.groups.0.contains(&member.name))
+    }
+
+    fn has_own_fencing(&self, service: &Service) -> bool {
+        match service.safeguards.fencing {
+            Fencing::None => false,
+            Fencing::IfConfigured => !self.fencing.config.devices.is_empty(),
+            Fencing::Required => true,
+        }
+    }
+
+    /// Returns the earlier members of a service's group that are storage. It runs only while they do.
+    pub fn storage_of<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
+        self.group_chain(service).skip(1).filter(|one| one.is_storage()).map(|one| &one.name)
+    }
+
+    /// Returns the services without which a service stops: those that it requires, and its storage.
+    pub fn requirements<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
+        service.requires.iter().chain(self.storage_of(service))
+    }
+}

@@ -1,0 +1,49 @@
+//! The things that a service controls and opens. They can pass from one service to another, and must not be on two nodes (F8).
+
+use alloc::{string::String, vec::Vec};
+use core::hash::Hasher;
+
+use siphasher::sip::SipHasher13;
+
+/// The resource of a service.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Resource {
+    /// The identity of its command, unit or resource agent, with all parameters.
+    pub fingerprint: Fingerprint,
+    /// The storage that it opens, as far as the definition tells.
+    pub storage: Vec<Storage>,
+}
+
+/// A hash that identifies a resource. Duties store it, so its computation never changes. The default stands for an unknown resource.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub struct Fingerprint(pub u64);
+
+/// Storage that a resource opens.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Storage {
+    /// Its kind and name, such as "the device /dev/sdb".
+    pub name: String,
+    /// Whether the resource uses only a part of it, as a file system does with a volume group.
+    pub is_part: bool,
+}
+
+impl Fingerprint {
+    /// Returns the fingerprint of a list of words.
+    pub fn of(words: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let mut hasher = SipHasher13::new();
+        for word in words {
+            hasher.write(word.as_ref().as_bytes());
+            // UTF-8 never has this byte.
+            hasher.write(&[0xff]);
+        }
+        Self(hasher.finish())
+    }
+}
+
+impl Storage {
+    /// Returns whether two nodes must not open the two at once.
+    #[must_use]
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.name == other.name && !(self.is_part && other.is_part)
+    }
+}
