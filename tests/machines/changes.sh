@@ -9,6 +9,7 @@ test_broken_version_halts_and_rolls_back() {
   touch "$R"/broken-v2-n{1,2,3}
   exits 10 'has halted' apply <<<"services.api = { $(daemon v2), placement.instances = 3 }"
   says 'quorate service rollback api' q service why api
+  says 'may be the only ones that work' q service apply - --dry-run <<<"services.api = { $(daemon v2) }"
   q service rollback api --wait=60s
   count_is 1 'v1 stops'
   q service restart api/2 --wait=60s
@@ -197,4 +198,19 @@ test_change_waits_for_a_dependent_that_restarts() {
   await traced 'n2 web stops'
   q service restart base --wait=90s
   traced 'n2 web stops,n2 web ended,n2 web starts,n1 web stops'
+}
+
+test_wait_fails_when_its_change_is_rolled_back() {
+  start_cluster
+  apply <<<"services.api = { $(daemon v1), placement.instances = 3 }"
+  exits 10 'api was changed again' apply <<<"services.api = { $(daemon v2), placement.instances = 3, readiness = 'notify', start_timeout = '5m' }" &
+  await traced 'v2 starts'
+  q service rollback api
+  wait $!
+}
+
+test_plan_does_not_promise_that_a_service_runs_on_while_it_moves() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), placement.preferred = ['n3'] }"
+  says 'db is changed, and .*restart' q service apply - --dry-run <<<"services.db = { $(daemon db), placement = { preferred = ['n2'], failback = true } }"
 }

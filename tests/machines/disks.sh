@@ -55,8 +55,10 @@ test_resource_keeps_its_definition_until_all_nodes_have_probed_it() {
   local change
   change="services.r = { $(disk y), fencing = 'required'"
   start_cluster
+  q backup "$R/backup"
   stuck_resource
   q maintenance on --node n3 --reason test
+  says 'end the maintenance first' q restore "$R/backup" --yes
   says 'end the maintenance first' q service apply - --yes <<<"$change }"
   says 'end the maintenance first' q service remove r --yes
   power n2 off
@@ -69,12 +71,13 @@ test_resource_keeps_its_definition_until_all_nodes_have_probed_it() {
 test_storage_waits_for_a_member_without_a_vote_after_maintenance() {
   start_cluster
   q voters pin n1
-  await is '[.. | .voters? | arrays][0] | length == 1' quorum
+  await is '[.. | .voters? | arrays][0] | length == 1' voters
   stuck_resource
   q maintenance on --reason test
   power n2 off
   await has_members 2
   exits 0 'r/0 may run on n2' q maintenance off
+  says 'cannot be probed: n2; bring' apply <<<"services.fs = { $(disk x), fencing = 'required' }"
 }
 
 test_operator_ends_the_wait_for_a_first_probe() {
@@ -85,4 +88,156 @@ test_operator_ends_the_wait_for_a_first_probe() {
   await stage_is n3 blocked
   q fence confirm n3 --yes
   await runs_on r 'n[12]'
+}
+
+test_maintenance_covers_a_whole_group_with_fencing() {
+  start_cluster
+  apply <<<"groups.g = ['lv', 'fs']
+    services = { lv = { $(disk x), fencing = 'required', $ON_N3 }, fs = { $(disk y) } }"
+  q maintenance on --service lv --reason test
+  on n1 touch /run/y
+  q maintenance off --service lv
+  await says 'a probe found service fs/0 on n1' q history
+}
+
+test_storage_is_probed_after_the_wait_for_a_proof() {
+  start_cluster
+  stuck_resource "fencing = 'required'"
+  q drain n2 --reason test
+  power n3 off
+  await stage_is n3 blocked
+  on n2 touch /run/resource
+  q fence confirm n3 --yes
+  await runs_on r n1
+  not on n2 test -e /run/resource
+}
+
+test_failback_waits_while_storage_could_start_nowhere() {
+  start_cluster
+  q drain n3 --reason test
+  apply <<<"services.fs = { $(disk x), fencing = 'required', placement = { preferred = ['n3', 'n1'], failback = true } }"
+  q maintenance on --reason test
+  power n2 off
+  await has_members 2
+  q maintenance off
+  q undrain n3 --wait=60s
+  runs_on fs n1
+  q fence confirm n2 --yes
+  await runs_on fs n3
+}
+
+test_confirmation_covers_instances_in_maintenance() {
+  start_cluster
+  stuck_resource
+  sentinel n3
+  q maintenance on --reason test
+  power n3 off
+  await stage_is n3 blocked
+  q fence confirm n3 --yes
+  q maintenance off
+  await runs_on sentinel 'n[12]'
+}
+
+test_start_of_storage_waits_for_an_absent_node_in_maintenance() {
+  start_cluster
+  apply <<<"services.fs = { $(disk x), fencing = 'required', $ON_N3 }"
+  q maintenance on --node n2 --reason test
+  signal_agent n2 TERM
+  await has_members 2
+  q service stop fs --wait=60s
+  on n2 touch /run/x
+  q service start fs
+  await says 'n2: lost' q service why fs
+  start_agent n2
+  await says 'a probe found it' q service why fs
+  traced '^n3 x starts$'
+}
+
+test_manual_failover_waits_for_probes_in_a_cluster_with_a_device() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  stuck_resource "failover = 'manual'"
+  q maintenance on --reason test
+  power n2 off
+  await has_members 2
+  exits 0 'r/0 may run on n2' q maintenance off
+}
+
+test_new_group_starts_where_its_storage_is_found() {
+  start_cluster
+  on n1 touch /run/x
+  apply <<<"groups.g = ['vip', 'fs']
+    services = { vip = { $(daemon vip), $ON_N3 }, fs = { $(disk x), fencing = 'required' } }"
+  not traced 'n[23]'
+}
+
+test_storage_needs_no_proof_after_a_shutdown() {
+  start_cluster
+  apply <<<"services.db = { command = ['sh', '-c', 'trap : TERM; until [ -e /run/done ]; do sleep .1; done'], stop_timeout = '5m', fencing = 'required', $ON_N3 }"
+  q shutdown --yes &
+  await is .recovery.shutting_down recovery
+  says 'is shutting down' q maintenance on --reason test
+  on n3 touch /run/done
+  wait $!
+  for node in n1 n2 n3; do signal_all $node STOP; done
+  for state in off on; do power n1 $state && power n2 $state; done
+  await runs_on db 'n[12]'
+}
+
+# Runs the group fs, db on n3. db notes whether it had the disk x until its end.
+start_database() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services.fs = { $(disk x), fencing = 'required', health.interval = '200ms', $ON_N3 }
+    services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; echo db had \$(ls /run/x) >>$R/trace']"
+}
+
+test_restart_at_the_end_of_maintenance_stops_later_members_first() {
+  start_database
+  q maintenance on --reason test
+  q service restart fs
+  q maintenance off
+  await traced '^n3 x starts,db had /run/x,n3 x starts'
+}
+
+test_probe_waits_for_the_ordered_stop_of_the_former_service() {
+  start_database
+  apply <<<"services.fs = { $(disk y), fencing = 'required' }
+    services.new = { $(disk x), fencing = 'required', placement = { preferred = ['n2'], only_preferred = true } }"
+  traced 'db had /run/x,.*n2 x starts'
+}
+
+test_storage_waits_for_absent_nodes_however_its_maintenance_ends() {
+  start_database
+  q maintenance on --service db --reason test
+  on n3 rm /run/x
+  signal_agent n2 TERM
+  await has_members 2
+  stage_is n2 absent
+  q service remove db --yes
+  await says 'n2: lost' q service why fs
+  count_is 1 'x starts'
+}
+
+test_renamed_member_stays_below_a_failed_stop() {
+  start_fenced_group
+  q service apply - --yes --prune <<<"groups.g = ['new', 'r']
+    services = { new = { $(daemon vg), fencing = 'required' }, r = { ocf.agent = 'lab:Resource', stop_timeout = '2s' } }"
+  await says 'r/0 fails to stop on n3' q history
+  await says 'must stop on n3|removed service vg' q recovery --wait=3s
+  not traced 'vg stops'
+  on n3 rm /run/busy
+  await runs_on r n
+}
+
+test_probe_leaves_the_mount_point_of_another_service_alone() {
+  local name
+  start_cluster
+  for name in a b; do
+    apply <<<"[services.$name]
+      ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '$name', directory = '/run/data', fstype = 'tmpfs' } }
+      placement = { preferred = ['$(tr ab 23 <<<"n$name")'], only_preferred = true }"
+  done
+  not says 'a probe found' q history
+  says '^a$' on n2 findmnt -no SOURCE /run/data
 }

@@ -48,7 +48,7 @@ test_node_in_maintenance_probes_a_new_resource() {
   on n3 touch /run/resource
   q maintenance on --node n3 --reason test
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n1'] }"
-  await says 'a probe found it' q service why r
+  await says 'a probe found it.*maintenance off' q service why r
   q maintenance off --node n3
   await runs_on r n3
   not traced 'n[12] resource'
@@ -71,8 +71,8 @@ test_new_resource_waits_for_a_probe_that_gives_an_answer() {
   start_cluster
   on n3 touch /run/resource /run/unconfigured
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
+  await says 'its probe fails on n3' q service why r
   await says '^[2-9]' grep -c 'the probe has failed' "$R/n3.log"
-  says 'its probe fails on n3' q service why r
   says 'the probe of r fails there' q status
   on n3 rm /run/unconfigured
   await runs_on r n3
@@ -223,7 +223,7 @@ test_drain_leaves_a_group_with_its_member_in_maintenance() {
     services = { fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }, db = { $(daemon db) } }"
   q maintenance on --service fs --reason test
   says 'not fenced while' q fence plan n3
-  exits 10 'fs and its group stay on n3' q drain n3 --reason test --wait=60s
+  exits 10 'and its group stay on n3' q drain n3 --reason test --wait=60s
   not traced stops
   q maintenance off --service fs
   await runs_on db 'n[12]'
@@ -238,4 +238,14 @@ test_members_of_a_group_roll_back_in_one_step() {
   says 'does not exist' q service rollback a b unknown
   q service rollback b a --wait=60s
   says 'with = "a"' q service show b --toml
+}
+
+test_services_that_join_a_group_while_they_run_stop_in_order() {
+  local services
+  services="services = { fs = { $(daemon fs), placement.preferred = ['n3'] }, db = { $(daemon db 2), placement.preferred = ['n3'] } }"
+  start_cluster
+  apply <<<"$services"
+  exits 0 'keeps running' apply <<<"groups.g = ['fs', 'db']"$'\n'"$services"
+  q service stop fs --wait=60s
+  traced 'db ended,n3 fs stops'
 }

@@ -61,6 +61,8 @@ test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
   start_cluster
   apply <<<"services.vg = { $(daemon vg), placement.preferred = ['n3'], health = { command = ['test', '!', '-e', '/run/ill'], interval = '300ms', timeout = '20s' } }"
   stuck_resource "requires = ['vg'], placement.with = 'vg'"
+  # This confirmation is too early to count.
+  touch "$R/n3/services/r.0/stopped"
   on n3 touch /run/ill
   await says 'r/0 fails to stop on n3' q history
   await says "create $R/n3/services/r.0/stopped" q -o json recovery
@@ -198,7 +200,10 @@ waits_for_the_loss_of_a_prober() {
   cable n2 down
   await stage_is n2 blocked
   exits 5 'may still run on n2' q service move r n1
-  q drain n3 --reason test
+  exits 10 'r and its group stay on n3: .*may run on n2' q drain n3 --reason test --wait=60s
+  q service stop r
+  await not on n3 test -e /run/resource
+  q service start r
   await says 'n2: lost' q service why r
   await runs_on sentinel n1
   traced '^n3 resource starts$'

@@ -148,6 +148,14 @@ impl<'a> Standing<'a> {
     }
 }
 
+/// Returns whether the end of an instance on a member is not on record yet. After a loss of power it would need a proof.
+pub fn has_unrecorded_end(recovery: &v1::Recovery) -> bool {
+    let instances: BTreeSet<_> =
+        recovery.instances.iter().map(|one| (&one.node_name, format!("{}/{}", one.service, one.instance))).collect();
+    let mut members = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Member);
+    members.any(|node| node.instances.iter().any(|one| !instances.contains(&(&node.node_name, one.clone()))))
+}
+
 /// Returns whether an instance waits for an operator to free its lock.
 pub fn awaits_operator(one: &v1::ServiceInstance) -> bool {
     one.state() == InstanceState::Claiming && one.reason.contains("`quorate free ")

@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::app::App;
 use crate::args::{FollowArgs, ScopeArgs};
 use crate::failure::Failure;
-use crate::standing::{Standing, failed_stop, stage, why};
+use crate::standing::{Standing, failed_stop, has_unrecorded_end, stage, why};
 use crate::text::recovery as text;
 use crate::text::services::scope;
 use crate::words::{clean, count, short_duration};
@@ -39,7 +39,7 @@ pub struct Goal<'a> {
     unattended: Option<&'a ScopeArgs>,
     /// The services with a ticket, which maintenance does not cover.
     uncovered: Vec<String>,
-    /// The earlier members of the group of a service in maintenance.
+    /// The services that the maintenance of a service covers.
     group: Vec<String>,
     /// What has to stay up.
     up: Up<'a>,
@@ -198,6 +198,18 @@ impl<'a> Goal<'a> {
             let (service, node) = (&one.service, &one.node_name);
             return Some(clean(&format!("{service} and its group stay on {node} until `quorate maintenance off`")));
         }
+        let stays = |one: &&v1::ServiceInstance| {
+            one.wanted
+                && one.state() == InstanceState::Ready
+                && self.empty == Some(&one.node_name)
+                && !one.reason.is_empty()
+        };
+        if let Some(one) = recovery.instances.iter().find(stays)
+            && recovery.stage() == RecoveryStage::Recovered
+            && recovery.revision >= self.revision
+        {
+            return Some(clean(&format!("{} and its group stay on {}: {}", one.service, one.node_name, one.reason)));
+        }
         let is_final = |one: &v1::Rollout| {
             let instances = || recovery.instances.iter().filter(|instance| instance.service == one.service);
             one.halted && (instances().any(has_failed) || instances().all(|instance| !instance.wanted))
@@ -233,6 +245,7 @@ impl<'a> Goal<'a> {
             && recovery.revision >= self.revision
             && !self.awaits_fencing(recovery)
             && self.unproven(recovery).is_none()
+            && !has_unrecorded_end(recovery)
             && !recovery.rollouts.iter().any(|one| self.up.has(&one.service))
             && !recovery.instances.iter().any(|one| self.is_kept_by(one))
             && self.there.as_ref().is_none_or(is_there)
@@ -266,8 +279,10 @@ async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option
     let Some(limit) = flags.wait else { return Ok(None) };
     if let Some(scope) = goal.unattended {
         let services = app.client.services().await?.services.into_iter().filter_map(|defined| defined.service);
-        let with: BTreeMap<_, _> = services.clone().filter_map(|one| Some((one.name, one.placement?.with))).collect();
-        goal.group = std::iter::successors(Some(&scope.service), |name| with.get(*name)).cloned().collect();
+        if !scope.service.is_empty() {
+            let recovery = app.client.recovery().await?.recovery.unwrap_or_default();
+            goal.group = covered_group(&scope.service, &Vec::from_iter(services.clone()), &recovery);
+        }
         goal.uncovered = services.filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect();
     }
     if goal.decided.is_some()
@@ -286,6 +301,24 @@ async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option
             Err(_) => Err(Failure::NotRecovered(late(limit, &goal, last.as_ref()))),
         },
     }
+}
+
+/// Returns the earlier members of a service's group, and the others that require fencing.
+fn covered_group(name: &str, services: &[v1::Service], recovery: &v1::Recovery) -> Vec<String> {
+    let all: BTreeMap<_, _> = services.iter().map(|one| (one.name.as_str(), one)).collect();
+    let chain = |name: &str| std::iter::successors(all.get(name), |one| all.get(one.placement.as_ref()?.with.as_str()));
+    let is_single = |one: &&&v1::Service| {
+        matches!(
+            one.placement.as_ref().and_then(|placement| placement.count),
+            None | Some(v1::placement::Count::Instances(1))
+        )
+    };
+    let first = chain(name).filter(is_single).last();
+    let guarded =
+        recovery.fencing.iter().flat_map(|node| &node.instances).filter_map(|one| all.get(one.split('/').next()?));
+    let others = guarded
+        .filter(|one| one.failover() != v1::Failover::Manual && chain(&one.name).any(|member| Some(member) == first));
+    chain(name).chain(others).map(|one| one.name.clone()).collect()
 }
 
 /// Watches until the goal is reached; what happens is told to people.
@@ -372,7 +405,7 @@ fn unsound(up: &Up<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery)
     let first = names.first()?;
     let cause = why(first, defined, recovery).and_then(|why| why.causes.into_iter().next());
     let cause = cause.map_or_else(|| format!("{first} does not run"), |cause| cause.text);
-    let more = if names.len() > 1 { format!("; {} do not run either", names[1..].join(", ")) } else { String::new() };
+    let more = if names.len() > 1 { format!("; also not running: {}", names[1..].join(", ")) } else { String::new() };
     Some(clean(&format!("{cause}{more}; see `quorate service why {first}`")))
 }
 
@@ -499,7 +532,7 @@ mod tests {
         let told = unsound(&Up::These(vec!["web"]), &defined, &now).unwrap_or_default();
         assert_eq!(told, "web/1 on n2 keeps failing: exited with 1; see `quorate service why web`");
         let told = unsound(&Up::All, &defined, &now).unwrap_or_default();
-        assert!(told.ends_with("web do not run either; see `quorate service why api`"), "{told}");
+        assert!(told.ends_with("also not running: web; see `quorate service why api`"), "{told}");
         assert_eq!(unsound(&Up::Nothing, &defined, &now), None);
     }
 

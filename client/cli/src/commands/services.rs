@@ -116,10 +116,20 @@ async fn carry_out(
     let done = || format!("applied; the definitions are at revision {}\n", answer.revision);
     let plan = json::Plan::new(&answer, applied, recovery.as_ref());
     app.out.show(&plan, |_| if applied { done() } else { String::new() }).map_err(Failure::Unreported)?;
-    match recovery {
-        Some(recovery) => check(app, &up, &recovery).await,
-        None => Ok(()),
+    let Some(recovery) = recovery else { return Ok(()) };
+    if manner.up && recovery.revision > answer.revision {
+        check_unchanged(app, &request.services).await?;
     }
+    check(app, &up, &recovery).await
+}
+
+/// Fails if another client has replaced one of the applied definitions.
+async fn check_unchanged(app: &App, applied: &[v1::Service]) -> Result<(), Failure> {
+    let present = app.client.services().await?.services;
+    let replaced = applied.iter().find(|service| present.iter().all(|one| one.service.as_ref() != Some(service)));
+    replaced.map_or(Ok(()), |v1::Service { name, .. }| {
+        Err(Failure::Unsound(format!("{name} was changed again during the wait; see `quorate history`")))
+    })
 }
 
 /// Standard output has one document of JSON, so the plan that a person is asked about goes elsewhere then.

@@ -11,7 +11,7 @@ use crate::app::App;
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::json::Decision;
-use crate::standing::failed_stop;
+use crate::standing::{failed_stop, has_unrecorded_end};
 use crate::text::recovery::changes;
 use crate::words::{clean, count};
 
@@ -57,7 +57,11 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
                 let has_ended =
                     |one: &v1::ServiceInstance| one.state() == InstanceState::Failed || now.failed_stops.contains(one);
                 let has_all_reports = now.waits.iter().all(|wait| !wait.what.is_empty());
-                if now.shutting_down && has_all_reports && now.instances.iter().all(has_ended) {
+                if now.shutting_down
+                    && has_all_reports
+                    && now.instances.iter().all(has_ended)
+                    && !has_unrecorded_end(&now)
+                {
                     return Some(now);
                 }
                 // The request is lost if the members change before they have it.

@@ -227,7 +227,7 @@ impl Desk {
             ProcessOrder::Freeze { .. }
             | ProcessOrder::Thaw { .. }
             | ProcessOrder::Signal { .. }
-            | ProcessOrder::Probe(_)
+            | ProcessOrder::Probe { .. }
             | ProcessOrder::Clean { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}

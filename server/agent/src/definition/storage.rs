@@ -19,7 +19,16 @@ pub(super) fn resource(from: &v1::Service) -> Resource {
     };
     let pairs: BTreeMap<_, _> = pairs.into_iter().flatten().chain(&from.secrets).collect();
     let words = words.into_iter().chain(pairs.into_iter().flat_map(<[_; 2]>::from));
-    Resource { fingerprint: Fingerprint::of(words), storage: exclusive(from, str::to_owned) }
+    let fingerprint = Fingerprint::of(words);
+    let probe_target = match &from.kind {
+        Some(Kind::Ocf(agent)) if matches!(name(&agent.agent), Ok((_, "Filesystem"))) => agent
+            .parameters
+            .get("directory")
+            .map(|path| Fingerprint::of(path.split('/').filter(|part| !part.is_empty()))),
+        Some(Kind::Ocf(agent)) if !is_storage(agent) && from.fencing() != v1::Fencing::Required => Some(fingerprint),
+        _ => None,
+    };
+    Resource { fingerprint, storage: exclusive(from, str::to_owned), probe_target }
 }
 
 /// Returns the storage that a service must not share between nodes. `resolve` gives the name of a path.

@@ -325,7 +325,7 @@ impl Supervisor {
                 let (unit, told) = self.unit(slot, run, service, right, Some(&start.key));
                 tokio::spawn(unit.start(start, told));
             }
-            ProcessOrder::Probe(service) => self.probe(service),
+            ProcessOrder::Probe { service, is_retry } => self.probe(service, is_retry),
             ProcessOrder::Clean { slot, run, service } if service.version == 0 => {
                 tokio::spawn(self.unit(slot, run, service, right, None).0.end_leftover(None));
             }
@@ -379,16 +379,16 @@ impl Supervisor {
         }
     }
 
-    fn probe(&self, service: Arc<Service>) {
+    fn probe(&self, service: Arc<Service>, is_retry: bool) {
         let about = self.circumstances(&Slot { service: service.name.clone(), index: 0 }, Epoch(0), None);
         let (probes, users, facts) = (self.probes.clone(), self.place.users.clone(), self.facts.clone());
         tokio::spawn(async move {
+            if is_retry {
+                tokio::time::sleep(strays::PROBE_PAUSE).await;
+            }
             let turn = probes.acquire().await;
             let result = strays::probe(&service, &about, users.as_deref()).await;
             drop(turn);
-            if result.is_none() {
-                tokio::time::sleep(strays::PROBE_PAUSE).await;
-            }
             let kind = result.map_or(ProcessFactKind::ProbeFailed, ProcessFactKind::Probe);
             facts.send(ProcessFact { slot: about.slot, run: 0, kind }).await
         });

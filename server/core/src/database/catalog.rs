@@ -245,9 +245,9 @@ impl Catalog {
     /// Returns whether a service waits for the probes of absent nodes. The takeover by a site must not depend on them.
     #[must_use]
     pub fn needs_all_probes(&self, name: &ServiceName) -> bool {
-        self.services
-            .get(name)
-            .is_some_and(|one| one.safeguards.probe && one.ticket.is_none() && self.requires_fencing(one))
+        let Some(service) = self.services.get(name) else { return false };
+        let replaces_fencing = service.failover == Failover::Manual && !self.fencing.config.devices.is_empty();
+        service.safeguards.probe && service.ticket.is_none() && (replaces_fencing || self.requires_fencing(service))
     }
 
     /// Returns whether an operator may move the resource of a service by hand now.
@@ -257,23 +257,31 @@ impl Catalog {
             || self.fencing.holders(name).any(|node| self.is_maintained(name, node))
     }
 
-    /// Returns the nodes on which an operator may have started storage while it was in the maintenance of a scope.
+    /// Returns the storage that is in maintenance, with each of these nodes to which an operator may move it.
     #[must_use]
-    pub fn suspects_after(&self, scope: &Scope, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
-        let mut next = self.clone();
-        next.maintained.remove(scope);
+    pub fn suspects_in_maintenance(&self, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
         let mut suspects = Vec::new();
-        for name in self.services.keys().filter(|name| self.needs_all_probes(name)) {
-            let holders: Vec<_> = self.fencing.holders(name).collect();
-            let ends = |node: &NodeName| self.is_maintained(name, node) && !next.is_maintained(name, node);
-            let was_unmanaged = match holders.is_empty() {
-                true => nodes.iter().all(|node| self.is_maintained(name, node)),
-                false => holders.iter().any(|node| ends(node)),
-            };
-            let others = nodes.iter().filter(|node| !holders.contains(node) && !next.is_maintained(name, node));
-            suspects.extend(others.filter(|_| was_unmanaged).map(|node| (name.clone(), node.clone())));
+        for name in self.services.keys().filter(|name| self.needs_all_probes(name) && self.is_unmanaged(name)) {
+            let others = nodes.iter().filter(|node| self.fencing.holders(name).all(|holder| holder != *node));
+            suspects.extend(others.map(|node| (name.clone(), node.clone())));
         }
         suspects
+    }
+
+    /// Returns the nodes in maintenance on which an operator may have started storage while a service was stopped.
+    #[must_use]
+    pub fn suspects_at_start(&self, name: &ServiceName, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
+        let nodes = nodes
+            .iter()
+            .filter(|node| self.maintained.contains_key(&Scope::Node((*node).clone())) && !self.is_wanted(name));
+        let waits = |service: &&Arc<Service>| {
+            self.needs_all_probes(&service.name)
+                && self.fencing.holders(&service.name).next().is_none()
+                && self.group_chain(service).any(|one| one.name == *name || one.requires.contains(name))
+        };
+        nodes
+            .flat_map(|node| self.services.values().filter(waits).map(|one| (one.name.clone(), node.clone())))
+            .collect()
     }
 
     /// Returns the instances for whose failover time is not enough.
@@ -308,7 +316,8 @@ impl Catalog {
         }
     }
 
-    /// Whether instances of a service on a node are in maintenance. That of a service covers the earlier members of its group.
+    /// Whether instances of a service on a node are in maintenance. That of a service covers the earlier members of its group,
+    /// and with fencing all of them.
     #[must_use]
     pub fn is_maintained(&self, service: &ServiceName, node: &NodeName) -> bool {
         let has = |scope: Scope| self.maintained.contains_key(&scope);
@@ -316,7 +325,10 @@ impl Catalog {
         let needs_ticket = || self.services.get(service).is_some_and(|service| service.ticket.is_some());
         let covers = |scope: &Scope| {
             let Scope::Service(name) = scope else { return false };
-            self.services.get(name).is_some_and(|member| self.group_chain(member).any(|one| one.name == *service))
+            self.services.get(name).zip(self.services.get(service)).is_some_and(|(member, own)| {
+                self.group_chain(member).any(|one| one.name == *service)
+                    || self.requires_fencing(member) && self.share_a_node(member, own)
+            })
         };
         !self.maintained.is_empty()
             && !needs_ticket()

@@ -253,6 +253,9 @@ impl FenceState {
                         kept.remove(&(slot.clone(), holder.name.clone()));
                     }
                 }
+                if matches!(proof, Some(Proof::Devices(_))) && !slots.is_empty() {
+                    kept.retain(|(_, node)| *node != holder.name);
+                }
                 self.record_proof(now, &holder, &slots, proof?)
             }
             FenceChange::Trust(device, node, true) => {

@@ -62,7 +62,12 @@ pub enum ProcessOrder {
         requires_fencing: bool,
     },
     /// Look whether the resource of a service runs on this node. The answer names instance 0.
-    Probe(Arc<Service>),
+    Probe {
+        /// The service.
+        service: Arc<Service>,
+        /// Whether the last probe had no result, so that this one begins after a pause.
+        is_retry: bool,
+    },
     /// Stop a resource that a probe has found.
     Clean {
         /// The instance.

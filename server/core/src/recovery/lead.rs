@@ -25,6 +25,7 @@ mod failback;
 mod fence_status;
 mod fencing;
 mod forecast;
+mod immobility;
 mod orders;
 mod probes;
 mod rolling;
@@ -39,7 +40,7 @@ use alloc::{
 
 use self::{conflicts::UsageIndex, probes::Probes, rolling::Rollouts};
 pub use self::{
-    duties::runner_releases,
+    duties::{is_unmanaged, runner_releases},
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
     fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
     forecast::failover_times,
@@ -113,6 +114,8 @@ pub struct Lead {
     earlier_losses: BTreeSet<(Identity, u64)>,
     /// The same of the duties that runners have ended in this grant.
     runner_releases: BTreeSet<(Identity, u64)>,
+    /// The members that have not reported since a member was due to be switched off. Quorum may need that member without them (F4).
+    unconfirmed_members: Option<BTreeSet<NodeName>>,
     probes: Probes,
     /// Resources that are new or whose maintenance has ended, until all members have probed them.
     rechecks: BTreeSet<ServiceName>,
@@ -219,6 +222,7 @@ impl Lead {
             connected_since: BTreeMap::new(),
             earlier_losses: BTreeSet::new(),
             runner_releases: BTreeSet::new(),
+            unconfirmed_members: None,
             probes: Probes::default(),
             rechecks: BTreeSet::new(),
             unsettled: BTreeSet::new(),
@@ -268,6 +272,9 @@ impl Lead {
     pub fn on_status_report(&mut self, now: Instant, from: &NodeName, report: StatusReport) -> Say {
         let Some(post) = self.posts.get_mut(from).filter(|_| report.epoch == self.epoch) else { return Say::new() };
         post.reported = true;
+        if let Some(members) = &mut self.unconfirmed_members {
+            members.remove(from);
+        }
         (post.site.leaving, post.site.networks) = (report.leaving, report.networks);
         post.participants = report.participants;
         post.units = report.units.into_iter().map(|unit| (unit.slot.clone(), unit)).collect();
@@ -372,6 +379,7 @@ impl Lead {
             moves: self.moves.clone(),
             tickets: self.tickets.as_ref().map(|tickets| tickets.held.clone()),
             unfenced: self.unfenced(),
+            immobile: self.immobile_services(),
             quorum_ends: self.conditions.quorum_ends,
             ..Facts::default()
         };
@@ -425,8 +433,9 @@ impl Lead {
             self.stage = Stage::Prepare;
             return Say::new();
         }
-        self.review_probes();
+        self.review_strays();
         self.decide();
+        self.review_probes();
         self.rollouts = self.find_rollouts();
         self.failbacks = self.find_failbacks();
         self.misplaced = self.find_misplaced();
@@ -446,7 +455,10 @@ impl Lead {
             .units
             .into_iter()
             .filter(|(slot, node)| self.unit(slot, node).is_some_and(|unit| !unit.safety.is_stuck));
-        self.busy = stops.map(|(_, node)| node).collect();
+        // Maintenance takes no order to stop back.
+        let is_stopping = |unit: &UnitReport| unit.state == UnitState::Stopping && !unit.safety.is_stuck && !unit.late;
+        let others = self.posts.iter().filter(|(_, post)| post.units.values().any(is_stopping));
+        self.busy = stops.map(|(_, node)| node).chain(others.map(|(node, _)| node.clone())).collect();
         orders.into_iter().flat_map(|(name, orders)| self.send(&name, orders)).collect()
     }
 

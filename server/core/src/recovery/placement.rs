@@ -63,6 +63,8 @@ pub struct Facts {
     pub tickets: Option<BTreeSet<ServiceName>>,
     /// Instances that may still run on a lost node.
     pub unfenced: BTreeMap<Slot, NodeName>,
+    /// Running services that could start nowhere, with their nodes. They leave for no drain and no preference (U9).
+    pub immobile: BTreeMap<ServiceName, NodeName>,
     /// Whether quorum ends when the leaving members are gone.
     pub quorum_ends: bool,
 }
@@ -385,7 +387,10 @@ impl<'a> Places<'a> {
         if self.catalog.is_maintained(&service.name, &site.name) && !slots.iter().any(is_finished) {
             return Some(Obstacle::Maintenance);
         }
-        if self.catalog.drained.contains_key(&site.name) && !self.follows_maintenance(service, site) {
+        if self.catalog.drained.contains_key(&site.name)
+            && !self.follows_maintenance(service, site)
+            && !self.is_immobile(service, site)
+        {
             return Some(Obstacle::Drained);
         }
         if let Some(obstacle) = self.unmet_need(service, site) {
@@ -402,6 +407,10 @@ impl<'a> Places<'a> {
         apart
             .or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
             .or_else(|| self.awaited_proof(service))
+    }
+
+    fn is_immobile(&self, service: &Service, site: &Site) -> bool {
+        self.facts.immobile.get(&service.name) == Some(&site.name)
     }
 
     /// Returns whether a service runs beside an earlier member of its group that maintenance keeps on the node (U9).
@@ -472,7 +481,7 @@ impl<'a> Places<'a> {
         let runs = running.any(|(slot, node)| own(slot) && *node == site.name && stays(slot));
         let preferred = placement.preferred.iter().position(|name| *name == site.name);
         (
-            !wanted,
+            !wanted && !self.is_immobile(service, site),
             self.displaced_rank(service, site, runs),
             self.misses(service, &site.name),
             self.facts.failed.get(&(service.name.clone(), site.name.clone())).copied().unwrap_or_default(),

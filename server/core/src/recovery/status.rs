@@ -10,7 +10,7 @@ use alloc::{
 use super::{
     Obstacle, claims,
     directive::NotDirected,
-    lead::{Lead, NodeFencing, storage_warning},
+    lead::{Lead, NodeFencing, is_unmanaged, storage_warning},
     member::AWAITED,
     placement::place,
 };
@@ -158,7 +158,7 @@ impl Lead {
     }
 
     /// Whether another site is to run a service, or none.
-    fn lacks_ticket(&self, service: &ServiceName) -> bool {
+    pub(super) fn lacks_ticket(&self, service: &ServiceName) -> bool {
         let ticket = self.catalog.services.get(service).and_then(|service| service.ticket.as_ref());
         ticket.is_some_and(|ticket| !self.has_ticket(ticket))
     }
@@ -220,8 +220,15 @@ impl Lead {
             (Some(duty), _) if duty.kind != DutyKind::Timed => {
                 alloc::format!("it may still run on {}", duty.holder.name)
             }
+            _ if is_unmanaged(&self.catalog, report, node) => {
+                alloc::format!("{}; it stays as it is until `quorate maintenance off`", report.why)
+            }
             _ if report.safety.is_stray && report.state == UnitState::Starting => {
                 self.start_obstacle(slot, node).unwrap_or_else(|| report.why.clone())
+            }
+            _ if report.state == UnitState::Ready && self.catalog.drained.contains_key(node) => {
+                let why = self.restart_obstacle(&slot.service);
+                why.map_or_else(|| report.why.clone(), |why| alloc::format!("it could start nowhere else while {why}"))
             }
             _ => report.why.clone(),
         };
@@ -329,6 +336,7 @@ impl Lead {
             return Err(NotDirected::Stopped);
         }
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
+        facts.immobile.clear();
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
         if let Some([(lost, Obstacle::Unfenced | Obstacle::Kept)]) = goal.unplaced.get(slot).map(AsRef::as_ref) {

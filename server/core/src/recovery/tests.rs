@@ -290,7 +290,7 @@ impl Cluster {
                     self.end(at, &slot, "asked to");
                 }
             }
-            ProcessOrder::Probe(service) => {
+            ProcessOrder::Probe { service, .. } => {
                 let slot = slot(service.name.as_str());
                 let kind = ProcessFactKind::Probe(self.strays.contains(&(at.clone(), slot.clone())));
                 self.act(at, |recovery, now, out| recovery.on_fact(now, ProcessFact { slot, run: 0, kind }, out));

@@ -12,6 +12,8 @@ pub struct Resource {
     pub fingerprint: Fingerprint,
     /// The storage that it opens, as far as the definition tells.
     pub storage: Vec<Storage>,
+    /// The identity of the thing that its probe looks at, such as a mount point, if another service may have that on another node.
+    pub probe_target: Option<Fingerprint>,
 }
 
 /// A hash that identifies a resource. Duties store it, so its computation never changes. The default stands for an unknown resource.

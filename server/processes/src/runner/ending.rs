@@ -47,6 +47,8 @@ impl Machine {
             }
             Phase::Starting | Phase::Clearing(_) | Phase::Up => {}
         }
+        // A confirmation from before the stop says nothing about its result.
+        self.spawner.folder().take_confirmation();
         let doomed = self.frozen.is_some() && self.right.is_over(Moment::now());
         self.phase = Phase::Ending(Ending {
             why: why.clone(),

@@ -25,6 +25,8 @@ pub struct Coordinated {
     places: BTreeMap<usize, (Epoch, Revision)>,
     /// The states that ever began.
     origins: BTreeSet<Epoch>,
+    /// The hosts that were absent when the newest state began, and have not received it since.
+    latecomers: BTreeSet<usize>,
     /// How often each host had started when a grant began. A state begins before any agent tells of it, and a host that
     /// restarts in between has lost it.
     starts: BTreeMap<Epoch, Vec<u64>>,
@@ -146,16 +148,18 @@ impl Checkers {
             // It has none for now.
             return;
         }
+        if self.coordinated.origins.last() == Some(&origin) {
+            self.coordinated.latecomers.remove(&host);
+        }
         if self.coordinated.origins.contains(&origin) {
             return;
         }
         self.coordinated.on_grant(origin, hosts);
+        // Who is not in the view was given up, for it was away for longer than voters keep their place.
+        let view = hosts[host].node.as_ref().and_then(|node| node.view().view);
+        let away = |number: usize| view.as_ref().is_some_and(|view| view.member(&crate::host::name(number)).is_none());
         if let Some(before) = self.coordinated.origins.last() {
             let then = &self.coordinated.starts[before];
-            // Who is not in the view was given up, for it was away for longer than voters keep their place.
-            let view = hosts[host].node.as_ref().and_then(|node| node.view().view);
-            let away =
-                |number: usize| view.as_ref().is_some_and(|view| view.member(&crate::host::name(number)).is_none());
             let now = Now { at: Instant::ZERO, wall: WallTime(0) };
             let node = hosts[host].node.as_ref();
             let voters = node.map(|node| node.quorum_status(now).voters).unwrap_or_default();
@@ -165,7 +169,11 @@ impl Checkers {
             // A voter whose data folder is no more is lost, too.
             let remembers = |voter: &&NodeId| {
                 let host = hosts.iter().position(|host| host.identity.id == **voter);
-                host.is_some_and(|number| hosts[number].starts == then[number] && !away(number))
+                host.is_some_and(|number| {
+                    hosts[number].starts == then[number]
+                        && !away(number)
+                        && !self.coordinated.latecomers.contains(&number)
+                })
             };
             let restarted = |set: &BTreeSet<NodeId>| set.len() - set.iter().filter(remembers).count();
             let is_lost = |set: &BTreeSet<NodeId>| restarted(set) >= majority(set.len());
@@ -180,6 +188,7 @@ impl Checkers {
             self.coordinated.seen.lost += 1;
         }
         self.coordinated.origins.insert(origin);
+        self.coordinated.latecomers = (0..hosts.len()).filter(|number| away(*number)).collect();
     }
 
     /// S2 and E1: all agents tell one history, each of them without a gap and in order.

@@ -26,7 +26,7 @@ use quorate_core::{
     wire::Request,
 };
 
-use super::{SimEvent, World, trace::brief};
+use super::{DISK, SimEvent, World, trace::brief};
 use crate::{
     check::Launch,
     dice::Dice,
@@ -235,7 +235,7 @@ impl World {
                 }
             }
             ProcessOrder::Signal { .. }
-            | ProcessOrder::Probe(_)
+            | ProcessOrder::Probe { .. }
             | ProcessOrder::Clean { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
@@ -382,8 +382,13 @@ impl World {
         let (all, is_checked) = (&self.runners.all[host], self.runners.is_scripted && !self.fences.is_active);
         let Process { slot, service, .. } = &all[at];
         let dependent = all.iter().find(|other| other.service.requires.contains(&slot.service));
+        let disks = service.body.strip_prefix(DISK).filter(|_| within >= service.stop_timeout).unwrap_or_default();
+        let is_user =
+            |other: &Process| !other.ending && !other.kept && disks.iter().any(|disk| other.disks.contains(disk));
         if let Some(other) = dependent.filter(|_| is_checked && self.hosts[host].node.is_some()) {
             self.check.fail(self.time, "U7", format!("n{host} stops {slot} before {}", other.slot));
+        } else if let Some(other) = all.iter().find(|other| other.slot != *slot && is_user(other)) {
+            self.check.fail(self.time, "U7", format!("n{host} stops {slot} while {} works on its disk", other.slot));
         } else if self.runners.expects_orderly_stops && within < service.stop_timeout {
             self.check.fail(self.time, "U7", format!("n{host} gives {slot} only {within:?} to stop"));
         }

@@ -37,7 +37,7 @@ pub(super) fn brief(order: &ProcessOrder) -> String {
         }
         ProcessOrder::Keep { slot, run, keep: true } => format!("keeps {slot}, run {run}, in maintenance"),
         ProcessOrder::Keep { slot, run, .. } => format!("attends to {slot}, run {run}, again"),
-        ProcessOrder::Probe(service) => format!("probes {}", service.name),
+        ProcessOrder::Probe { service, .. } => format!("probes {}", service.name),
         ProcessOrder::Clean { slot, .. } => format!("cleans {slot}"),
         ProcessOrder::Dependents { slot, dependents, .. } => format!("has {slot} end after {dependents:?}"),
         ProcessOrder::StopTimeout { slot, timeout, .. } => format!("gives {slot} {timeout:?} to stop"),

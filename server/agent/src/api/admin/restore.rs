@@ -84,6 +84,9 @@ impl Restore {
         let backup = self.check(&head, &context.about.cluster, here)?;
         let rules = &backup.database.rules;
         context.check_features(rules.features).await?;
+        // A dry run needs no quorum.
+        let present = if self.dry_run { context.database().await.ok() } else { Some(context.latest_database().await?) };
+        present.map_or(Ok(()), |present| context.check_open_probes(&present.rules.catalog, &rules.catalog))?;
         let needs_history = rules.features.contains(Features::VALUE_HISTORY);
         let mut staging = Staging { context, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, needs_history };
         // The last piece waits for the end of the file, so a small file that is damaged adds nothing to the log.

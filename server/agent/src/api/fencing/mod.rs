@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use quorate_core::{
     DepartureKind, DepartureVerdict,
     access::{Need, Right},
-    database::fencing::FenceChange,
+    database::{Applied, ChangeKind, catalog::Edit, fencing::FenceChange},
     recovery::instance_path,
     types::{Features, NodeName},
     wire::{Act, Denial},
@@ -91,6 +91,14 @@ impl Fencing {
         if self.0.handle.view().view.is_none_or(|view| view.member(&node).is_none()) {
             self.0.change_fencing(database.epoch, catalog.fencing.clearances(&node)).await?;
             slots.extend(catalog.doubtful_slots(&node));
+            let kept: Vec<_> = catalog.kept.iter().filter(|(slot, at)| *at == node && !slots.contains(slot)).collect();
+            let change = ChangeKind::Catalog { edits: vec![Edit::Confirm(node.clone())], expected: catalog.revision };
+            if !kept.is_empty() && self.0.change(change).await? != Applied::Done {
+                return Err(ApiError::Conflict(
+                    "the services have changed, so the node is confirmed only in part: repeat this",
+                ));
+            }
+            slots.extend(kept.into_iter().map(|(slot, _)| slot.clone()));
         } else if slots.is_empty() {
             return Err(ApiError::ClusterState { state: "member", text: "the node is a member, so it is not off" });
         }

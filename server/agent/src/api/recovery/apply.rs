@@ -23,7 +23,7 @@ use quorate_proto::{
 
 use super::{
     ApiError, Recoveries, TRIES, rights,
-    safeguards::{check_shared_storage, fencing_warning, rolling_warning},
+    safeguards::{check_shared_storage, fencing_warning, rolling_warning, shrink_warning},
 };
 use crate::{consensus, definition, services::metadata};
 
@@ -68,13 +68,14 @@ impl Recoveries {
             let (next, new) = (changed.clone(), edits.clone());
             let shared = tokio::task::spawn_blocking(move || check_shared_storage(&next, &new)).await;
             response.warnings.extend(shared.map_err(|_| ApiError::Internal("the check of shared storage failed"))??);
-            self.check_open_probes(catalog, &changed)?;
-            response.warnings.extend(self.check_absences(catalog, &changed).await?);
+            self.0.check_open_probes(catalog, &changed)?;
+            response.warnings.extend(self.check_absences(&database, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);
             }
             if database.rules.features.contains(Features::FENCING) {
                 self.prepare_rollbacks(catalog, &mut edits, request.dry_run).await?;
+                response.warnings.extend(edits.iter().filter_map(|edit| shrink_warning(catalog, &changed, edit)));
             }
             let change = CatalogChange {
                 expected_revision: catalog.revision,
@@ -86,7 +87,9 @@ impl Recoveries {
                 forecast => forecast?,
             };
             (response.shifts, response.restarts) = (forecast.shifts, forecast.restarts);
-            let restarted: BTreeSet<_> = response.restarts.iter().map(|restart| &restart.service).collect();
+            let moves = response.shifts.iter().filter(|shift| !shift.from_node.is_empty() && !shift.to_node.is_empty());
+            let restarted: BTreeSet<_> =
+                response.restarts.iter().map(|one| &one.service).chain(moves.map(|one| &one.service)).collect();
             response.changes.iter_mut().for_each(|change| change.goes_on &= !restarted.contains(&change.name));
             if request.dry_run {
                 return Ok(response);

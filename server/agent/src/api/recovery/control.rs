@@ -53,11 +53,19 @@ impl Recoveries {
             Action::Maintain(asked) => {
                 let scope = self.scope(&asked).await?;
                 let why = reason("action.maintain.reason", asked.reason)?;
-                self.maintain(&scope, Some(why)).await
+                if self.status().await.is_ok_and(|status| status.shutting_down) {
+                    return Err(ApiError::ClusterState { state: "shutdown", text: "the cluster is shutting down" });
+                }
+                let revision = self.maintain(&scope, Some(why)).await?;
+                // The primary records the members, and the end of the maintenance tries again for absent nodes.
+                if let Err(why) = self.record_suspects(Catalog::suspects_in_maintenance).await {
+                    tracing::warn!("cannot record that absent nodes must probe storage after the maintenance: {why}");
+                }
+                Ok(revision)
             }
             Action::EndMaintenance(asked) => {
                 let scope = scope(&asked)?;
-                self.record_suspects(&scope).await?;
+                self.record_suspects(Catalog::suspects_in_maintenance).await?;
                 self.maintain(&scope, None).await
             }
             Action::ConfirmStopped(name) => self.confirm(&name).await,
@@ -115,6 +123,9 @@ impl Recoveries {
 
     async fn intend(&self, field: &'static str, name: &str, wish: Wish) -> Result<u64, ApiError> {
         let name = service(field, name)?;
+        if matches!(wish, Wish::Start | Wish::Enable) {
+            self.record_suspects(|catalog, nodes| catalog.suspects_at_start(&name, nodes)).await?;
+        }
         self.edit(|catalog| wish.edits(catalog, &name)).await
     }
 

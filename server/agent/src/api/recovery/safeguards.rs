@@ -7,13 +7,15 @@ use std::{
 
 use quorate_core::{
     database::{
-        catalog::{Catalog, Edit, Scope},
+        Database,
+        catalog::{Catalog, Edit},
         fencing::{FenceChange, listed},
     },
     recovery::{freeze_warning, storage_warning},
     types::{
+        NodeName, ServiceName,
         resource::Storage,
-        service::{Fencing, Service},
+        service::{Count, Fencing, Service},
     },
 };
 
@@ -21,15 +23,23 @@ use super::{ApiError, Recoveries, TRIES};
 use crate::definition;
 
 impl Recoveries {
-    /// Records that all voters and recent members must probe the storage whose maintenance is about to end, also those that are absent (F1).
-    pub(super) async fn record_suspects(&self, scope: &Scope) -> Result<(), ApiError> {
+    /// Returns the voters, and the recent members that are not evicted.
+    async fn recent_nodes(&self, database: &Database) -> Result<Vec<NodeName>, ApiError> {
+        let voters = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name);
+        let members = database.recent_members().filter(|node| !database.rules.evictions.has(node)).cloned();
+        Ok(Vec::from_iter(voters.chain(members).collect::<BTreeSet<_>>()))
+    }
+
+    /// Records the probes that `select` demands of the voters and recent members, also of those that are absent (F1).
+    pub(super) async fn record_suspects(
+        &self,
+        select: impl Fn(&Catalog, &[NodeName]) -> Vec<(ServiceName, NodeName)> + Send,
+    ) -> Result<(), ApiError> {
         let mut result = Ok(());
         for _ in 0..TRIES {
             let database = self.0.latest_database().await?;
-            let voters = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name);
-            let members = database.recent_members().filter(|node| !database.rules.evictions.has(node)).cloned();
-            let nodes = Vec::from_iter(voters.chain(members).collect::<BTreeSet<_>>());
-            let suspects = database.rules.catalog.suspects_after(scope, &nodes);
+            let nodes = self.recent_nodes(&database).await?;
+            let suspects = select(&database.rules.catalog, &nodes);
             let changes = suspects.into_iter().map(|pair| FenceChange::Suspect(pair, true)).collect();
             result = self.0.change_fencing(database.epoch, changes).await;
             if !matches!(result, Err(ApiError::Conflict(_))) {
@@ -39,36 +49,10 @@ impl Recoveries {
         result
     }
 
-    /// Refuses to replace or remove a resource that an operator may have moved by hand. Only its present definition can find it (F1).
-    pub(super) fn check_open_probes(&self, before: &Catalog, after: &Catalog) -> Result<(), ApiError> {
-        let view = self.0.handle.view().view;
-        for (name, old) in before.services.iter().filter(|(name, _)| before.needs_all_probes(name)) {
-            let is_replaced = |new: &Arc<Service>| {
-                new.resource.fingerprint != old.resource.fingerprint && definition::message(new).probe != Some(false)
-            };
-            if !after.services.get(name).is_none_or(is_replaced) {
-                continue;
-            }
-            let mut suspects = before.fencing.suspect_nodes(name);
-            let why = if before.is_unmanaged(name) {
-                "it is in maintenance, and may have been moved by hand: end the maintenance first".to_owned()
-            } else if let Some(node) =
-                suspects.find(|node| view.as_ref().is_some_and(|view| view.member(node).is_none()))
-            {
-                format!("it may run on {node}, which is absent: bring that node back or confirm it first")
-            } else {
-                continue;
-            };
-            return Err(ApiError::ServiceInvalid(format!(
-                "service {name}: a probe could not find its resource after this change, and {why}, or set probe = false if it is on no other node"
-            )));
-        }
-        Ok(())
-    }
-
-    /// Returns warnings if an absent voter cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses new
+    /// Returns warnings if an absent node cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses new
     /// resources that require fencing.
-    pub(super) async fn check_absences(&self, before: &Catalog, after: &Catalog) -> Result<Vec<String>, ApiError> {
+    pub(super) async fn check_absences(&self, database: &Database, after: &Catalog) -> Result<Vec<String>, ApiError> {
+        let before = &database.rules.catalog;
         let new =
             after.services.values().filter(|one| one.safeguards.probe && !before.services.contains_key(&one.name));
         let new = new.max_by_key(|one| after.fencing.unprobed.contains(&one.name));
@@ -86,9 +70,9 @@ impl Recoveries {
         if new.is_none() && late.is_none() {
             return Ok(Vec::new());
         }
-        let (voters, view) = (self.0.handle.quorum().await?.voters, self.0.handle.view().view);
+        let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
         let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
-        let absent = listed(voters.iter().map(|voter| &voter.name).filter(|name| is_absent(name)));
+        let absent = listed(nodes.iter().filter(|name| is_absent(name)));
         if absent.is_empty() {
             return Ok(Vec::new());
         }
@@ -98,7 +82,8 @@ impl Recoveries {
         if let Some(Service { name, .. }) = new.map(AsRef::as_ref) {
             let text = format!("service {name} may already run on absent nodes, which cannot be probed: {absent}");
             if after.fencing.unprobed.contains(name) && !before.services.contains_key(name) {
-                let advice = "bring them back, or set probe = false if it runs nowhere";
+                let advice =
+                    "bring them back, evict those that are gone for good, or set probe = false if it runs nowhere";
                 return Err(ApiError::ServiceInvalid(format!("{text}; {advice}")));
             }
             warnings.push(text);
@@ -133,7 +118,10 @@ pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<
             if let Some((other, _)) = users.iter().find(|(other, its)| its.overlaps(own) && !are_tied(service, other)) {
                 let text =
                     format!("services {name} and {} both use {storage}, and may run on different nodes", other.name);
-                if catalog.requires_fencing(service) || catalog.requires_fencing(other) {
+                if [service, other]
+                    .into_iter()
+                    .any(|one| catalog.requires_fencing(one) || catalog.needs_all_probes(&one.name))
+                {
                     let advice = "put them in one group, or set fencing = \"none\" if that is safe";
                     return Err(ApiError::ServiceInvalid(format!("{text}: {advice}")));
                 }
@@ -178,4 +166,15 @@ pub(super) fn rolling_warning(before: &Catalog, after: &Catalog, service: &Servi
         "it changes between instances and every_member".into()
     };
     Some(format!("service {}: all instances stop at once, since {why}", service.name))
+}
+
+/// Returns a warning if a service gets fewer instances while its last change is unfinished.
+pub(super) fn shrink_warning(before: &Catalog, after: &Catalog, edit: &Edit) -> Option<String> {
+    let Edit::Retain(old) = edit else { return None };
+    let (name, count) = (&old.name, |catalog: &Catalog| Some(catalog.services.get(&old.name)?.placement.count));
+    matches!((count(before)?, count(after)?), (Count::Exactly(from), Count::Exactly(to)) if to < from).then(|| {
+        format!(
+            "service {name}: its last change is unfinished, and the instances that stop may be the only ones that work; run `quorate service rollback {name}` first"
+        )
+    })
 }

@@ -20,6 +20,7 @@ pub mod memory;
 pub mod news;
 pub mod page;
 pub mod present;
+mod probes;
 pub mod quorum;
 pub mod reasons;
 pub mod relay;

@@ -52,7 +52,7 @@ pub fn runner_releases(
 }
 
 /// Returns whether an instance was found in maintenance, so that it is neither adopted nor stopped.
-pub(super) fn is_unmanaged(catalog: &Catalog, unit: &UnitReport, node: &NodeName) -> bool {
+pub fn is_unmanaged(catalog: &Catalog, unit: &UnitReport, node: &NodeName) -> bool {
     unit.safety.is_stray && unit.state == UnitState::Starting && catalog.is_maintained(&unit.slot.service, node)
 }
 
@@ -131,6 +131,12 @@ impl Lead {
                 let live = post.units.values().filter(|unit| unit.state.is_live());
                 let mut services: Vec<_> =
                     live.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)).collect();
+                // The duty of storage must cover a dependent from its first moment.
+                let goal = self.goal.units.iter().filter(|(slot, node)| {
+                    *node == post.site.name && post.units.get(slot).is_none_or(|unit| !unit.state.is_live())
+                });
+                let next = goal.filter_map(|(slot, _)| self.catalog.services.get(&slot.service));
+                services.extend(next.filter(|service| self.catalog.requires_fencing(service)));
                 services.sort_by_cached_key(|service| Reverse(self.levels.get(&service.name)));
                 post.stop_delays = stop_delays(services.into_iter().map(AsRef::as_ref));
             }

@@ -15,7 +15,7 @@ use crate::{
     },
     recovery::fencer::DeviceCheck,
     types::{
-        DeviceName, Duration, NodeName, Slot,
+        DeviceName, Duration, NodeName, ServiceName, Slot,
         fencing::Level,
         service::{Fencing, Service, WithoutQuorum},
     },
@@ -133,7 +133,9 @@ impl Lead {
             problems.push("it has no fence device and no watchdog, so its loss needs an operator".into());
         }
         let mut slots: BTreeSet<Slot> = duties.iter().map(|(slot, _)| (*slot).clone()).collect();
-        let is_doubtful = !self.posts.contains_key(node) && !state.clearances(node).is_empty();
+        let is_due = |(name, at): &(ServiceName, NodeName)| at == node && !self.catalog.is_unmanaged(name);
+        let is_doubtful =
+            !self.posts.contains_key(node) && (state.former_nodes.contains(node) || state.suspects.iter().any(is_due));
         if is_doubtful {
             slots.extend(self.catalog.doubtful_slots(node));
         }

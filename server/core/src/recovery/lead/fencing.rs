@@ -206,6 +206,16 @@ impl Lead {
         absent.chain(members).cloned().collect()
     }
 
+    /// Leaves the members out of the targets until all members have shown that they still run.
+    fn confirm_targets(&mut self, mut targets: BTreeSet<NodeName>) -> BTreeSet<NodeName> {
+        if targets.iter().all(|node| !self.posts.contains_key(node)) {
+            self.unconfirmed_members = None;
+        } else if !self.unconfirmed_members.get_or_insert_with(|| self.posts.keys().cloned().collect()).is_empty() {
+            targets.retain(|node| !self.posts.contains_key(node));
+        }
+        targets
+    }
+
     /// Does the work of one heartbeat. `can_record` says that no earlier record is on its way to the log.
     pub fn on_timer(&mut self, now: Instant, conditions: Conditions, can_record: bool) -> Say {
         let mut say = Say::new();
@@ -225,17 +235,23 @@ impl Lead {
         }
         let mut has_news = can_record && self.clear_departures();
         if !self.catalog.fencing.config.devices.is_empty() {
+            let targets = self.confirm_targets(self.fence_targets(now));
             let mut fencer = core::mem::take(&mut self.fencer);
             let input = Input { now, state: &self.catalog.fencing, members: self.executors() };
             fencer.plan_checks(input.state, &input.members);
-            has_news |= fencer.step(&input, &self.fence_targets(now));
+            has_news |= fencer.step(&input, &targets);
             self.fencer = fencer;
         }
         if has_news {
             say.extend(self.review(now));
         }
         let request = RecoveryTalk::StatusRequest { epoch: self.epoch, view: self.view.clone() };
-        say.extend(self.fencer.suspects(now).map(|node| (node.clone(), request.clone())));
+        say.extend(
+            self.fencer
+                .suspects(now)
+                .chain(self.unconfirmed_members.iter().flatten())
+                .map(|node| (node.clone(), request.clone())),
+        );
         say
     }
 

@@ -14,7 +14,7 @@ use crate::{
         fencing::{Duty, DutyKind},
     },
     recovery::{
-        placement::{Goal, Obstacle, place},
+        placement::{Facts, Goal, Obstacle, place},
         status::{Question, Shift},
     },
     types::{
@@ -62,7 +62,8 @@ impl Lead {
         then.posts.retain(|node, _| !question.gone.contains(node));
         then.goal.units.retain(|(_, node)| !question.gone.contains(node));
         then.decide();
-        let goal = |lead: &Self| place(&lead.catalog, &lead.levels, &lead.facts());
+        let goal =
+            |lead: &Self| place(&lead.catalog, &lead.levels, &Facts { immobile: BTreeMap::new(), ..lead.facts() });
         let mut shifts =
             shifts(&self.before_moves(goal(self), &(&question.gone | &question.drained)), &goal(&then), &then.catalog);
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
@@ -74,7 +75,19 @@ impl Lead {
         }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
             if let Some(why) = then.restart_obstacle(&shift.slot.service) {
+                let stays =
+                    shift.from.clone().is_some_and(|node| then.goal.units.contains(&(shift.slot.clone(), node)));
+                shift.why =
+                    alloc::format!("it starts nowhere while {why}{}", if stays { ", so its group stays" } else { "" });
+            } else if let Some(why) = self.restart_obstacle(&shift.slot.service).filter(|_| question.catalog.is_none())
+            {
                 shift.why = alloc::format!("it starts nowhere while {why}");
+            }
+        }
+        for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {
+            if let Some(duty) = self.catalog.fencing.duties.get(&shift.slot).filter(|duty| self.heir(duty).is_none()) {
+                shift.from = None;
+                shift.why += &alloc::format!("; but it may still run on {}, which is lost", duty.holder.name);
             }
         }
         let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { self.rollouts.clone() };
@@ -186,7 +199,8 @@ impl Lead {
             let why = if by_transition.contains(&slot.service) {
                 String::from("it restarts at each change of members")
             } else if !self.is_current(self.unit(slot, node)?) {
-                alloc::format!("it stops, and starts {}", self.start_condition(slot, node)?)
+                let obstacle = || Some(alloc::format!("nowhere while {}", self.restart_obstacle(&slot.service)?));
+                alloc::format!("it stops, and starts {}", self.start_condition(slot, node).or_else(obstacle)?)
             } else {
                 let mut required = self.catalog.requirements(self.catalog.services.get(&slot.service)?);
                 alloc::format!(

@@ -73,7 +73,7 @@ impl Lead {
                     && !self.catalog.is_finished(&unit.slot, node)
                     && required.all(|on| {
                         self.serves(on, node, &ending)
-                            || self.may_run(on)
+                            || of_service(&self.catalog.kept, on).any(|kept| !ending.contains(kept))
                             || is_stray && runs_here(on)
                             || service.is_some_and(|service| self.serves_from_afar(on, service, node, &ending))
                     });
@@ -110,7 +110,12 @@ impl Lead {
         let stops = units.iter().filter(|(slot, node)| {
             !self.conditions.expendable.contains(node) || !pins.contains(&(&slot.service, node))
         });
-        for unit in stops.filter_map(|(slot, node)| self.unit(slot, node)).filter(|unit| !unit.late) {
+        for (unit, node) in
+            stops.filter_map(|(slot, node)| Some((self.unit(slot, node)?, node))).filter(|(unit, _)| !unit.late)
+        {
+            for on in self.recorded_members(&unit.slot, node) {
+                above.entry(on).and_modify(|level| *level = unit.level.max(*level)).or_insert(unit.level);
+            }
             highest = highest.max(Some(unit.level));
             match self.catalog.definition(&unit.slot.service, unit.version) {
                 Some(service) => {
@@ -139,6 +144,19 @@ impl Lead {
         Ending { units, above, pins, highest, barrier }
     }
 
+    /// Returns the earlier members of the group of an instance according to its duty, whatever the definitions say now.
+    fn recorded_members<'a>(
+        &'a self,
+        slot: &'a Slot,
+        node: &NodeName,
+    ) -> impl Iterator<Item = &'a ServiceName> + use<'a> {
+        let duty = self.catalog.fencing.duties.get(slot).filter(|duty| duty.holder.name == *node);
+        duty.into_iter()
+            .flat_map(|duty| &duty.usage.members)
+            .map(|(name, _)| name)
+            .filter(|name| **name != slot.service)
+    }
+
     /// Returns the earlier members of groups with a failed stop. A node that is about to leave stops all that it can.
     pub(super) fn pins(&self) -> BTreeSet<(&ServiceName, &NodeName)> {
         let mut pins = BTreeSet::new();
@@ -155,13 +173,14 @@ impl Lead {
             };
             let below = post.units.values().filter(|unit| Some(unit.level) < level).filter(may_be_below);
             pins.extend(below.map(|unit| (&unit.slot.service, node)));
-            for service in stuck.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)) {
-                let members = self.catalog.group_chain(service).skip(1);
+            for unit in stuck {
+                let service = self.catalog.definition(&unit.slot.service, unit.version);
+                let members =
+                    service.into_iter().flat_map(|service| self.catalog.group_chain(service)).map(|one| &one.name);
                 // Another site does not wait for longer than the ticket says.
+                let stays = |name: &&ServiceName| **name != unit.slot.service && !self.lacks_ticket(name);
                 pins.extend(
-                    members
-                        .filter(|one| one.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket)))
-                        .map(|one| (&one.name, node)),
+                    members.chain(self.recorded_members(&unit.slot, node)).filter(stays).map(|name| (name, node)),
                 );
             }
         }
@@ -203,6 +222,10 @@ impl Lead {
                 let start = start && (!unit.safety.is_stray || self.goal.units.contains(&(slot.clone(), node.clone())));
                 let revision = service.map_or(version, |service| service.revision);
                 let is_maintained = self.catalog.is_maintained(&slot.service, node);
+                // An instance that runs on with new dependencies stops in their order.
+                let runs_on =
+                    service.is_some() && !is_maintained && !ending.units.contains(&(slot.clone(), node.clone()));
+                let level = if runs_on { self.level_of(&slot.service) } else { level };
                 let keep = is_maintained && self.catalog.kept.contains(&(slot.clone(), node.clone()));
                 units.push(UnitOrder {
                     failback: false,

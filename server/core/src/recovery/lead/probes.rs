@@ -7,15 +7,18 @@ use alloc::{
     vec::Vec,
 };
 
-use super::Lead;
+use super::{Lead, Post};
 use crate::{
-    database::{catalog::Catalog, fencing::FenceChange},
+    database::{
+        catalog::{Catalog, Scope},
+        fencing::FenceChange,
+    },
     recovery::placement::{Facts, of_service},
     types::{
         NodeName, ServiceName, Slot,
         service::{Count, Service, Units},
     },
-    wire::UnitState,
+    wire::{UnitReport, UnitState},
 };
 
 /// The probes of all members.
@@ -25,6 +28,8 @@ pub(super) struct Probes {
     pub orders: BTreeMap<NodeName, Vec<ServiceName>>,
     /// For each service that is not probed everywhere, a member that is missing.
     missing: BTreeMap<ServiceName, NodeName>,
+    /// For the first member of a group with fencing, a member of that group whose probe is under way.
+    groups: BTreeMap<ServiceName, ServiceName>,
     /// The members whose probes are not all done.
     busy: BTreeSet<NodeName>,
     /// The stray copies of single instances.
@@ -56,10 +61,17 @@ impl Lead {
         }
     }
 
+    /// Collects the stray copies, which placement must know.
+    pub(super) fn review_strays(&mut self) {
+        let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
+        let strays = units.filter(|(unit, _)| unit.safety.is_stray && unit.safety.serial != 0);
+        self.probes.strays = strays.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
+    }
+
     /// Determines the probes.
     pub(super) fn review_probes(&mut self) {
         self.rechecks.extend(self.catalog.fencing.unprobed.iter().cloned());
-        self.probes = self.find_probes();
+        self.probes = Probes { strays: core::mem::take(&mut self.probes.strays), ..self.find_probes() };
         self.rechecks.retain(|name| self.probes.missing.contains_key(name));
     }
 
@@ -90,68 +102,144 @@ impl Lead {
         matches!(service.placement.count, Count::Exactly(count) if kept.count() >= count as usize)
     }
 
-    fn find_probes(&self) -> Probes {
-        let (mut probes, mut machines) = (Probes::default(), BTreeMap::<u64, usize>::new());
-        for safety in self.posts.values().filter_map(|post| post.safety.as_ref()) {
-            *machines.entry(safety.machine).or_default() += 1;
-        }
-        let recorded = &self.catalog.fencing.suspects;
-        let doubts: BTreeSet<_> = recorded
+    /// Returns whether storage has no place. Operators mount it by hand then, so it is probed anew when it has one again.
+    fn is_down(&self, name: &ServiceName) -> bool {
+        of_service(&self.goal.units, name).next().is_none()
+            && self.catalog.needs_all_probes(name)
+            && !self.is_live(name)
+    }
+
+    /// Returns the services that the members probe.
+    fn services_to_probe(&self) -> Vec<&Service> {
+        let doubts: BTreeSet<_> = self
+            .catalog
+            .fencing
+            .suspects
             .iter()
-            .filter(|(_, node)| self.posts.contains_key(node))
+            .filter(|(name, node)| self.posts.contains_key(node) && !self.catalog.is_maintained(name, node))
             .map(|(name, _)| name)
             .chain(&self.rechecks)
             .collect();
         let may_run = |service: &Service| {
             (self.catalog.group_chain(service).all(|one| self.catalog.is_wanted(&one.name))
+                && !self.is_down(&service.name)
                 || doubts.contains(&service.name))
                 && !self.is_all_kept(service)
                 && service.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket))
         };
-        let services: Vec<_> =
-            self.order.iter().filter(|service| service.safeguards.probe && may_run(service)).collect();
-        // A node in maintenance probes only what is about to start on another one.
-        let is_exempt = |name: &ServiceName, node: &NodeName| {
-            self.catalog.is_maintained(name, node)
-                && (self.posts.keys().all(|other| self.catalog.is_maintained(name, other)) || self.is_live(name))
-        };
+        self.order.iter().map(AsRef::as_ref).filter(|service| service.safeguards.probe && may_run(service)).collect()
+    }
+
+    /// Returns whether a node in maintenance skips a probe. It probes only what is about to start on another node.
+    fn is_exempt(&self, name: &ServiceName, node: &NodeName) -> bool {
+        self.catalog.is_maintained(name, node)
+            && (self.posts.keys().all(|other| self.catalog.is_maintained(name, other))
+                || self.is_live(name)
+                || self.is_down(name))
+    }
+
+    /// Returns the members on which an operator may start storage now. They stay suspects, however the maintenance ends.
+    fn maintenance_suspects(&self) -> BTreeSet<(ServiceName, NodeName)> {
+        if self.catalog.maintained.is_empty() {
+            return BTreeSet::new();
+        }
+        let members = Vec::from_iter(self.posts.keys().cloned());
+        let mut suspects = BTreeSet::from_iter(self.catalog.suspects_in_maintenance(&members));
+        for node in members.iter().filter(|node| self.catalog.maintained.contains_key(&Scope::Node((*node).clone()))) {
+            let down = self.catalog.services.keys().filter(|name| self.is_down(name));
+            suspects.extend(down.map(|name| (name.clone(), node.clone())));
+        }
+        suspects
+    }
+
+    fn find_probes(&self) -> Probes {
+        let mut probes = Probes { suspects: self.maintenance_suspects(), ..Probes::default() };
+        let (services, mut machines) = (self.services_to_probe(), BTreeMap::<u64, usize>::new());
+        for safety in self.posts.values().filter_map(|post| post.safety.as_ref()) {
+            *machines.entry(safety.machine).or_default() += 1;
+        }
         for (node, post) in &self.posts {
-            let strays = post.units.values().filter(|unit| unit.safety.is_stray && unit.safety.serial != 0);
-            probes.strays.extend(strays.map(|unit| (unit.slot.clone(), node.clone())));
             let found = post.units.values().filter(|unit| unit.safety.is_from_probe);
             probes.suspects.extend(found.map(|unit| (unit.slot.service.clone(), node.clone())));
-            let Some(safety) = post.safety.as_ref().filter(|_| !services.is_empty()) else {
-                continue;
-            };
+            let Some(safety) = post.safety.as_ref().filter(|_| !services.is_empty()) else { continue };
             // Agents on one machine would find each other's resources.
             if safety.machine != 0 && machines[&safety.machine] > 1 {
-                probes.clean.extend(recorded.iter().filter(|(_, at)| at == node).cloned());
-                continue;
-            }
-            // A renamed resource must stop under its old name first.
-            let mut stops =
-                post.units.values().filter(|unit| unit.state.is_live() && !unit.safety.is_stuck && !unit.kept);
-            let is_busy = stops.any(|unit| !self.catalog.services.contains_key(&unit.slot.service));
-            for service in services.iter().filter(|service| !is_exempt(&service.name, node)) {
-                let is_done = safety.probes.get(&service.name) == Some(&service.version);
-                let pair = (service.name.clone(), node.clone());
-                if is_done && recorded.contains(&pair) {
-                    probes.clean.insert(pair);
-                } else if !is_done && self.rechecks.contains(&service.name) {
-                    probes.suspects.insert(pair);
-                }
-                if !is_done {
-                    probes.missing.insert(service.name.clone(), node.clone());
-                }
-                if !is_done && !is_busy {
-                    probes.busy.insert(node.clone());
-                }
-                if is_done || !is_busy {
-                    probes.orders.entry(node.clone()).or_default().push(service.name.clone());
-                }
+                probes.clean.extend(self.catalog.fencing.suspects.iter().filter(|(_, at)| at == node).cloned());
+            } else {
+                self.add_probes(&mut probes, post, &safety.probes, &services);
             }
         }
         probes
+    }
+
+    /// Adds the probes of one member, which has `results` for these versions.
+    fn add_probes(
+        &self,
+        probes: &mut Probes,
+        post: &Post,
+        results: &BTreeMap<ServiceName, u64>,
+        services: &[&Service],
+    ) {
+        let (node, live) =
+            (&post.site.name, post.units.values().filter(|unit| unit.state.is_live() && !unit.safety.is_stray));
+        let owners: BTreeMap<_, _> = live
+            .filter_map(|unit| {
+                Some((self.catalog.services.get(&unit.slot.service)?.resource.probe_target?, &unit.slot.service))
+            })
+            .collect();
+        let outdated: Vec<_> = post.units.values().filter(|unit| self.has_lost_resource(unit)).collect();
+        for service in services.iter().filter(|service| !self.is_exempt(&service.name, node)) {
+            let (name, pair) = (&service.name, (service.name.clone(), node.clone()));
+            // The probe would take the resource of another service for its own, and stop it.
+            if service.resource.probe_target.and_then(|target| owners.get(&target)).is_some_and(|owner| *owner != name)
+            {
+                probes.clean.insert(pair);
+                continue;
+            }
+            if results.get(name) == Some(&service.version) {
+                probes.clean.extend(self.catalog.fencing.suspects.get(&pair).cloned());
+            } else {
+                probes.suspects.extend(self.rechecks.contains(name).then_some(pair));
+                probes.missing.insert(name.clone(), node.clone());
+                let first = self.first_fenced_member(name).filter(|_| !self.failed_probes(node).contains(name));
+                probes.groups.extend(first.map(|first| (first.clone(), name.clone())));
+                if self.awaits_old_instance(service, node, &outdated) {
+                    continue;
+                }
+                probes.busy.insert(node.clone());
+            }
+            probes.orders.entry(node.clone()).or_default().push(name.clone());
+        }
+    }
+
+    /// Returns whether an instance is about to stop, since its service was removed or may have another resource now.
+    fn has_lost_resource(&self, unit: &UnitReport) -> bool {
+        let is_changed =
+            |service: &Service| service.version != unit.version && service.safeguards.is_resource && !service.rolls();
+        unit.state.is_live()
+            && !unit.safety.is_stuck
+            && !unit.kept
+            && self
+                .catalog
+                .services
+                .get(&unit.slot.service)
+                .is_none_or(|service| is_changed(service) && !unit.safety.is_stray)
+    }
+
+    /// Returns whether a probe must wait, since it may find a resource that has yet to stop in order under its old service.
+    fn awaits_old_instance(&self, service: &Service, node: &NodeName, outdated: &[&UnitReport]) -> bool {
+        // The failover of storage must not wait for the failed stop of another group.
+        let stays =
+            |unit: &UnitReport| unit.safety.precedes_failed_stop && self.catalog.needs_all_probes(&service.name);
+        let slot = Slot { service: service.name.clone(), index: 0 };
+        outdated.iter().any(|unit| unit.slot.service != service.name && unit.version < service.version && !stays(unit))
+            || self.conflicts(service, &slot, node).any(|old| old.duty.holder.name == *node)
+    }
+
+    /// Returns the member that stands for the group of a service with fencing.
+    fn first_fenced_member(&self, name: &ServiceName) -> Option<&ServiceName> {
+        let service = self.catalog.services.get(name).filter(|service| self.catalog.requires_fencing(service))?;
+        Some(&self.catalog.single_members(service).last()?.name)
     }
 
     /// Returns the services whose probe has no result on a member.
@@ -159,7 +247,7 @@ impl Lead {
         self.posts.get(node).and_then(|post| post.safety.as_ref()).map_or(&[], |safety| &safety.failed_probes)
     }
 
-    /// Makes a stray resource stay on its node, unless the instance runs elsewhere already.
+    /// Makes a stray resource stay on its node, unless the instance runs elsewhere already. With fencing, its group follows.
     pub(super) fn prefer_strays(&self, facts: &mut Facts) {
         let slots: BTreeSet<&Slot> = self.probes.strays.iter().map(|(slot, _)| slot).collect();
         for slot in slots {
@@ -167,44 +255,31 @@ impl Lead {
             let copies = copies.filter(|(unit, _)| unit.state.is_live() && unit.state != UnitState::Stopping);
             let is_goal = |node: &NodeName| self.goal.units.contains(&(slot.clone(), node.clone()));
             if let Some((_, node)) = copies.min_by_key(|(unit, node)| (unit.safety.is_stray, !is_goal(node))) {
-                facts.running.retain(|(other, _)| other != slot);
-                facts.running.insert((slot.clone(), node.clone()));
+                let first = self.first_fenced_member(&slot.service).filter(|first| !self.is_live(first));
+                for slot in
+                    first.map(|first| Slot { service: first.clone(), index: 0 }).into_iter().chain([slot.clone()])
+                {
+                    facts.running.retain(|(other, _)| *other != slot);
+                    facts.running.insert((slot, node.clone()));
+                }
             }
         }
-    }
-
-    /// Returns the reason why a running service, or a later member of its group, could not start again until an operator acts (U9).
-    pub(in crate::recovery) fn restart_obstacle(&self, name: &ServiceName) -> Option<String> {
-        let is_affected = |other: &ServiceName| {
-            let service = self.catalog.services.get(other).filter(|_| self.is_ready_anywhere(other));
-            service.is_some_and(|service| self.catalog.group_chain(service).any(|one| one.name == *name))
-        };
-        let on_members = self.posts.iter().find_map(|(node, post)| {
-            let mut copies = post.units.values().filter(|unit| unit.safety.is_from_probe && unit.safety.is_stuck);
-            let copy = copies.find(|unit| is_affected(&unit.slot.service));
-            let probe = self.failed_probes(node).iter().find(|other| is_affected(other));
-            let copy = copy.map(|unit| format!("a second copy of {} fails to stop on {node}", unit.slot));
-            copy.or_else(|| probe.map(|other| format!("the probe of {other} fails on {node}")))
-        });
-        on_members.or_else(|| {
-            let mut suspects = self.catalog.fencing.suspects.iter();
-            let (other, node) = suspects.find(|(other, node)| !self.posts.contains_key(node) && is_affected(other))?;
-            Some(format!("{other} may run on {node}, which is absent"))
-        })
-    }
-
-    fn is_ready_anywhere(&self, name: &ServiceName) -> bool {
-        let mut units = self.posts.values().flat_map(|post| post.units.values());
-        units.any(|unit| unit.slot.service == *name && unit.state == UnitState::Ready)
     }
 
     /// Returns the reason why the resource of an instance may be in use elsewhere.
     pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
         let is_absent = |node: &&NodeName| !self.posts.contains_key(*node);
-        if let Some(node) = self.probes.missing.get(&slot.service) {
+        let service = self.catalog.services.get(&slot.service)?;
+        if let Some(other) = self.conflicts(service, slot, node).next() {
+            Some(self.conflict_text(&other))
+        } else if let Some(node) = self.probes.missing.get(&slot.service) {
             let fails = self.failed_probes(node).contains(&slot.service);
-            Some(if fails { format!("its probe fails on {node}") } else { format!("{node} has not probed it yet") })
+            Some(if fails {
+                format!("its probe fails on {node} (see the log of that agent)")
+            } else {
+                format!("{node} has not probed it yet")
+            })
         } else if self.catalog.fencing.unprobed.contains(&slot.service)
             && self.conditions.absent_voters.as_ref().is_none_or(|voters| !voters.is_empty())
         {
@@ -213,10 +288,12 @@ impl Lead {
             Some(format!("it may run on {node}, which is absent (see `quorate fence list`)"))
         } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {
             Some(format!("it must stop on {node} first"))
+        } else if !self.probes.groups.is_empty()
+            && let Some(other) = self.first_fenced_member(&slot.service).and_then(|first| self.probes.groups.get(first))
+        {
+            Some(format!("not all members have probed {other} of its group yet"))
         } else {
-            let service = self.catalog.services.get(&slot.service)?;
-            let conflict = self.conflicts(service, slot, node).next().map(|other| self.conflict_text(&other));
-            conflict.or_else(|| self.awaited_stop(service, node))
+            self.awaited_stop(service, node)
         }
     }
 }

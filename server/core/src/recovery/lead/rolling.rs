@@ -99,7 +99,8 @@ impl Lead {
         units.iter().any(is_changing) || of_service(&self.goal.units, &service.name).any(is_about_to_start)
     }
 
-    /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of turn.
+    /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of turn,
+    /// or any instance during the turn of another.
     fn hold_requirements<'a>(
         &'a self,
         service: &'a Service,
@@ -120,7 +121,8 @@ impl Lead {
             };
             let is_held = rollouts.queued.contains(&at)
                 && !self.is_current(unit)
-                && (self.goal.units.contains(&at) || has_failure());
+                && (self.goal.units.contains(&at) || has_failure())
+                || of_service(&rollouts.turns, &service.name).any(|turn| *turn != at);
             let Some(failure) =
                 is_held.then_some(failure).or_else(|| holds.get(&(&service.name, at.1.clone())).cloned())
             else {

@@ -308,5 +308,8 @@ impl Member {
             epoch: self.led.as_ref().map_or(self.barred, |(epoch, _)| *epoch),
             requires_fencing: unit.guard.watchdog,
         }));
+        if unit.service.placement.with.is_some() {
+            self.tell_dependents(out);
+        }
     }
 }

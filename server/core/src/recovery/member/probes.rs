@@ -24,7 +24,10 @@ impl Member {
                 self.safety.probes.insert(name.clone(), service.version);
             } else if self.safety.probes.get(name) != Some(&service.version) && !self.probing.contains_key(name) {
                 self.probing.insert(name.clone(), service.clone());
-                out.push(Effect::Order(ProcessOrder::Probe(service.clone())));
+                out.push(Effect::Order(ProcessOrder::Probe {
+                    service: service.clone(),
+                    is_retry: self.safety.failed_probes.contains(name),
+                }));
             }
         }
         let (probing, before) = (&self.probing, self.safety.failed_probes.len());

@@ -182,12 +182,23 @@ impl Member {
         }
     }
 
-    /// Notes failed stops and the progress of a shutdown, and tells runners their dependents. Runs once a heartbeat.
-    pub(super) fn check_stops(&mut self, now: Instant, out: Out<'_>) {
+    /// Tells the runners which instances end before theirs when the agent is gone.
+    pub(super) fn tell_dependents(&mut self, out: Out<'_>) {
         let mut all: BTreeMap<ServiceName, Vec<Slot>> = BTreeMap::new();
         for (slot, unit) in self.units.iter().filter(|(_, unit)| unit.holds_dependencies() && unit.needs_right()) {
             unit.service.needs().for_each(|on| all.entry(on.clone()).or_default().push(slot.clone()));
         }
+        for (slot, unit) in &mut self.units {
+            let dependents = all.get(&slot.service).cloned().unwrap_or_default();
+            if unit.state == State::Ready && unit.dependents != dependents && !self.is_seat {
+                unit.dependents.clone_from(&dependents);
+                out.push(Effect::Order(ProcessOrder::Dependents { slot: slot.clone(), run: unit.run, dependents }));
+            }
+        }
+    }
+
+    /// Notes failed stops and the progress of a shutdown, and tells runners their dependents. Runs once a heartbeat.
+    pub(super) fn check_stops(&mut self, now: Instant, out: Out<'_>) {
         let deferred =
             self.units.iter().filter(|(slot, unit)| unit.deferred_stop.is_some() && self.is_pinned(now, slot));
         let pinned: Vec<Slot> = deferred.map(|(slot, _)| slot.clone()).collect();
@@ -201,12 +212,8 @@ impl Member {
             if unit.retry_end.is_some_and(|end| end <= now) || pinned.contains(slot) {
                 self.unsaid |= !core::mem::replace(&mut unit.late, true);
             }
-            let dependents = all.get(&slot.service).cloned().unwrap_or_default();
-            if unit.state == State::Ready && unit.dependents != dependents && !self.is_seat {
-                unit.dependents.clone_from(&dependents);
-                out.push(Effect::Order(ProcessOrder::Dependents { slot: slot.clone(), run: unit.run, dependents }));
-            }
         }
+        self.tell_dependents(out);
         if self.shutdown.is_some() && self.patience().is_some() {
             self.shutdown = Some(now);
         }

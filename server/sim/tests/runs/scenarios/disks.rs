@@ -23,7 +23,11 @@ fn with_disk(service: &Service, disk: u8, is_named: bool) -> Service {
     let name = format!("the disk {disk}");
     let fingerprint = Fingerprint::of([service.name.as_str(), &name]);
     let storage = Vec::from_iter(is_named.then_some(Storage { name, is_part: false }));
-    Service { body: [DISK, &[disk]].concat().into(), resource: Resource { fingerprint, storage }, ..service.clone() }
+    Service {
+        body: [DISK, &[disk]].concat().into(),
+        resource: Resource { fingerprint, storage, probe_target: None },
+        ..service.clone()
+    }
 }
 
 /// Returns a random variation of the present services. Each has a disk of its own, and each group a member that requires fencing.

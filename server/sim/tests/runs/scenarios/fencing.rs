@@ -95,6 +95,20 @@ fn f4_a_failed_stop_fences_a_member_only_when_quorum_can_spare_it() {
 }
 
 #[test]
+fn f4_no_member_is_fenced_just_after_another_voter_has_fallen_silent() {
+    let mut world = with_storage(4, 3, true, false);
+    world.fences.stuck.insert(0);
+    assert!(world.amend(vec![Edit::Drain(host::name(0), Some(String::new()))]));
+    let is_stuck = |world: &World| {
+        world.hosts[0].node.as_ref().unwrap().recovers().units().iter().any(|unit| unit.safety.is_stuck)
+    };
+    expect(&mut world, "recovery", S * 30, is_stuck);
+    Fault::Split(vec![2]).apply(&mut world);
+    world.run_for(S * 30);
+    expect(&mut world, "F4", S, |world| world.fences.power_offs == 0);
+}
+
+#[test]
 fn f5_a_node_that_leaves_in_order_is_not_fenced() {
     for seed in 0..8 {
         let mut world = with_storage(seed, 3, true, true);

@@ -107,6 +107,20 @@ fn u8_a_group_changes_on_one_node_at_a_time() {
 }
 
 #[test]
+fn u8_a_requirement_takes_no_turn_beside_the_turn_of_its_dependent() {
+    for seed in 0..8 {
+        let mut world = quorate(seed, 3);
+        let mut group = [world.script_service(0, None), world.script_service(1, Some(0))];
+        group.iter_mut().for_each(|service| service.placement.count = Count::Exactly(2));
+        run_services(&mut world, group.to_vec(), 4);
+        let [base, dependent] = group.map(|service| vec![Edit::Put(service.into())]);
+        assert!(world.amend(dependent));
+        world.run_for(S);
+        keeps_ready(&mut world, "U8", 2, base);
+    }
+}
+
+#[test]
 fn u8_a_failback_takes_one_instance_at_a_time() {
     let mut world = quorate(1, 4);
     let mut service = world.script_service(0, None);

@@ -1,0 +1,54 @@
+//! Running services that could not start again until an operator acts. Nothing stops them for a move (U9).
+
+use alloc::{collections::BTreeMap, format, string::String};
+
+use super::Lead;
+use crate::{
+    types::{NodeName, ServiceName, Slot},
+    wire::UnitState,
+};
+
+impl Lead {
+    /// Returns the ready resources that could start nowhere, each with a reason.
+    fn blocked_resources(&self) -> BTreeMap<&ServiceName, String> {
+        let mut reasons = BTreeMap::new();
+        for (name, node) in self.catalog.fencing.suspects.iter().filter(|(_, node)| !self.posts.contains_key(node)) {
+            reasons.insert(name, format!("{name} may run on {node}, which is absent"));
+        }
+        for (node, post) in &self.posts {
+            for name in self.failed_probes(node) {
+                reasons.insert(name, format!("the probe of {name} fails on {node}"));
+            }
+            for unit in post.units.values().filter(|unit| unit.safety.is_from_probe && unit.safety.is_stuck) {
+                reasons.insert(&unit.slot.service, format!("a second copy of {} fails to stop on {node}", unit.slot));
+            }
+        }
+        reasons.retain(|name, _| self.ready_node(name).is_some());
+        reasons
+    }
+
+    /// Returns a member on which an instance of a service is ready.
+    fn ready_node(&self, name: &ServiceName) -> Option<&NodeName> {
+        let slot = |index| Slot { service: name.clone(), index };
+        self.posts.iter().find_map(|(node, post)| {
+            post.units.range(slot(0)..slot(u32::MAX)).any(|(_, unit)| unit.state == UnitState::Ready).then_some(node)
+        })
+    }
+
+    /// Returns the reason why a running service, or a later member of its group, could not start again.
+    pub(in crate::recovery) fn restart_obstacle(&self, name: &ServiceName) -> Option<String> {
+        self.blocked_resources().into_iter().find_map(|(other, why)| {
+            self.catalog.group_chain(self.catalog.services.get(other)?).any(|one| one.name == *name).then_some(why)
+        })
+    }
+
+    /// Returns all members of the groups with such a resource, with their nodes.
+    pub(super) fn immobile_services(&self) -> BTreeMap<ServiceName, NodeName> {
+        let first =
+            |name: &ServiceName| Some(&self.catalog.single_members(self.catalog.services.get(name)?).last()?.name);
+        let groups: BTreeMap<_, _> =
+            self.blocked_resources().into_keys().filter_map(|name| first(name).zip(self.ready_node(name))).collect();
+        let names = self.catalog.services.keys().take_while(|_| !groups.is_empty());
+        names.filter_map(|name| Some((name.clone(), NodeName::clone(groups.get(first(name)?)?)))).collect()
+    }
+}
