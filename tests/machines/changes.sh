@@ -214,3 +214,22 @@ test_plan_does_not_promise_that_a_service_runs_on_while_it_moves() {
   apply <<<"services.db = { $(daemon db), placement.preferred = ['n3'] }"
   says 'db is changed, and .*restart' q service apply - --dry-run <<<"services.db = { $(daemon db), placement = { preferred = ['n2'], failback = true } }"
 }
+
+test_stop_of_a_task_waits_for_its_dependent() {
+  start_cluster
+  apply <<<"groups.g = ['prepare', 'db']
+    services = { prepare = { task = true, command = ['true'] }, db = { $(daemon db 3) } }"
+  q service stop prepare --wait=60s
+  traced 'db ended'
+}
+
+test_later_member_does_not_change_ahead_of_an_earlier_one() {
+  start_cluster
+  for version in 1 2; do
+    : >"$R/trace"
+    apply <<<"groups.g = ['fs', 'db']
+      services.fs = { $(daemon fs$version), placement.instances = 2, health = { command = ['true'], interval = '6s', timeout = '20s' } }
+      services.db = { $(daemon db$version), placement.instances = 2 }"
+  done
+  not traced 'db2 stops'
+}

@@ -241,3 +241,39 @@ test_probe_leaves_the_mount_point_of_another_service_alone() {
   not says 'a probe found' q history
   says '^a$' on n2 findmnt -no SOURCE /run/data
 }
+
+test_two_members_with_failed_stops_are_fenced_in_turn() {
+  local keys="fencing = 'required', fence_on_stop_failure = true"
+  start_cluster
+  apply <<<"services = { a = { $(disk x), $keys, $ON_N3 }, b = { $(disk y), $keys, placement.preferred = ['n2'] } }"
+  on n3 touch /run/busy.x
+  on n2 touch /run/busy.y
+  q service stop a b
+  await is '.recovery.failed_stops | length == 2' recovery
+  pdu a | q fence apply - --yes
+  await says n2,n3 paste -sd, "$R/power-cuts"
+}
+
+test_maintenance_on_a_shared_base_spares_only_its_own_node() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.base = { command = ['sleep', '1d'], placement.every_member = true }
+    services.a = { $(disk x), fencing = 'required', placement = { with = 'base', preferred = ['n1'] } }
+    services.b = { $(disk y), fencing = 'required', placement = { with = 'base', preferred = ['n3'] } }"
+  q maintenance on --service a --reason test
+  cable n3 down
+  await runs_on b 'n[12]'
+}
+
+test_shutdown_stops_what_agents_have_yet_to_take_over() {
+  start_database
+  q maintenance on --reason test
+  for node in n1 n2 n3; do signal_agent $node KILL; done
+  await ls "$R"/n{1,2,3}.exit
+  for node in n1 n2 n3; do start_agent $node; done
+  await has_members 3
+  q maintenance off
+  q shutdown --yes
+  traced 'db had /run/x'
+  not on n3 test -e /run/x
+}

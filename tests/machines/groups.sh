@@ -72,7 +72,7 @@ test_new_resource_waits_for_a_probe_that_gives_an_answer() {
   on n3 touch /run/resource /run/unconfigured
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
   await says 'its probe fails on n3' q service why r
-  await says '^[2-9]' grep -c 'the probe has failed' "$R/n3.log"
+  await says '^[2-9]' grep -c 'the probe has failed.*no such pool' "$R/n3.log"
   says 'the probe of r fails there' q status
   on n3 rm /run/unconfigured
   await runs_on r n3
@@ -166,6 +166,9 @@ test_two_groups_cannot_share_a_device() {
   exits 0 'b: several nodes use the device' plan "fencing = 'none'" 'placement.instances = 2'
   apply <<<"services.base = { command = ['sleep', '1d'], placement.instances = 2 }"
   says 'put them in one group' plan "fencing = 'required', placement.with = 'base'" "placement.with = 'base'"
+  says 'has the mount point /mnt, as . does' plan "fencing = 'required'" "fencing = 'none'"
+  not says 'mount point' plan "fencing = 'required'" "fencing = 'none', placement.apart = ['a']"
+  exits 0 'does not hold a back' plan "fencing = 'none'" "failover = 'manual', placement.with = 'a'"
   exits 0 'm is storage without fencing' q service apply - --dry-run <<<"services.m.systemd = 'srv.mount'"
 }
 

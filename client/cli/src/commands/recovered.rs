@@ -160,6 +160,15 @@ impl<'a> Goal<'a> {
         })
     }
 
+    /// Returns whether a dependent of a stopped service still runs. A finished task has no instance that would outlast it.
+    fn awaits_dependents(&self, recovery: &v1::Recovery) -> bool {
+        let is_stopped = |name: &str| self.decided.as_ref().is_some_and(|all| all.has(name)) && !self.up.has(name);
+        let runs = |name: &str| {
+            recovery.instances.iter().any(|one| one.service == name && !one.unattended && !has_failed(one))
+        };
+        recovery.blocked.iter().any(|one| is_stopped(&one.requires) && runs(&one.service))
+    }
+
     fn awaits_fencing(&self, recovery: &v1::Recovery) -> bool {
         let pending = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Pending);
         pending
@@ -246,6 +255,7 @@ impl<'a> Goal<'a> {
             && !self.awaits_fencing(recovery)
             && self.unproven(recovery).is_none()
             && !has_unrecorded_end(recovery)
+            && !self.awaits_dependents(recovery)
             && !recovery.rollouts.iter().any(|one| self.up.has(&one.service))
             && !recovery.instances.iter().any(|one| self.is_kept_by(one))
             && self.there.as_ref().is_none_or(is_there)

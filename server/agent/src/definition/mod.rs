@@ -9,7 +9,7 @@ pub(crate) mod secrets;
 mod storage;
 mod warnings;
 
-use std::{sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_core::types::{
@@ -81,6 +81,12 @@ pub fn goes_on(known: &Service, new: &Service) -> bool {
 #[must_use]
 pub fn exclusive_storage(service: &Service) -> Vec<Storage> {
     storage::exclusive(&message(service), storage::resolve_links)
+}
+
+/// Returns the folder on which a service mounts a file system.
+#[must_use]
+pub fn mount_point(service: &Service) -> Option<PathBuf> {
+    service.resource.probe_target.and_then(|_| storage::mount_point(&message(service)).map(PathBuf::from))
 }
 
 /// Returns the features that a definition needs.

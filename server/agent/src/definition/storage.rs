@@ -21,10 +21,9 @@ pub(super) fn resource(from: &v1::Service) -> Resource {
     let words = words.into_iter().chain(pairs.into_iter().flat_map(<[_; 2]>::from));
     let fingerprint = Fingerprint::of(words);
     let probe_target = match &from.kind {
-        Some(Kind::Ocf(agent)) if matches!(name(&agent.agent), Ok((_, "Filesystem"))) => agent
-            .parameters
-            .get("directory")
-            .map(|path| Fingerprint::of(path.split('/').filter(|part| !part.is_empty()))),
+        _ if let Some(path) = mount_point(from) => {
+            Some(Fingerprint::of(path.split('/').filter(|part| !part.is_empty())))
+        }
         Some(Kind::Ocf(agent)) if !is_storage(agent) && from.fencing() != v1::Fencing::Required => Some(fingerprint),
         _ => None,
     };
@@ -77,7 +76,9 @@ fn opened_by(agent: &v1::OcfAgent, resolve: fn(&str) -> String) -> Vec<Storage> 
     };
     let device = |name: &str| -> Vec<Storage> {
         let path = device_path(name);
-        logical_volume(&path).into_iter().flat_map(volume).chain([whole("device", &resolve(&path))]).collect()
+        let target = resolve(&path);
+        let disk = partitioned_disk(&target).map(|disk| Storage { is_part: true, ..whole("device", disk) });
+        logical_volume(&path).into_iter().flat_map(volume).chain([whole("device", &target)]).chain(disk).collect()
     };
     let mapping = |name: &str| device(&format!("/dev/mapper/{name}"));
     let kind = name(&agent.agent).ok().filter(|_| is_storage(agent) && !is_shared).map(|(_, kind)| kind);
@@ -96,6 +97,10 @@ fn opened_by(agent: &v1::OcfAgent, resolve: fn(&str) -> String) -> Vec<Storage> 
                 [device(&format!("{tag}{backing}")), value("crypt_dev").map(mapping).unwrap_or_default()].concat()
             }
             "LVM" => vec![whole("volume group", value("volgrpname")?)],
+            // One node owns the whole group in these modes.
+            "LVM-activate" if matches!(value("vg_access_mode"), Some("system_id" | "tagging")) => {
+                vec![whole("volume group", value("vgname")?)]
+            }
             "LVM-activate" => match (value("vgname")?, value("lvname")) {
                 (group, Some(name)) => volume((group.into(), name.into())).into(),
                 (group, None) => vec![whole("volume group", group)],
@@ -107,6 +112,26 @@ fn opened_by(agent: &v1::OcfAgent, resolve: fn(&str) -> String) -> Vec<Storage> 
         })
     };
     opened().unwrap_or_default()
+}
+
+/// Returns the disk of a partition, such as `/dev/sdb1`, `/dev/nvme0n1p1` or `/dev/disk/by-id/NAME-part1`.
+fn partitioned_disk(path: &str) -> Option<&str> {
+    let is_digit = |letter: char| letter.is_ascii_digit();
+    let stem = path.strip_suffix(is_digit)?.trim_end_matches(is_digit);
+    let has_letters = ["/dev/sd", "/dev/vd", "/dev/xvd"].iter().any(|prefix| stem.starts_with(prefix));
+    let numbered = stem.strip_suffix('p').filter(|disk| disk.ends_with(is_digit));
+    let is_kernel_name = stem.matches('/').count() == 2;
+    stem.strip_suffix("-part").or(numbered.or(has_letters.then_some(stem)).filter(|_| is_kernel_name))
+}
+
+/// Returns the mount point of a `Filesystem`.
+pub(super) fn mount_point(from: &v1::Service) -> Option<&str> {
+    let Some(Kind::Ocf(agent)) = &from.kind else { return None };
+    agent
+        .parameters
+        .get("directory")
+        .filter(|_| matches!(name(&agent.agent), Ok((_, "Filesystem"))))
+        .map(String::as_str)
 }
 
 /// Returns the path of a device that is given as for `mount`.
@@ -171,6 +196,16 @@ mod tests {
         }
         let crypt = names("crypt", &[("encrypted_dev", "12"), ("crypt_dev", "data")]);
         assert_eq!(crypt, ["the device /dev/disk/by-uuid/12", "the device /dev/mapper/data"]);
+    }
+
+    #[test]
+    fn partitions_and_volumes_name_their_whole() {
+        for (disk, number) in [("/dev/sdp", "12"), ("/dev/nvme0n1", "p1"), ("/dev/disk/by-id/a", "-part1")] {
+            assert_eq!((partitioned_disk(&format!("{disk}{number}")), partitioned_disk(disk)), (Some(disk), None));
+        }
+        assert_eq!(partitioned_disk("/dev/loop0"), None);
+        let volume = [("vgname", "a"), ("lvname", "b"), ("vg_access_mode", "system_id")];
+        assert_eq!(names("LVM-activate", &volume), ["the volume group a"]);
     }
 
     #[test]

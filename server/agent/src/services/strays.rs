@@ -11,7 +11,7 @@ use quorate_proto::v1::service::Kind as ServiceKind;
 use tokio::time::sleep;
 
 use super::unit::{LOOK_AGAIN, Start, Unit, prepare, prepare_without_secrets};
-use crate::definition::{self, circumstances::Circumstances, program};
+use crate::definition::{self, circumstances::Circumstances, program, secrets};
 
 /// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
 const PRESENT: [i32; 5] = [0, 8, 9, 190, 191];
@@ -53,7 +53,8 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
     let message = definition::message(service);
     let Ok((program, secret_error)) = prepare_anyway(service, about, users).await else { return Some(false) };
     let Some((argv, limit)) = program::probe(&message, &program) else { return Some(false) };
-    let code = call(&argv, &program.environment.variables, "", limit, None).await.ok().and_then(|output| output.code);
+    let output = call(&argv, &program.environment.variables, "", limit, None).await.ok();
+    let code = output.as_ref().and_then(|output| output.code);
     let is_unit = matches!(message.kind, Some(ServiceKind::Systemd(_)));
     match code {
         Some(code) if PRESENT.contains(&code) => Some(true),
@@ -65,7 +66,13 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
         Some(code) if ABSENT.contains(&code) => Some(false),
         Some(code) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Some(false),
         code => {
-            tracing::warn!(service = %service.name, exit_code = code, "the probe has failed");
+            let values = message
+                .secrets
+                .keys()
+                .filter_map(|name| program.environment.variables.get(&format!("OCF_RESKEY_{name}")));
+            let errors = output.map(|output| secrets::mask(&output.stderr, values)).unwrap_or_default();
+            let why = errors.lines().rev().find_map(|line| line.strip_prefix("ocf-exit-reason:"));
+            tracing::warn!(service = %service.name, exit_code = code, why, "the probe has failed");
             let is_careful = service.is_storage();
             (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
         }

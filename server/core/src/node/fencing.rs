@@ -39,6 +39,13 @@ impl Node {
             return Conditions { duties, ..Conditions::default() };
         };
         let lasts_without = |failing: &BTreeSet<NodeName>| self.explain_quorum(now, failing, &leaving).kept;
+        let mut expendable = BTreeSet::new();
+        for target in targets {
+            expendable.insert(target);
+            if !lasts_without(&expendable) {
+                expendable.pop_last();
+            }
+        }
         let is_joining = |from| now.at < from + JOIN_TIME && from <= now.at + RETURN_TIME;
         let joiners =
             lost.iter().filter(|node| self.channels.trusted_from(node).is_some_and(is_joining)).cloned().collect();
@@ -49,7 +56,7 @@ impl Node {
             absent_voters: (!self.recovery.catalog().fencing.unprobed.is_empty()).then(|| self.absent_voters(now)),
             duties,
             quorum_ends: !leaving.is_empty() && !lasts_without(&BTreeSet::new()),
-            expendable: if targets.is_empty() || lasts_without(&targets) { targets } else { BTreeSet::new() },
+            expendable,
             strangers: lost,
             joiners,
         }

@@ -393,6 +393,9 @@ impl Lead {
         for (name, post) in &self.posts {
             facts.sites.push(Site { leaving: self.is_vacated(post), ..post.site.clone() });
             for unit in post.units.values() {
+                if unit.safety.is_stuck {
+                    facts.failed_stops.insert((unit.slot.clone(), name.clone()));
+                }
                 if is_down(unit) {
                     facts.down.insert((unit.slot.clone(), name.clone()));
                 }
@@ -451,14 +454,7 @@ impl Lead {
         let (ending, stop_time) = (self.order_stops(ending), self.stop_time());
         let orders: Vec<_> =
             self.posts.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();
-        let stops = ending
-            .units
-            .into_iter()
-            .filter(|(slot, node)| self.unit(slot, node).is_some_and(|unit| !unit.safety.is_stuck));
-        // Maintenance takes no order to stop back.
-        let is_stopping = |unit: &UnitReport| unit.state == UnitState::Stopping && !unit.safety.is_stuck && !unit.late;
-        let others = self.posts.iter().filter(|(_, post)| post.units.values().any(is_stopping));
-        self.busy = stops.map(|(_, node)| node).chain(others.map(|(node, _)| node.clone())).collect();
+        self.busy = self.busy_members(&ending.units);
         orders.into_iter().flat_map(|(name, orders)| self.send(&name, orders)).collect()
     }
 

@@ -57,6 +57,8 @@ pub struct Facts {
     pub failed: BTreeMap<(ServiceName, NodeName), (bool, u64)>,
     /// Instances that have failed too often where they are and were not ready since, also while they are tried again.
     pub down: Units,
+    /// Instances that have failed to stop.
+    pub failed_stops: Units,
     /// Where an operator wants instances.
     pub moves: BTreeMap<Slot, NodeName>,
     /// The tickets that this cluster has; none while that is not known. What runs then stays.
@@ -511,6 +513,13 @@ impl<'a> Places<'a> {
     /// Returns the highest rank among the services that would have to leave a node for this one. Where this one `runs` already,
     /// only services without another place count.
     fn displaced_rank(&self, service: &Service, site: &Site, runs: bool) -> Option<usize> {
+        // A rival that fails to stop makes no room.
+        if self
+            .rivals(service)
+            .any(|other| of_service(&self.facts.failed_stops, other).any(|(_, node)| *node == site.name))
+        {
+            return Some(usize::MAX);
+        }
         let has_other_place = |other: &Service| {
             self.facts.sites.iter().any(|to| to.name != site.name && self.obstacle(other, &[], to).is_none())
         };
@@ -520,13 +529,13 @@ impl<'a> Places<'a> {
 
     /// Counts the services that can follow this one to a node, directly or in a chain (U6), and those of them that have failed there.
     /// Failures may pass, so they do not drive a group to a node where it can never run (U2). Where this service runs, `apart`
-    /// does not count, or the group would move whenever other services come and go (U1).
+    /// counts only for a member that it keeps down, or the group would move whenever other services come and go (U1).
     fn group_cost(&self, service: &ServiceName, site: &Site) -> (Reverse<usize>, usize) {
         let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
         let can_run = |other: &&Service| {
             let has_rival =
                 self.conflicts(other, site).next().is_some() || self.rivals(other).any(|rival| self.runs(rival, site));
-            let is_excluded = !runs && has_rival;
+            let is_excluded = has_rival && (!runs || self.is_displaced(other, site));
             !is_excluded && other.placement.allows(&site.name) && self.unmet_need(other, site).is_none()
         };
         let followers = |name: &ServiceName| self.followers.get(name).into_iter().flatten().copied().filter(can_run);
@@ -537,6 +546,18 @@ impl<'a> Places<'a> {
             open.extend(followers(&member.name).filter(|next| next.name != *service));
         }
         (Reverse(members), failures)
+    }
+
+    /// Returns whether a member that requires the one before it runs nowhere, and a rival of higher rank has this node.
+    fn is_displaced(&self, member: &Service, site: &Site) -> bool {
+        let rank = |name: &ServiceName| self.pending.get(name).map_or(usize::MAX, |(rank, _)| *rank);
+        // A rival in the same group would come along.
+        let first = |service: &Service| self.catalog.group_chain(service).last().map(|first| first.name.clone());
+        let is_stranger =
+            |name: &ServiceName| self.catalog.services.get(name).is_some_and(|rival| first(rival) != first(member));
+        member.placement.with.as_ref().is_some_and(|with| member.requires.contains(with))
+            && of_service(&self.facts.running, &member.name).next().is_none()
+            && self.conflicts(member, site).any(|rival| rank(rival) > rank(&member.name) && is_stranger(rival))
     }
 
     /// How many instances are where a label has the value that it has on this node.

@@ -291,6 +291,10 @@ impl Lead {
             }
         }
         if let Stage::Level(level) = self.stage {
+            for (slot, node) in self.pending_takeovers().filter(|(slot, _)| self.level_of(&slot.service) == level) {
+                let why = String::from("runs on, and waits for its lock after the maintenance");
+                waits.push(Wait { level: Some(level), node: node.clone(), what: slot.to_string(), why });
+            }
             let (settled, rolling) = (self.settled(), self.rollouts.active().collect::<BTreeSet<_>>());
             let open = self
                 .goal

@@ -498,14 +498,11 @@ mod tests {
             });
             let down = down.collect();
             let mut facts = Facts {
-                unfenced: BTreeMap::new(),
-                quorum_ends: false,
-                tickets: None,
                 sites: (0..hosts).map(site).collect(),
                 running: BTreeSet::new(),
                 failed,
                 down,
-                moves: BTreeMap::new(),
+                ..Facts::default()
             };
             let mut next = || {
                 facts.running = place(&catalog, &catalog.levels(), &facts).units;

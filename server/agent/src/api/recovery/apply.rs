@@ -23,7 +23,8 @@ use quorate_proto::{
 
 use super::{
     ApiError, Recoveries, TRIES, rights,
-    safeguards::{check_shared_storage, fencing_warning, rolling_warning, shrink_warning},
+    safeguards::{fencing_warning, rolling_warning, shrink_warning},
+    storage::check_shared_storage,
 };
 use crate::{consensus, definition, services::metadata};
 

@@ -7,6 +7,7 @@ mod participate;
 mod rights;
 mod rollback;
 mod safeguards;
+mod storage;
 mod watch;
 
 use std::{collections::BTreeSet, pin::Pin, sync::Arc};

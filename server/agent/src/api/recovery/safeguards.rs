@@ -1,9 +1,6 @@
 //! Checks of new definitions against the fence devices and the nodes of the cluster.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
     database::{
@@ -14,8 +11,7 @@ use quorate_core::{
     recovery::{freeze_warning, storage_warning},
     types::{
         NodeName, ServiceName,
-        resource::Storage,
-        service::{Count, Fencing, Service},
+        service::{Count, Failover, Fencing, Service},
     },
 };
 
@@ -92,54 +88,19 @@ impl Recoveries {
     }
 }
 
-/// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances. Blocks.
-///
-/// # Errors
-/// [`ApiError::ServiceInvalid`] if two groups that require fencing share storage.
-pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
-    let mut all: BTreeMap<String, Vec<(&Service, Storage)>> = BTreeMap::new();
-    for service in catalog.services.values().filter(|service| !service.resource.storage.is_empty()) {
-        for storage in definition::exclusive_storage(service) {
-            all.entry(storage.name.clone()).or_default().push((service, storage));
-        }
-    }
-    let follows = |one: &Service, other: &Service| catalog.group_chain(one).any(|member| member.name == other.name);
-    let are_tied = |one, other| catalog.share_a_node(one, other) || follows(one, other) || follows(other, one);
-    let changed: BTreeSet<_> = edits
-        .iter()
-        .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
-        .collect();
-    let mut warnings = BTreeMap::new();
-    for (storage, users) in &all {
-        // The change of an earlier member can divide a group.
-        let is_changed = |service| catalog.group_chain(service).any(|member| changed.contains(&member.name));
-        for (service, own) in users.iter().filter(|(service, _)| is_changed(service)) {
-            let name = &service.name;
-            if let Some((other, _)) = users.iter().find(|(other, its)| its.overlaps(own) && !are_tied(service, other)) {
-                let text =
-                    format!("services {name} and {} both use {storage}, and may run on different nodes", other.name);
-                if [service, other]
-                    .into_iter()
-                    .any(|one| catalog.requires_fencing(one) || catalog.needs_all_probes(&one.name))
-                {
-                    let advice = "put them in one group, or set fencing = \"none\" if that is safe";
-                    return Err(ApiError::ServiceInvalid(format!("{text}: {advice}")));
-                }
-                warnings.insert(name, text);
-            } else if service.rolls() {
-                let text = format!("service {name}: several nodes use {storage} at once, so each needs its own");
-                warnings.entry(name).or_insert(text);
-            }
-        }
-    }
-    Ok(warnings.into_values().collect())
-}
-
 /// Returns a warning if the fencing of a service does less than its keys suggest.
 pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<String> {
     let (name, devices) = (&service.name, &catalog.fencing.config.devices);
     if let Some(warning) = freeze_warning(catalog, service) {
         Some(warning)
+    } else if service.failover == Failover::Manual
+        && !catalog.requires_fencing(service)
+        && let Some(first) = catalog.single_members(service).last().filter(|first| first.failover == Failover::Auto)
+    {
+        Some(format!(
+            "service {name}: its manual failover does not hold {0} back, which starts elsewhere while {name} may still run; give {0} that key too",
+            first.name
+        ))
     } else if service.safeguards.fencing == Fencing::None {
         None
     } else if catalog.requires_fencing(service) && devices.is_empty() {

@@ -74,7 +74,8 @@ impl Lead {
             return Stage::Prepare;
         }
         let open = self.goal.units.iter().map(|(slot, _)| &slot.service).filter(|service| !settled.contains(service));
-        let units = open.chain(self.rollouts.active()).map(|service| self.level_of(service));
+        let takeovers = self.pending_takeovers().map(|(slot, _)| &slot.service);
+        let units = open.chain(takeovers).chain(self.rollouts.active()).map(|service| self.level_of(service));
         let waits = |(node, program): &(&NodeName, &ParticipantReport), phase: Phase| {
             let has = program.phase > phase || program.phase == phase && program.done;
             !has && !self.lacks(&program.requires, node, settled)

@@ -18,11 +18,14 @@ use crate::{
     },
 };
 
+/// An instance with its node.
+type Unit = (Slot, NodeName);
+
 /// The duties by the resources that they use.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct UsageIndex {
-    members: BTreeMap<ServiceName, Vec<(Slot, NodeName)>>,
-    storage: BTreeMap<String, Vec<(Storage, (Slot, NodeName))>>,
+    members: BTreeMap<ServiceName, Vec<Unit>>,
+    storage: BTreeMap<String, Vec<(Storage, Unit)>>,
     /// The duties with a resource that has lost its service.
     removals: Vec<Slot>,
 }

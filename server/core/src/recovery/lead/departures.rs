@@ -1,9 +1,14 @@
 //! Departures of members. A leaving member keeps its vote until the stops that need quorum are over (U7).
 
+use alloc::collections::BTreeSet;
+
 use super::{Lead, Post, Say, duties::is_unmanaged};
 use crate::{
-    types::{Duration, Instant, NodeName, service::stop_time},
-    wire::UnitReport,
+    types::{
+        Duration, Instant, NodeName, Slot,
+        service::{Failover, Units, stop_time},
+    },
+    wire::{UnitReport, UnitState},
 };
 
 impl Lead {
@@ -26,6 +31,30 @@ impl Lead {
         }
         let services = self.order.iter().map(|service| (self.level_of(&service.name), &**service));
         stop_time(services).unwrap_or(Duration::from_secs(1))
+    }
+
+    /// Returns the instances whose maintenance has ended, and that their members take over as soon as they hold the names.
+    pub(in crate::recovery) fn pending_takeovers(&self) -> impl Iterator<Item = &(Slot, NodeName)> {
+        self.catalog.kept.iter().filter(|(slot, node)| {
+            self.posts.contains_key(node)
+                && !self.catalog.is_maintained(&slot.service, node)
+                && self.catalog.services.get(&slot.service).is_some_and(|service| service.failover == Failover::Auto)
+        })
+    }
+
+    /// Returns the members that have an instance to stop or to take over.
+    pub(super) fn busy_members(&self, ending: &Units) -> BTreeSet<NodeName> {
+        let stops =
+            ending.iter().filter(|(slot, node)| self.unit(slot, node).is_some_and(|unit| !unit.safety.is_stuck));
+        // Maintenance takes no order to stop back.
+        let is_stopping = |unit: &UnitReport| unit.state == UnitState::Stopping && !unit.safety.is_stuck && !unit.late;
+        let others = self.posts.iter().filter(|(_, post)| post.units.values().any(is_stopping));
+        stops
+            .chain(self.pending_takeovers())
+            .map(|(_, node)| node)
+            .chain(others.map(|(node, _)| node))
+            .cloned()
+            .collect()
     }
 
     /// Lets leaving members go for which nothing waits. Returns whether that has changed for any of them.

@@ -10,7 +10,7 @@ use crate::{
         fencing::{Duty, DutyKind, FenceChange, Proof},
     },
     recovery::fencer::Input,
-    types::{Duration, Identity, Instant, NodeName, Slot, service::LossTimes},
+    types::{Duration, Identity, Instant, NodeName, ServiceName, Slot, service::LossTimes},
     wire::{RecoveryTalk, UnitReport},
 };
 
@@ -44,7 +44,7 @@ pub struct Conditions {
     pub duties: DutySupport,
     /// Whether quorum ends when the leaving members are gone.
     pub quorum_ends: bool,
-    /// The members that are to be fenced, if quorum lasts without all of them (F4).
+    /// The members that are to be fenced, as many as quorum can spare (F4).
     pub expendable: BTreeSet<NodeName>,
     /// Lost holders of duties that this agent has never met.
     pub strangers: BTreeSet<NodeName>,
@@ -120,8 +120,15 @@ impl Lead {
     }
 
     pub(super) fn is_in_maintenance(&self, node: &NodeName) -> bool {
+        // A base with several instances is in maintenance everywhere, although the operator works on one node.
+        let is_meant = |name: &ServiceName| {
+            self.catalog.maintained.contains_key(&Scope::Service(name.clone()))
+                || self.catalog.services.get(name).is_some_and(|service| service.is_single())
+        };
         [Scope::Cluster, Scope::Node(node.clone())].iter().any(|scope| self.catalog.maintained.contains_key(scope))
-            || self.catalog.kept.iter().any(|(slot, at)| at == node && self.catalog.is_maintained(&slot.service, node))
+            || self.catalog.kept.iter().any(|(slot, at)| {
+                at == node && is_meant(&slot.service) && self.catalog.is_maintained(&slot.service, node)
+            })
     }
 
     /// Returns the members, the best executor first.

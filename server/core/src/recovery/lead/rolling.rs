@@ -72,7 +72,20 @@ impl Lead {
                 .fold(self.level_of(&one.name), u32::max)
         });
         for (service, units) in order.into_iter().rev() {
-            self.roll(service, units, awaited.contains(&service.name), &holds, &mut rollouts);
+            // A new version must not get ahead of the new version of an earlier member.
+            let is_on_probation = |earlier: &Service| {
+                let mut ready = reports
+                    .get(&earlier.name)
+                    .into_iter()
+                    .flatten()
+                    .filter(|(unit, _)| unit.state == UnitState::Ready && !unit.kept);
+                ready.clone().any(|(unit, _)| !self.is_current(unit))
+                    && (ready.any(|(unit, _)| self.is_current(unit) && unit.safety.is_recent)
+                        || self.is_restarting(service, units))
+            };
+            let must_wait =
+                awaited.contains(&service.name) || self.catalog.group_chain(service).skip(1).any(is_on_probation);
+            self.roll(service, units, must_wait, &holds, &mut rollouts);
             self.hold_requirements(service, units, &rollouts, &mut holds);
             if self.catalog.requirements(service).next().is_some()
                 && (awaited.contains(&service.name) || self.is_restarting(service, units))

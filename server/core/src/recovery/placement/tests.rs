@@ -387,3 +387,21 @@ fn u9_group_does_not_move_for_a_member_that_cannot_follow() {
     });
     assert_eq!(hosts, ["n1"]);
 }
+
+#[test]
+fn u6_group_leaves_a_node_where_apart_keeps_a_member_down() {
+    let mut web = service("web", &["vip"]);
+    (web.placement.with, web.placement.apart) = (Some(name("vip")), vec![name("db")]);
+    let catalog = catalog(vec![service("db", &[]), service("vip", &[]), web]);
+    let running = ["db", "vip"].map(|text| (Slot { service: name(text), index: 0 }, node("n1"))).into();
+    assert_eq!(placed(&catalog, &Facts { running, ..facts() }).units.len(), 3);
+}
+
+#[test]
+fn u1_service_avoids_a_rival_that_fails_to_stop() {
+    let mut web = service("web", &[]);
+    web.placement.apart = vec![name("zone")];
+    let on_n1 = |text| [(Slot { service: name(text), index: 0 }, node("n1"))].into();
+    let facts = Facts { running: on_n1("web"), failed_stops: on_n1("zone"), ..facts() };
+    assert_ne!(hosts(&placed(&catalog(vec![web, service("zone", &[])]), &facts), "web"), ["n1"]);
+}

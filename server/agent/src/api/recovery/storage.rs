@@ -1,0 +1,96 @@
+//! Checks of new definitions for disks and mount points that several services use.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_core::{
+    database::catalog::{Catalog, Edit},
+    types::{resource::Storage, service::Service},
+};
+
+use super::ApiError;
+use crate::definition;
+
+/// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances. Blocks.
+///
+/// # Errors
+/// [`ApiError::ServiceInvalid`] if two groups that require fencing share storage.
+pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
+    let mut all: BTreeMap<String, Vec<(&Service, Storage)>> = BTreeMap::new();
+    for service in catalog.services.values().filter(|service| !service.resource.storage.is_empty()) {
+        for storage in definition::exclusive_storage(service) {
+            all.entry(storage.name.clone()).or_default().push((service, storage));
+        }
+    }
+    let follows = |one: &Service, other: &Service| catalog.group_chain(one).any(|member| member.name == other.name);
+    let are_tied = |one, other| catalog.share_a_node(one, other) || follows(one, other) || follows(other, one);
+    let changed: BTreeSet<_> = edits
+        .iter()
+        .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
+        .collect();
+    // The change of an earlier member can divide a group.
+    let is_changed = |service: &Service| catalog.group_chain(service).any(|member| changed.contains(&member.name));
+    let mut warnings = BTreeMap::new();
+    for (storage, users) in &all {
+        for (service, own) in users.iter().filter(|(service, _)| is_changed(service)) {
+            let name = &service.name;
+            if let Some((other, _)) = users.iter().find(|(other, its)| its.overlaps(own) && !are_tied(service, other)) {
+                let text =
+                    format!("services {name} and {} both use {storage}, and may run on different nodes", other.name);
+                if [service, other]
+                    .into_iter()
+                    .any(|one| catalog.requires_fencing(one) || catalog.needs_all_probes(&one.name))
+                {
+                    let advice = "put them in one group, or set fencing = \"none\" if that is safe";
+                    return Err(ApiError::ServiceInvalid(format!("{text}: {advice}")));
+                }
+                warnings.insert(name, text);
+            } else if service.rolls() {
+                let text = format!("service {name}: several nodes use {storage} at once, so each needs its own");
+                warnings.entry(name).or_insert(text);
+            }
+        }
+    }
+    Ok(warnings.into_values().chain(check_mount_points(catalog, is_changed)?).collect())
+}
+
+/// Returns warnings about changed services whose mount may meet another one on the same or an enclosing folder.
+///
+/// # Errors
+/// [`ApiError::ServiceInvalid`] for the same folder with fencing. The second resource agent would take the first mount for its own.
+fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) -> Result<Vec<String>, ApiError> {
+    let mut mounts: BTreeMap<_, Vec<&Service>> = BTreeMap::new();
+    for (path, service) in catalog.services.values().filter_map(|one| Some((definition::mount_point(one)?, one))) {
+        mounts.entry(path).or_default().push(service);
+    }
+    let avoids = |one: &Service, other: &Service| {
+        let mut rivals = catalog.group_chain(one).flat_map(|member| &member.placement.apart);
+        rivals.any(|rival| catalog.group_chain(other).any(|member| member.name == *rival))
+    };
+    let mut warnings = Vec::new();
+    for (path, one) in mounts.iter().flat_map(|(path, all)| all.iter().map(move |one| (path, *one))) {
+        let may_meet = |other: &&&Service| {
+            other.name != one.name
+                && (is_changed(one) || is_changed(other))
+                && !avoids(one, other)
+                && !avoids(other, one)
+        };
+        let follows =
+            |other: &Service| catalog.group_chain(one).any(|member| member.needs().any(|on| *on == other.name));
+        let outer = path.ancestors().skip(1).filter_map(|folder| mounts.get(folder)).flatten();
+        let (name, folder) = (&one.name, path.display());
+        if let Some(other) = mounts[path].iter().find(may_meet) {
+            let text =
+                format!("service {name} has the mount point {folder}, as {} does: set placement.apart", other.name);
+            if catalog.requires_fencing(one) {
+                return Err(ApiError::ServiceInvalid(text));
+            }
+            warnings.push(text);
+        } else if let Some(other) = outer.filter(may_meet).find(|other| !follows(other)) {
+            warnings.push(format!(
+                "service {name}: the stop of {} also unmounts {folder}: put the two in one group",
+                other.name
+            ));
+        }
+    }
+    Ok(warnings)
+}
