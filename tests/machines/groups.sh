@@ -67,6 +67,14 @@ test_new_resource_waits_for_the_probe_of_a_lost_voter() {
   not traced 'n[12] resource'
 }
 
+test_probe_of_a_member_follows_the_fencing_of_its_group() {
+  start_cluster
+  on n3 touch /run/unconfigured
+  q service apply - --yes <<<"groups.g = ['fs', 'r']
+    services = { fs = { command = ['sleep', '1d'], fencing = 'required' }, r.ocf.agent = 'lab:Resource' }"
+  await says 'its probe fails on n3' q service why r
+}
+
 test_new_resource_waits_for_a_probe_that_gives_an_answer() {
   start_cluster
   on n3 touch /run/resource /run/unconfigured
@@ -170,6 +178,7 @@ test_two_groups_cannot_share_a_device() {
   not says 'mount point' plan "fencing = 'required'" "fencing = 'none', placement.apart = ['a']"
   exits 0 'does not hold a back' plan "fencing = 'none'" "failover = 'manual', placement.with = 'a'"
   exits 0 'm is storage without fencing' q service apply - --dry-run <<<"services.m.systemd = 'srv.mount'"
+  exits 0 'm: several nodes use' q service apply - --dry-run <<<"services.m = { systemd = 'srv.mount', placement.instances = 2 }"
 }
 
 test_plan_does_not_promise_that_a_service_with_a_new_requirement_runs_on() {

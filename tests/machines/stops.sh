@@ -79,6 +79,10 @@ boot_with_systemd() {
   printf '%s\n' '[Unit]' PartOf=app.target Before=app.target '[Service]' "Environment=QUORATE_NODE=$1" KillMode=mixed "ExecStart=$R/daemon part 2" >"$units/part.service"
   printf '%s\n' '[Unit]' Wants=part.service >"$units/app.target"
   printf '%s\n' '[Unit]' Wants=data.service >"$units/loose.target"
+  printf '%s\n' '[Socket]' ListenStream=9999 Accept=yes >"$units/door.socket"
+  printf '%s\n' '[Service]' 'ExecStart=sleep 7007' StandardInput=socket >"$units/door@.service"
+  printf '%s\n' '[Socket]' ListenStream=9998 Accept=yes >"$units/indirect.socket"
+  printf '%s\n' '[Unit]' Upholds=store.target '[Service]' ExecStart=true >"$units/indirect@.service"
   printf '%s\n' '[Timer]' OnActiveSec=0 AccuracySec=1ms >"$units/data.timer"
   printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStart=touch /run/steps' "ExecStart=sh -c 'sleep 2; test ! -e /run/broken'" \
     'ExecStop=rm /run/steps' >"$units/steps.service"
@@ -121,6 +125,7 @@ failed_stop_command_is_no_proof() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   apply <<<"$definitions"
+  "${@:2}"
   on n3 touch /run/busy
   q service move "$1" n2
   await says 'the stop command of volume.service has failed' q history
@@ -134,6 +139,15 @@ test_failed_stop_command_of_a_unit_is_no_proof() {
 test_failed_stop_command_of_a_later_member_is_no_proof() {
   failed_stop_command_is_no_proof fs <<<"groups.g = ['fs', 'volume']
     services.fs = { command = ['sleep', '1d'], fencing = 'required', placement.preferred = ['n3'] }
+    services.volume.systemd = 'volume.service'"
+}
+
+require_fencing_by_last_member() {
+  apply <<<"services.last = { command = ['sleep', '1d'], fencing = 'required', placement.with = 'fs' }"
+}
+test_running_unit_learns_that_its_group_requires_fencing() {
+  failed_stop_command_is_no_proof fs require_fencing_by_last_member <<<"groups.g = ['fs', 'volume']
+    services.fs = { command = ['sleep', '1d'], placement.preferred = ['n3'] }
     services.volume.systemd = 'volume.service'"
 }
 
@@ -164,12 +178,24 @@ test_parts_of_a_unit_end_before_it_starts_elsewhere() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   exits 10 'loose.target would start data.service' apply <<<"services.loose = { systemd = 'loose.target', fencing = 'required' }"
+  exits 10 'would start run-store.mount' apply <<<"services.loose = { systemd = 'indirect.socket', fencing = 'required' }"
   q service apply - --yes --prune --wait=90s <<<"services.app = { systemd = 'app.target', fencing = 'required', placement.preferred = ['n3'] }
     services.timer = { systemd = 'data.timer', placement.preferred = ['n3'] }"
   await traced 'n3 data starts'
   q drain n3 --reason test --wait=60s
   await traced 'n3 part ended.*n[12] part starts'
   await traced 'n3 data ended.*n[12] data starts'
+}
+
+test_connections_of_a_socket_end_after_a_reload() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  apply <<<"services.door = { systemd = 'door.socket', fencing = 'required', placement.preferred = ['n3'] }"
+  exec 7<>/dev/tcp/10.0.0.3/9999
+  await on n3 pgrep -fx 'sleep 7007'
+  on n3 systemctl daemon-reload
+  q service move door n1 --wait=60s
+  not on n3 pgrep -fx 'sleep 7007'
 }
 
 test_unit_that_has_started_in_part_is_not_released() {

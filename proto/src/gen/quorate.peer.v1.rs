@@ -2601,6 +2601,9 @@ pub struct NodeOrders {
         ::prost::alloc::string::String,
         u64,
     >,
+    /// The resources that require fencing, among those that the member probes or runs.
+    #[prost(string, repeated, tag = "8")]
+    pub fenced_resources: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for NodeOrders {
     const NAME: &'static str = "NodeOrders";

@@ -24,7 +24,9 @@ use crate::{
     detached::runners_below,
     end::End,
     facts::{Facts, boot},
+    launch::RunId,
     moment::Moment,
+    process::ProcessId,
     whole::{self, write_whole},
     wire::MAX_LAUNCH,
 };
@@ -35,6 +37,8 @@ const MAX_PATH: usize = 95;
 const MAX_FILE: u64 = MAX_LAUNCH as u64 + 64 * 1024;
 /// A symbolic link to the id of the boot in which the facts were written. A power cut does not tear a link, and it needs no clock.
 const BOOT: &str = "boot";
+/// The run, and the children of its runner that have a session of their own.
+const DAEMONS: &str = "daemons.json";
 /// The file that an operator creates after a stop by hand. It ends the attempts of a stop command that keeps failing.
 pub const CONFIRMATION_FILE: &str = "stopped";
 
@@ -139,6 +143,16 @@ impl Folder {
         Self::make(&self.0)?.write_facts(facts)
     }
 
+    pub(crate) fn write_daemons(&self, run: RunId, daemons: &[ProcessId]) -> io::Result<()> {
+        self.write(DAEMONS, &(run, daemons))
+    }
+
+    /// Returns the detached children that the runner of a run has recorded.
+    pub(crate) fn daemons(&self, run: RunId) -> Vec<ProcessId> {
+        let record: Option<(RunId, _)> = self.read(DAEMONS).ok().flatten();
+        record.filter(|(of, _)| *of == run).map(|(_, daemons)| daemons).unwrap_or_default()
+    }
+
     /// Keeps room for the next files, for when the disk is full.
     pub(crate) fn keep_room(&self) {
         whole::keep(&self.0);
@@ -167,7 +181,7 @@ impl Folder {
 
     /// Removes what an earlier start left here, but not its log.
     pub(crate) fn clear(&self) -> io::Result<()> {
-        ["facts.json", "end.json", "runner.sock", "notify.sock", CONFIRMATION_FILE]
+        ["facts.json", "end.json", "runner.sock", "notify.sock", DAEMONS, CONFIRMATION_FILE]
             .iter()
             .try_for_each(|name| remove(&self.0.join(name)))
     }

@@ -1,7 +1,7 @@
 //! What is left of an instance whose runner was killed.
 //!
 //! Nobody is its parent any more, so it is looked for by everything that is known of it: its process and what descends
-//! from that, the runner's session, and the marks that all its processes inherit.
+//! from that, the runner's session and its record of daemons, and the marks that all its processes inherit.
 
 use std::{
     collections::BTreeSet,
@@ -72,9 +72,10 @@ impl Remains {
         let table = Table::read()?;
         let own = rustix::process::getpid().as_raw_pid();
         let taken = table.all().iter().any(|stat| stat.pid == self.facts.runner.pid && stat.id() != self.facts.runner);
+        let known = BTreeSet::from_iter(self.folder.daemons(self.facts.run).into_iter().chain(self.facts.service));
         let is_ours = |stat: &&Stat| {
             let in_session = !taken && stat.session == self.facts.runner.pid;
-            Some(stat.id()) == self.facts.service || in_session || mark::has(stat.pid, self.facts.run)
+            known.contains(&stat.id()) || in_session || mark::has(stat.pid, self.facts.run)
         };
         let mut found = BTreeSet::new();
         for stat in table.all().iter().filter(is_ours) {

@@ -1,6 +1,6 @@
 //! The start of a unit, and the watch over it.
 
-use std::{io, time::Duration};
+use std::{collections::BTreeSet, io, time::Duration};
 
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -70,17 +70,31 @@ async fn check(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
     }
 }
 
-/// Fails if the start of these units pulls in a mount, or a service of a target, that would not stop with them.
+/// Fails if these units would leave something behind: a mount that they pull in, also through other units, or a service of a target.
 async fn check_wants(systemd: &Systemd, parts: &[String]) -> Result<(), Failure> {
+    let mut seen = BTreeSet::from_iter(parts.iter().cloned());
     for part in parts {
-        let matters =
-            |name: &&String| name.ends_with(".mount") || part.ends_with(".target") && name.ends_with(".service");
-        for name in systemd.load(part).await?.state().await?.wants.iter().filter(matters) {
-            let state = systemd.load(name).await?.state().await?;
-            if state.load == "loaded" && !state.is_up() && !parts.contains(&state.id) {
+        let own = systemd.load(part).await?.state().await?;
+        let mut open = [own.wants.as_slice(), &own.triggers].concat();
+        while let Some(name) = open.pop() {
+            let is_member = part.ends_with(".target") && name.ends_with(".service") && own.wants.contains(&name);
+            if !seen.insert(name.clone()) && !is_member {
+                continue;
+            }
+            let state = systemd.load(&name).await?.state().await?;
+            if state.load != "loaded" || parts.contains(&state.id) {
+                continue;
+            }
+            if !state.is_up() && (is_member || name.ends_with(".mount")) {
                 return Err(Failure::Unmet(format!(
                     "{part} would start {name}, which stays after a move: give that PartOf={part}, or make it an earlier member of the group"
                 )));
+            }
+            // The targets of the boot lead to every mount of the machine.
+            if !state.is_up() {
+                open.extend(state.wants.into_iter().chain(state.triggers));
+            } else if !name.ends_with(".target") {
+                open.extend(state.wants);
             }
         }
     }

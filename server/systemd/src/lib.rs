@@ -19,7 +19,7 @@ mod stop;
 mod systemd;
 mod verb;
 
-use std::io;
+use std::{env, io, path::Path};
 
 pub use failure::Failure;
 pub use name::check_name;
@@ -29,6 +29,9 @@ pub use verb::Verb;
 /// Exit code for a failure that [`Failure::is_temporary`]: `EX_TEMPFAIL` of sysexits.h.
 pub const TEMPORARY_FAILURE: u8 = 75;
 
+/// The environment variable that names a file. While that exists, a stop is judged as for a service with fencing.
+pub const FENCING_FILE: &str = "QUORATE_FENCING_FILE";
+
 /// Does what the arguments say, which are those of [`Verb::arguments`]. `begun` is called before a unit is started: when it fails,
 /// nothing is.
 ///
@@ -37,11 +40,14 @@ pub const TEMPORARY_FAILURE: u8 = 75;
 pub fn main(arguments: impl Iterator<Item = String>, begun: impl FnOnce() -> io::Result<()>) -> Result<(), Failure> {
     let (verb, unit) = verb::parse(&arguments.collect::<Vec<_>>()).ok_or(Failure::Usage)?;
     let runtime = Builder::new_current_thread().enable_all().build().map_err(Failure::Runtime)?;
+    let has_fencing = env::var_os(FENCING_FILE).is_some_and(|file| Path::new(&file).exists());
     runtime.block_on(async {
         match verb {
             Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
             Verb::Probe => action::probe(&unit).await,
+            Verb::Stop if has_fencing => stop::release(&unit).await,
+            Verb::Kill if has_fencing => stop::release_or_kill(&unit).await,
             Verb::Stop => stop::stop(&systemd::Systemd::connect().await?, &unit).await,
             Verb::Kill => stop::kill(&unit).await,
             Verb::Release => stop::release(&unit).await,

@@ -32,6 +32,8 @@ pub(crate) struct State {
     pub parts: Vec<String>,
     /// The units that its start pulls in.
     pub wants: Vec<String>,
+    /// The units that it may start later.
+    pub triggers: Vec<String>,
 }
 
 /// How its last run ended.
@@ -65,7 +67,8 @@ impl State {
             load_error,
             after: units(&["After"]),
             parts: units(&["ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"]),
-            wants: units(&["Wants", "Requires", "BindsTo"]),
+            wants: units(&["Wants", "Requires", "BindsTo", "Upholds"]),
+            triggers: units(&["Triggers", "OnFailure", "OnSuccess"]),
             file: text(properties, "UnitFileState"),
             active: text(properties, "ActiveState"),
             sub: text(properties, "SubState"),

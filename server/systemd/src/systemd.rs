@@ -70,7 +70,8 @@ impl Systemd {
     pub(crate) async fn with_parts(&self, name: &str) -> Result<Vec<String>, Failure> {
         let (mut names, mut done) = (vec![name.to_owned()], 0);
         while let Some(name) = names.get(done).cloned() {
-            for part in self.load(&name).await?.state().await?.parts {
+            let unit = self.load(&name).await?;
+            for part in unit.state().await?.parts.into_iter().chain(unit.connections().await?) {
                 if !names.contains(&part) {
                     names.push(part);
                 }
@@ -123,6 +124,24 @@ impl Unit<'_> {
         let (first, rest) = kind.split_at(kind.len().min(1));
         let interface = format!("org.freedesktop.systemd1.{}{rest}", first.to_uppercase());
         Ok(Outcome::of(&self.systemd.properties(&self.path, &interface).await?))
+    }
+
+    /// Returns the services of a socket with `Accept=yes`, and an unused one that stands for those to come. systemd forgets in a reload that
+    /// the socket has triggered them.
+    async fn connections(&self) -> Result<Vec<String>, Failure> {
+        const METHOD: &str = "ListUnitsByPatterns";
+        type Row = (String, String, String, String, String, String, OwnedObjectPath, u32, String, OwnedObjectPath);
+        let Some(prefix) = self.name.strip_suffix(".socket").and_then(|stem| stem.split('@').next()) else {
+            return Ok(Vec::new());
+        };
+        let socket = self.systemd.properties(&self.path, "org.freedesktop.systemd1.Socket").await?;
+        if !matches!(socket.get("Accept").map(|value| &**value), Some(Variant::Bool(true))) {
+            return Ok(Vec::new());
+        }
+        let filter = (Vec::<&str>::new(), vec![format!("{prefix}@*.service")]);
+        let answer = self.systemd.call(PATH, MANAGER, METHOD, &filter).await.map_err(refused(METHOD))?;
+        let names = read::<Vec<Row>>(&answer, METHOD)?.into_iter().map(|row| row.0);
+        Ok(names.chain([format!("{prefix}@quorate.service")]).collect())
     }
 
     pub(crate) async fn changes(&self) -> Result<Changes, Failure> {

@@ -185,6 +185,21 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
 }
 
 #[tokio::test]
+async fn locks_wait_for_a_missing_voter_as_long_as_the_setting_of_the_cluster_says() {
+    let mut cluster = Plan::new(3).quorate().flags(&["--voter-grace=1h"]).form().await;
+    cluster.quorum_all().await;
+    cluster.agent("n1").client().set_setting("voter_grace", "1s").await.unwrap();
+    let lost = open(cluster.agent("n1"), 2).await;
+    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    cluster.agent_mut("n2").restart();
+    let next = wait_for("a session", LIMIT, async || {
+        let request = OpenSessionRequest { ttl: secs(2), ..OpenSessionRequest::default() };
+        SessionServiceClient::new(cluster.agent("n2").channel()).open_session(request).await
+    });
+    assert_ne!(next.await.into_inner().session, lost.session);
+}
+
+#[tokio::test]
 async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
     let cluster = cluster(3).await;
     let begun = Instant::now();

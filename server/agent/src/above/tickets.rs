@@ -229,6 +229,7 @@ impl Desk {
             | ProcessOrder::Signal { .. }
             | ProcessOrder::Probe { .. }
             | ProcessOrder::Clean { .. }
+            | ProcessOrder::RequireFencing { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
         }

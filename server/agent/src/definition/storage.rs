@@ -33,7 +33,11 @@ pub(super) fn resource(from: &v1::Service) -> Resource {
 /// Returns the storage that a service must not share between nodes. `resolve` gives the name of a path.
 pub(super) fn exclusive(from: &v1::Service, resolve: fn(&str) -> String) -> Vec<Storage> {
     match &from.kind {
-        Some(Kind::Ocf(agent)) if from.fencing() != v1::Fencing::None => opened_by(agent, resolve),
+        _ if from.fencing() == v1::Fencing::None => Vec::new(),
+        Some(Kind::Ocf(agent)) => opened_by(agent, resolve),
+        Some(Kind::Systemd(v1::SystemdUnit { unit })) if unit.ends_with(".mount") => {
+            vec![Storage { name: format!("the device of {unit}"), is_part: false }]
+        }
         _ => Vec::new(),
     }
 }
@@ -124,14 +128,20 @@ fn partitioned_disk(path: &str) -> Option<&str> {
     stem.strip_suffix("-part").or(numbered.or(has_letters.then_some(stem)).filter(|_| is_kernel_name))
 }
 
-/// Returns the mount point of a `Filesystem`.
-pub(super) fn mount_point(from: &v1::Service) -> Option<&str> {
-    let Some(Kind::Ocf(agent)) = &from.kind else { return None };
-    agent
-        .parameters
-        .get("directory")
-        .filter(|_| matches!(name(&agent.agent), Ok((_, "Filesystem"))))
-        .map(String::as_str)
+/// Returns the mount point of a `Filesystem` or a mount unit.
+pub(super) fn mount_point(from: &v1::Service) -> Option<String> {
+    match from.kind.as_ref()? {
+        Kind::Ocf(agent) if matches!(name(&agent.agent), Ok((_, "Filesystem"))) => {
+            agent.parameters.get("directory").cloned()
+        }
+        Kind::Systemd(v1::SystemdUnit { unit }) => unit.strip_suffix(".mount").map(unit_path),
+        _ => None,
+    }
+}
+
+/// Returns the path that the name of a unit stands for. Only dashes are unescaped.
+fn unit_path(name: &str) -> String {
+    format!("/{}", name.replace('-', "/").replace(r"\x2d", "-"))
 }
 
 /// Returns the path of a device that is given as for `mount`.
@@ -206,6 +216,11 @@ mod tests {
         assert_eq!(partitioned_disk("/dev/loop0"), None);
         let volume = [("vgname", "a"), ("lvname", "b"), ("vg_access_mode", "system_id")];
         assert_eq!(names("LVM-activate", &volume), ["the volume group a"]);
+    }
+
+    #[test]
+    fn mount_unit_names_its_folder() {
+        assert_eq!(unit_path(r"srv-my\x2ddata"), "/srv/my-data");
     }
 
     #[test]

@@ -11,6 +11,7 @@
 mod failures;
 pub mod fence_agent;
 mod fencing;
+mod fencing_file;
 mod journal;
 mod key_file;
 mod lineage;

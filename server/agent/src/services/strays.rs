@@ -56,10 +56,11 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
     let output = call(&argv, &program.environment.variables, "", limit, None).await.ok();
     let code = output.as_ref().and_then(|output| output.code);
     let is_unit = matches!(message.kind, Some(ServiceKind::Systemd(_)));
+    let is_careful = service.is_storage() || about.requires_fencing;
     match code {
         Some(code) if PRESENT.contains(&code) => Some(true),
         Some(code) if NOT_INSTALLED.contains(&code) => Some(false),
-        _ if secret_error.is_some() && service.is_storage() => {
+        _ if secret_error.is_some() && is_careful => {
             tracing::warn!(service = %service.name, why = secret_error, "the probe has failed");
             None
         }
@@ -73,7 +74,6 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
             let errors = output.map(|output| secrets::mask(&output.stderr, values)).unwrap_or_default();
             let why = errors.lines().rev().find_map(|line| line.strip_prefix("ocf-exit-reason:"));
             tracing::warn!(service = %service.name, exit_code = code, why, "the probe has failed");
-            let is_careful = service.is_storage();
             (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
         }
     }

@@ -20,7 +20,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::{
     fencing::{Executor, TimedWork},
-    key_file,
+    fencing_file, key_file,
     record::{Record, folder_name},
     strays,
     unit::{Order, Start, Told, Unit},
@@ -317,6 +317,9 @@ impl Supervisor {
     fn take(&mut self, Work { order, right, ended }: Work) {
         match order {
             ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, requires_fencing } => {
+                if service.safeguards.is_resource && !requires_fencing {
+                    fencing_file::remove(&self.folder(&slot));
+                }
                 let record = Record::new(&slot, run, service.version, generation, level, &service.body);
                 let hook =
                     ended.zip(self.place.reporter.as_ref()).and_then(|(request, reporter)| reporter.hook(&request));
@@ -325,13 +328,17 @@ impl Supervisor {
                 let (unit, told) = self.unit(slot, run, service, right, Some(&start.key));
                 tokio::spawn(unit.start(start, told));
             }
-            ProcessOrder::Probe { service, is_retry } => self.probe(service, is_retry),
-            ProcessOrder::Clean { slot, run, service } if service.version == 0 => {
+            ProcessOrder::Probe { service, is_retry, requires_fencing } => {
+                self.probe(service, is_retry, requires_fencing)
+            }
+            ProcessOrder::RequireFencing { slot } => fencing_file::create(&self.folder(&slot)),
+            ProcessOrder::Clean { slot, run, service, .. } if service.version == 0 => {
                 tokio::spawn(self.unit(slot, run, service, right, None).0.end_leftover(None));
             }
-            ProcessOrder::Clean { slot, run, service } => {
+            ProcessOrder::Clean { slot, run, service, requires_fencing } => {
                 let record = Record::new(&slot, run, service.version, 0, 0, &service.body);
-                let start = self.start(self.circumstances(&slot, Epoch(0), None), record);
+                let about = Circumstances { requires_fencing, ..self.circumstances(&slot, Epoch(0), None) };
+                let start = self.start(about, record);
                 tokio::spawn(self.unit(slot, run, service, right, None).0.clean(start));
             }
             ProcessOrder::Dependents { slot, run, dependents } => {
@@ -379,8 +386,9 @@ impl Supervisor {
         }
     }
 
-    fn probe(&self, service: Arc<Service>, is_retry: bool) {
-        let about = self.circumstances(&Slot { service: service.name.clone(), index: 0 }, Epoch(0), None);
+    fn probe(&self, service: Arc<Service>, is_retry: bool, requires_fencing: bool) {
+        let slot = Slot { service: service.name.clone(), index: 0 };
+        let about = Circumstances { requires_fencing, ..self.circumstances(&slot, Epoch(0), None) };
         let (probes, users, facts) = (self.probes.clone(), self.place.users.clone(), self.facts.clone());
         tokio::spawn(async move {
             if is_retry {

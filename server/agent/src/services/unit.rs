@@ -24,7 +24,7 @@ use tokio::{
     time::{Sleep, sleep},
 };
 
-use super::{key_file, metadata, record::Record};
+use super::{fencing_file, key_file, metadata, record::Record};
 use crate::{
     access::keys::ValidKey,
     definition::{
@@ -154,6 +154,9 @@ impl Unit {
         let mut program = told.unless_stopped(prepare(&self.service, &about, users.as_deref())).await??;
         if let Err(why) = key_file::write(&self.folder, &key, &mut program) {
             tracing::warn!(service = %self.slot.service, "the service starts without an access key: {why}");
+        }
+        if matches!(definition::message(&self.service).kind, Some(Kind::Systemd(_))) {
+            fencing_file::announce(&self.folder, &mut program);
         }
         loop {
             let turn = told.unless_stopped(turns.acquire()).await?;

@@ -167,6 +167,7 @@ pub(super) fn orders_out(from: &NodeOrders) -> pb::NodeOrders {
         watchdog: from.watchdog.as_ref().map(device_out),
         stop_nanos: nanos(from.stop_time),
         shuts_down: from.shuts_down,
+        fenced_resources: from.fenced_resources.iter().map(ToString::to_string).collect(),
         stop_timeout_nanos: from.stop_timeouts.iter().map(|(name, time)| (name.to_string(), nanos(*time))).collect(),
     }
 }
@@ -191,7 +192,10 @@ pub(super) fn orders(from: pb::NodeOrders) -> Result<NodeOrders, WireError> {
     let field = "orders.stop_timeout_nanos";
     let stop_timeout = |(name, time): (String, u64)| Ok((service_name(field, &name)?, Duration::from_nanos(time)));
     let stop_timeouts: Vec<_> = list(field, Vec::from_iter(from.stop_timeout_nanos), stop_timeout)?;
+    let field = "orders.fenced_resources";
+    let fenced: Vec<_> = list(field, from.fenced_resources, |name| service_name(field, &name))?;
     Ok(NodeOrders {
+        fenced_resources: fenced.into_iter().collect(),
         stop_timeouts: stop_timeouts.into_iter().collect(),
         probes: list("orders.probes", from.probes, |name| service_name("orders.probes", &name))?,
         strays: list("orders.strays", from.strays, slot)?,

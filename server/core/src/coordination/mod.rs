@@ -118,6 +118,11 @@ impl Coordination {
         }
     }
 
+    /// Sets the time for which a new primary waits for the replicas of missing voters.
+    pub fn set_grace(&mut self, grace: Duration) {
+        self.grace = grace;
+    }
+
     /// A new grant, or none. `leads` is set if this node is the primary.
     pub fn on_grant(&mut self, now: Instant, grant: Option<&Grant>, leads: Option<Leads>, out: Out<'_>) {
         let same = self.grant.as_ref() == grant;

@@ -70,6 +70,7 @@ impl Node {
             Q::Evictions(entries) => {
                 self.integration(|integration, out| integration.on_evictions(now, entries, out));
             }
+            Q::VoterGrace(grace) => self.coordination.set_grace(grace),
             Q::LongestTtl(ttl) => {
                 self.coordination(|coordination, out| coordination.on_longest_ttl(now.at, ttl, out));
             }

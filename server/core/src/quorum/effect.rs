@@ -42,6 +42,8 @@ pub enum Effect {
     Evictions(Vec<Eviction>),
     /// The cluster remembers that no session lasts for longer than this after its last sign of life.
     LongestTtl(Duration),
+    /// A missing voter keeps its place for this long.
+    VoterGrace(Duration),
     /// The access rules are these.
     Access(Arc<AccessState>),
     /// The cluster uses these features.

@@ -180,9 +180,10 @@ impl Electorate {
         Self { configured: grace, grace, missing: BTreeMap::new(), left: BTreeSet::new(), change: None }
     }
 
-    /// Operators changed this time, or returned to the default.
-    pub fn set_grace(&mut self, grace: Option<Duration>) {
+    /// Sets the grace of missing voters, or restores the configured one. Returns the time that holds now.
+    pub fn set_grace(&mut self, grace: Option<Duration>) -> Duration {
         self.grace = grace.unwrap_or(self.configured);
+        self.grace
     }
 
     /// A new view shows which nodes left, and which are present.

@@ -40,7 +40,10 @@ impl Quorum {
         {
             out.push(Effect::Catalog(rules.catalog.clone()));
         }
-        self.electorate.set_grace(rules.voter_grace);
+        let grace = self.electorate.set_grace(rules.voter_grace);
+        if rules.voter_grace != self.rules.voter_grace {
+            out.push(Effect::VoterGrace(grace));
+        }
         // A grant whose epoch may have been granted before a restore lasts only until there is a new one.
         if let Some(own) = &mut self.own_grant {
             own.outbid |= own.grant.epoch < rules.least_epoch;

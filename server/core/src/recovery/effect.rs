@@ -67,6 +67,8 @@ pub enum ProcessOrder {
         service: Arc<Service>,
         /// Whether the last probe had no result, so that this one begins after a pause.
         is_retry: bool,
+        /// Whether it requires fencing.
+        requires_fencing: bool,
     },
     /// Stop a resource that a probe has found.
     Clean {
@@ -76,6 +78,13 @@ pub enum ProcessOrder {
         run: u64,
         /// The service.
         service: Arc<Service>,
+        /// Whether it requires fencing.
+        requires_fencing: bool,
+    },
+    /// Judge the stop of a resource by the rules of fencing, even if it has started without them.
+    RequireFencing {
+        /// The instance.
+        slot: Slot,
     },
     /// Give the stop of an instance more time than it had at its start. A shorter time changes nothing.
     StopTimeout {

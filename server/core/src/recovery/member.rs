@@ -320,7 +320,7 @@ impl Member {
             ordered.insert(order.slot.clone());
             self.on_order(order, out);
         }
-        self.on_node_orders(now, *node);
+        self.on_node_orders(now, *node, out);
         self.extend_stops(out);
         // The primary sends a definition again with the next orders that need it.
         let named: BTreeSet<&ServiceName> =
@@ -347,7 +347,14 @@ impl Member {
         self.unsaid = true;
     }
 
-    fn on_node_orders(&mut self, now: Instant, orders: NodeOrders) {
+    fn on_node_orders(&mut self, now: Instant, orders: NodeOrders, out: Out<'_>) {
+        let is_new =
+            |name: &ServiceName| orders.fenced_resources.contains(name) && !self.orders.fenced_resources.contains(name);
+        // A probe without fencing has taken a doubt for "not there".
+        self.safety.probes.retain(|name, _| !is_new(name));
+        for (slot, _) in self.units.iter().filter(|(slot, unit)| unit.is_live() && is_new(&slot.service)) {
+            out.push(Effect::Order(ProcessOrder::RequireFencing { slot: slot.clone() }));
+        }
         self.safety.results.retain(|id, _| orders.jobs.iter().any(|job| job.id == *id));
         if orders.watchdog != self.orders.watchdog {
             self.safety.watchdog = None;

@@ -300,7 +300,9 @@ impl Cluster {
                 self.running.insert((at.clone(), slot.clone()), (run, false));
                 self.end(at, &slot, "asked to");
             }
-            ProcessOrder::Dependents { .. } | ProcessOrder::StopTimeout { .. } => {}
+            ProcessOrder::Dependents { .. }
+            | ProcessOrder::StopTimeout { .. }
+            | ProcessOrder::RequireFencing { .. } => {}
             ProcessOrder::Freeze { slot, .. } => self.log.push(alloc::format!("{at}: freeze {slot}")),
             ProcessOrder::Thaw { slot, .. } => self.log.push(alloc::format!("{at}: thaw {slot}")),
             ProcessOrder::Signal { slot, .. } => self.log.push(alloc::format!("{at}: signal {slot}")),

@@ -1,6 +1,11 @@
 //! The parts of reports and orders that serve fencing, probes and ordered stops. Earlier releases send the defaults.
 
-use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+    sync::Arc,
+    vec::Vec,
+};
 
 use crate::types::{
     Duration, Identity, NodeId, NodeName, ServiceName, Slot,
@@ -102,6 +107,8 @@ pub struct NodeOrders {
     pub shuts_down: bool,
     /// The present `stop_timeout` of each service whose instance is stopping or has an earlier definition.
     pub stop_timeouts: BTreeMap<ServiceName, Duration>,
+    /// The resources that require fencing, among those that the member probes or runs. Their definitions need not say so.
+    pub fenced_resources: BTreeSet<ServiceName>,
 }
 
 /// One call of a fence agent.

@@ -20,6 +20,13 @@ pub(crate) fn below(ancestor: i32) -> io::Result<Vec<Stat>> {
     if fs::exists(LISTS)? { Ok(descend(ancestor)) } else { Ok(Table::read()?.below(ancestor)) }
 }
 
+/// Returns the children of this process's main thread, which also gets the orphans. Without lists of children, it finds none.
+pub(crate) fn own_children() -> Vec<Stat> {
+    let own = rustix::process::getpid().as_raw_pid();
+    let list = fs::read_to_string(format!("/proc/{own}/task/{own}/children")).unwrap_or_default();
+    list.split(' ').filter_map(|pid| Stat::read(pid.parse().ok()?)).filter(|child| child.parent == own).collect()
+}
+
 fn descend(ancestor: i32) -> Vec<Stat> {
     let (mut found, mut open) = (Vec::new(), Vec::from_iter(Stat::read(ancestor)));
     let mut seen = BTreeSet::from([ancestor]);

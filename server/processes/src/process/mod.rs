@@ -8,7 +8,7 @@ mod id;
 mod stat;
 mod table;
 
-pub(crate) use below::below;
+pub(crate) use below::{below, own_children};
 pub use id::ProcessId;
 pub(crate) use stat::Stat;
 pub(crate) use table::Table;

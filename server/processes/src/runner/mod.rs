@@ -11,6 +11,7 @@
 //!     signals.rs    to some processes of the instance, or to all
 //!     hook.rs       the end is reported when no agent is connected
 //!   children.rs, timer.rs, connection.rs, notify.rs: a thread each, which waits and tells the loop
+//!   daemons.rs   a thread that records detached children, in case the runner is killed
 //!   log/         the output, in threads of its own
 //! ```
 //!
@@ -23,6 +24,7 @@ mod agent;
 mod children;
 mod complain;
 mod connection;
+mod daemons;
 mod descriptors;
 mod ending;
 mod freezing;
@@ -133,6 +135,7 @@ fn prepare(launch: Launch, spawner: Spawner, lock: File) -> io::Result<Machine> 
     connection::listen(spawner.folder(), sender.clone())?;
     let notices = notify::Notices::start(spawner.folder(), spawner.account(), sender.clone())?;
     listen_to_signals(sender.clone())?;
+    daemons::record(spawner.folder().clone(), launch.run)?;
     Machine::new(Parts {
         log: Log::start(spawner.folder(), launch.program.log)?,
         children: Children::start(sender.clone())?,

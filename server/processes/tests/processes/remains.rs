@@ -14,9 +14,13 @@ async fn what_a_killed_runner_leaves_is_swept_away() {
         setsid sh -c 'echo $$ > first; trap "" TERM; while :; do sleep 1; done' &
         (setsid sh -c 'echo $$ > second; exec sleep 1000' &) &
         env -i setsid --fork sh -c 'echo $$ > third; exec sleep 1000' &
+        env -i prlimit --locks=unlimited: setsid --fork sh -c 'echo $$ > unmarked; exec sleep 1000' &
         exec sleep 1000"#;
     let mut live = place.launch(place.daemon(script), Right::Forever).await;
-    let pids = [live.started().await, place.number("first").await, place.number("second").await];
+    let unmarked = place.number("unmarked").await;
+    let pids = [live.started().await, place.number("first").await, place.number("second").await, unmarked];
+    let record = || fs::read_to_string(place.folder().join("daemons.json")).ok();
+    wait_for("the record", || record().filter(|text| text.contains(&format!("\"pid\":{unmarked},")))).await;
     let third = place.number("third").await;
     signal(live.instance.runner().pid, Signal::KILL);
     live.event(Event::Lost).await;
@@ -32,7 +36,7 @@ async fn what_a_killed_runner_leaves_is_swept_away() {
     let swept = sweep(&place.root().join("instances")).await.unwrap();
     let [(folder, Swept::Cleaned(end))] = &swept[..] else { panic!("{swept:?}") };
     assert_eq!((folder, &end.why, end.run), (&place.folder(), &Why::RunnerDied, place.run));
-    assert_eq!(pids.map(state), [None; 3]);
+    assert_eq!(pids.map(state), [None; 4]);
     assert_eq!(state(third), None);
     assert!(matches!(adopt(&place.folder()).await, Ok(Found::Gone(_))));
 }

@@ -237,6 +237,7 @@ impl World {
             ProcessOrder::Signal { .. }
             | ProcessOrder::Probe { .. }
             | ProcessOrder::Clean { .. }
+            | ProcessOrder::RequireFencing { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
         }

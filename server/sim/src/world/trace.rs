@@ -39,6 +39,7 @@ pub(super) fn brief(order: &ProcessOrder) -> String {
         ProcessOrder::Keep { slot, run, .. } => format!("attends to {slot}, run {run}, again"),
         ProcessOrder::Probe { service, .. } => format!("probes {}", service.name),
         ProcessOrder::Clean { slot, .. } => format!("cleans {slot}"),
+        ProcessOrder::RequireFencing { slot } => format!("requires fencing for {slot}"),
         ProcessOrder::Dependents { slot, dependents, .. } => format!("has {slot} end after {dependents:?}"),
         ProcessOrder::StopTimeout { slot, timeout, .. } => format!("gives {slot} {timeout:?} to stop"),
         ProcessOrder::Signal { slot, run } => format!("signals {slot}, run {run}"),

@@ -123,6 +123,16 @@ impl Lead {
         }
     }
 
+    /// Returns the resources that require fencing, among the instances of a member and its probes.
+    pub(super) fn fenced_resources(&self, post: &Post, probes: &[ServiceName]) -> BTreeSet<ServiceName> {
+        let names = post.units.keys().map(|slot| &slot.service).chain(probes);
+        names
+            .filter_map(|name| self.catalog.services.get(name))
+            .filter(|service| service.safeguards.is_resource && self.required_duty(service) == Some(DutyKind::Fencing))
+            .map(|service| service.name.clone())
+            .collect()
+    }
+
     /// Computes the delays for ordered stops, and the changes of duties that follow from the reports.
     pub(super) fn review_duties(&mut self, ending: &Units) {
         let duties = &self.catalog.fencing.duties;

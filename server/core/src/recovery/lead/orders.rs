@@ -293,9 +293,11 @@ impl Lead {
             .values()
             .filter(may_lack_timeout)
             .filter_map(|unit| self.catalog.services.get(&unit.slot.service));
+        let probes = self.probes.orders.get(node).cloned().unwrap_or_default();
         let node = Box::new(NodeOrders {
             stop_timeouts: services.map(|service| (service.name.clone(), service.stop_timeout)).collect(),
-            probes: self.probes.orders.get(node).cloned().unwrap_or_default(),
+            fenced_resources: self.fenced_resources(post, &probes),
+            probes,
             strays: post.units.values().filter(|unit| unit.safety.is_stray).map(|unit| unit.slot.clone()).collect(),
             jobs: self.fencer.jobs_of(node),
             watchdog: self.catalog.fencing.config.watchdog(node).cloned(),

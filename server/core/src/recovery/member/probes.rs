@@ -27,6 +27,7 @@ impl Member {
                 out.push(Effect::Order(ProcessOrder::Probe {
                     service: service.clone(),
                     is_retry: self.safety.failed_probes.contains(name),
+                    requires_fencing: self.orders.fenced_resources.contains(name),
                 }));
             }
         }

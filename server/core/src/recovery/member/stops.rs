@@ -150,7 +150,8 @@ impl Member {
         out.push(Effect::Order(if unit.state == State::Stray {
             self.runs += 1;
             (unit.run, unit.is_adoption) = (self.runs, false);
-            ProcessOrder::Clean { slot: slot.clone(), run: unit.run, service: unit.service.clone() }
+            let requires_fencing = self.orders.fenced_resources.contains(&slot.service);
+            ProcessOrder::Clean { slot: slot.clone(), run: unit.run, service: unit.service.clone(), requires_fencing }
         } else {
             ProcessOrder::Stop { slot: slot.clone(), run: unit.run, within }
         }));

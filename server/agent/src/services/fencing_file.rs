@@ -1,0 +1,29 @@
+//! The file that tells the commands of a systemd unit that it has come to require fencing since its start. A file also reaches a runner
+//! whose agent is gone, and the clean-up after a killed runner.
+
+use std::{
+    fs::{self, File},
+    path::{Path, absolute},
+};
+
+use quorate_processes::Program;
+
+const FILE: &str = "fencing";
+
+/// Names the file of a new instance in its environment.
+pub(super) fn announce(folder: &Path, program: &mut Program) {
+    let path = absolute(folder.join(FILE)).ok().map(|path| path.to_string_lossy().into_owned());
+    program.environment.variables.extend(path.map(|path| (quorate_systemd::FENCING_FILE.to_owned(), path)));
+}
+
+/// Creates the file.
+pub(super) fn create(folder: &Path) {
+    if let Err(why) = fs::create_dir_all(folder).and_then(|()| File::create(folder.join(FILE))) {
+        tracing::error!(folder = %folder.display(), "cannot record that the instance requires fencing, so restart it: {why}");
+    }
+}
+
+/// Removes the file of an earlier instance.
+pub(super) fn remove(folder: &Path) {
+    let _ = fs::remove_file(folder.join(FILE));
+}
