@@ -33,10 +33,17 @@ impl Client {
     /// `CLUSTER_STATE`, `CONFLICT`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn test_fencing(&self, power_off_node: Option<&str>) -> Result<v1::TestFencingResponse, Error> {
         let test = |a: Attempt, r| async move { a.fencing().test_fencing(r).await };
-        let Some(node) = power_off_node else { return self.ask(v1::TestFencingRequest::default(), test).await };
+        match power_off_node {
+            Some(node) => self.test_fence_level(node, 0).await,
+            None => self.ask(v1::TestFencingRequest::default(), test).await,
+        }
+    }
+
+    /// Begins the power-off of [`test_fencing`](Self::test_fencing) with one level of the node, from 1. With 0, any level may act.
+    pub async fn test_fence_level(&self, node_name: &str, level: u32) -> Result<v1::TestFencingResponse, Error> {
         self.call(Safety::AtMostOnce, |a| {
-            let request = a.request(v1::TestFencingRequest { power_off_node: node.to_owned() });
-            test(a, request)
+            let request = a.request(v1::TestFencingRequest { power_off_node: node_name.to_owned(), level });
+            async move { a.fencing().test_fencing(request).await }
         })
         .await
     }

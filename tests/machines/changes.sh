@@ -218,7 +218,8 @@ test_plan_does_not_promise_that_a_service_runs_on_while_it_moves() {
 test_stop_of_a_task_waits_for_its_dependent() {
   start_cluster
   apply <<<"groups.g = ['prepare', 'db']
-    services = { prepare = { task = true, command = ['true'] }, db = { $(daemon db 3) } }"
+    services = { prepare = { task = true, command = ['true'], placement.preferred = ['n1'] }, db = { $(daemon db 3) } }"
+  says 'prepare/0 .*does not run again' q recovery what-if --drain n1 --drain n2
   q service stop prepare --wait=60s
   traced 'db ended'
 }

@@ -131,6 +131,15 @@ test_long_grace_outlasts_a_rename_and_the_end_of_all_reservations() {
   await says 'the removed service db may still run' q service why new
 }
 
+test_power_off_tests_each_level() {
+  start_cluster
+  { pdu a && pdu b && echo '[fencing_levels]' && printf "%s = [['a'], ['b']]\n" n1 n2 n3; } | q fence apply - --yes
+  exits 0 'b is not tested.*--level 2' q fence test n3 --power-off --yes
+  await has_members 3
+  says 'only the levels 1 to 2' q fence test n3 --power-off --level 3 --yes
+  exits 0 'n3 was switched off by b' q fence test n3 --power-off --level 2 --yes
+}
+
 test_faulty_levels_give_no_proof() {
   start_cluster
   { pdu a && pdu b && pdu c && pdu d && echo '[fencing_levels]' && printf "%s = [['a'], ['b'], ['c'], ['d']]\n" n1 n2 n3; } | q fence apply - --yes

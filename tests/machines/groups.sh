@@ -176,8 +176,10 @@ test_two_groups_cannot_share_a_device() {
   says 'put them in one group' plan "fencing = 'required', placement.with = 'base'" "placement.with = 'base'"
   says 'has the mount point /mnt, as . does' plan "fencing = 'required'" "fencing = 'none'"
   not says 'mount point' plan "fencing = 'required'" "fencing = 'none', placement.apart = ['a']"
+  exits 0 'a: its lost node is fenced only after 30.. s' plan "fencing = 'required'" "fencing = 'none', requires = ['a'], placement.apart = ['a'], loss_timeout = '50m'"
   exits 0 'does not hold a back' plan "fencing = 'none'" "failover = 'manual', placement.with = 'a'"
   exits 0 'm is storage without fencing' q service apply - --dry-run <<<"services.m.systemd = 'srv.mount'"
+  exits 0 'may run without m' q service apply - --dry-run <<<"services = { m.systemd = 'srv.mount', u = { systemd = 'u.service', requires = ['m'] } }"
   exits 0 'm: several nodes use' q service apply - --dry-run <<<"services.m = { systemd = 'srv.mount', placement.instances = 2 }"
 }
 

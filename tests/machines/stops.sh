@@ -73,18 +73,20 @@ boot_with_systemd() {
   mkdir -p "$units" "$CGROUP/$1"
   sed "s|^ExecStart=.*|ExecStart=$(agent_command "$1")\nStandardError=append:$R/$1.log|" "$HERE/../../server/packaging/quorated.service" >"$units/quorated.service"
   printf '%s\n' '[Service]' "Environment=QUORATE_NODE=$1" KillMode=mixed "ExecStart=$R/daemon data 0" >"$units/data.service"
-  printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes ExecStart=true 'ExecStop=test ! -e /run/busy' >"$units/volume.service"
+  printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStart=test ! -e /run/broken' 'ExecStop=test ! -e /run/busy' >"$units/volume.service"
   # shellcheck disable=SC2016
   printf '%s\n' '[Service]' 'ExecStart=sleep 1d' 'ExecStop=sh -c "test ! -e /run/busy && kill $$MAINPID"' >"$units/store.service"
   printf '%s\n' '[Unit]' PartOf=app.target Before=app.target '[Service]' "Environment=QUORATE_NODE=$1" KillMode=mixed "ExecStart=$R/daemon part 2" >"$units/part.service"
   printf '%s\n' '[Unit]' Wants=part.service >"$units/app.target"
-  printf '%s\n' '[Unit]' Wants=data.service >"$units/loose.target"
+  printf '%s\n' '[Unit]' Wants=inner.target >"$units/loose.target"
+  printf '%s\n' '[Unit]' Wants=data.service >"$units/inner.target"
   printf '%s\n' '[Socket]' ListenStream=9999 Accept=yes >"$units/door.socket"
   printf '%s\n' '[Service]' 'ExecStart=sleep 7007' StandardInput=socket >"$units/door@.service"
   printf '%s\n' '[Socket]' ListenStream=9998 Accept=yes >"$units/indirect.socket"
   printf '%s\n' '[Unit]' Upholds=store.target '[Service]' ExecStart=true >"$units/indirect@.service"
+  printf '%s\n' '[Mount]' What=none Type=tmpfs Where=/run/lazy LazyUnmount=yes >"$units/run-lazy.mount"
   printf '%s\n' '[Timer]' OnActiveSec=0 AccuracySec=1ms >"$units/data.timer"
-  printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStart=touch /run/steps' "ExecStart=sh -c 'sleep 2; test ! -e /run/broken'" \
+  printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStartPre=touch /run/steps' "ExecStart=sh -c 'sleep 2; test ! -e /run/broken'" \
     'ExecStop=rm /run/steps' >"$units/steps.service"
   printf '%s\n' '[Unit]' PartOf=store.target '[Mount]' What=none Type=tmpfs Where=/run/store >"$units/run-store.mount"
   printf '%s\n' '[Unit]' {Requires,After}=run-store.mount >"$units/store.target"
@@ -151,6 +153,20 @@ test_running_unit_learns_that_its_group_requires_fencing() {
     services.volume.systemd = 'volume.service'"
 }
 
+test_unit_that_has_failed_before_its_probe_is_not_released() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  await on n2 systemctl start volume
+  on n2 touch /run/busy /run/broken
+  not on n2 systemctl restart volume
+  q service apply - --yes <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
+  await says 'volume/0 fails to stop on n2' q history
+  says '^inactive' on n3 systemctl is-active volume
+  # Its next starts fail there without leaving anything, so it moves.
+  on n2 systemctl reset-failed volume
+  await runs_on volume 'n[13]'
+}
+
 test_probe_of_a_unit_needs_the_bus() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
@@ -178,6 +194,7 @@ test_parts_of_a_unit_end_before_it_starts_elsewhere() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   exits 10 'loose.target would start data.service' apply <<<"services.loose = { systemd = 'loose.target', fencing = 'required' }"
+  exits 10 'has LazyUnmount' apply <<<"services.loose = { systemd = 'run-lazy.mount', fencing = 'required' }"
   exits 10 'would start run-store.mount' apply <<<"services.loose = { systemd = 'indirect.socket', fencing = 'required' }"
   q service apply - --yes --prune --wait=90s <<<"services.app = { systemd = 'app.target', fencing = 'required', placement.preferred = ['n3'] }
     services.timer = { systemd = 'data.timer', placement.preferred = ['n3'] }"
@@ -206,6 +223,8 @@ test_unit_that_has_started_in_part_is_not_released() {
   on n2 touch /run/broken
   q drain n3 --reason test
   await says 'steps/0 fails to stop on n2' q history
+  on n2 systemctl daemon-reload
+  not on n2 quorated unit release steps.service
   not on n3 test -e /run/steps
   not on n1 test -e /run/steps
 }

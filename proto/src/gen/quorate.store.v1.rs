@@ -287,6 +287,9 @@ pub struct FenceState {
     /// Catalog revisions at which services got their present resources.
     #[prost(message, repeated, tag = "10")]
     pub acquisitions: ::prost::alloc::vec::Vec<Acquisition>,
+    /// Number of the level that the test uses, from 1; 0 for the first one that works.
+    #[prost(uint32, tag = "11")]
+    pub test_level: u32,
 }
 impl ::prost::Name for FenceState {
     const NAME: &'static str = "FenceState";
@@ -557,7 +560,7 @@ pub struct FenceChange {
     /// The kind.
     #[prost(
         oneof = "fence_change::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14"
     )]
     pub kind: ::core::option::Option<fence_change::Kind>,
 }
@@ -605,6 +608,9 @@ pub mod fence_change {
         /// Notes that it is not.
         #[prost(message, tag = "13")]
         ClearSuspect(super::ServiceNode),
+        /// Begins a test of one level.
+        #[prost(message, tag = "14")]
+        BeginLevelTest(super::LevelTest),
     }
 }
 impl ::prost::Name for FenceChange {
@@ -615,6 +621,26 @@ impl ::prost::Name for FenceChange {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.FenceChange".into()
+    }
+}
+/// The power-off test of one level.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LevelTest {
+    /// The agent whose node is switched off.
+    #[prost(message, optional, tag = "1")]
+    pub target: ::core::option::Option<super::super::peer::v1::Identity>,
+    /// Number of the level, from 1.
+    #[prost(uint32, tag = "2")]
+    pub level: u32,
+}
+impl ::prost::Name for LevelTest {
+    const NAME: &'static str = "LevelTest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.LevelTest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.LevelTest".into()
     }
 }
 /// The end of duties.

@@ -4651,6 +4651,9 @@ pub struct TestFencingRequest {
     /// Name of a member to switch off and on, after its services have moved. Needs the right `root`.
     #[prost(string, tag = "1")]
     pub power_off_node: ::prost::alloc::string::String,
+    /// Number of the level of that node to test, from 1. With 0, the first level that works switches the node off.
+    #[prost(uint32, tag = "2")]
+    pub level: u32,
 }
 /// Response message for TestFencing.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -724,7 +724,9 @@ func (x *GetFencingConfigResponse) GetConfig() *FencingConfig {
 type TestFencingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of a member to switch off and on, after its services have moved. Needs the right `root`.
-	PowerOffNode  string `protobuf:"bytes,1,opt,name=power_off_node,json=powerOffNode,proto3" json:"power_off_node,omitempty"`
+	PowerOffNode string `protobuf:"bytes,1,opt,name=power_off_node,json=powerOffNode,proto3" json:"power_off_node,omitempty"`
+	// Number of the level of that node to test, from 1. With 0, the first level that works switches the node off.
+	Level         uint32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -764,6 +766,13 @@ func (x *TestFencingRequest) GetPowerOffNode() string {
 		return x.PowerOffNode
 	}
 	return ""
+}
+
+func (x *TestFencingRequest) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
 }
 
 // Response message for TestFencing.
@@ -1320,9 +1329,10 @@ const file_quorate_v1_fencing_proto_rawDesc = "" +
 	"\x17GetFencingConfigRequest\"\x81\x01\n" +
 	"\x18GetFencingConfigResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x121\n" +
-	"\x06config\x18\x02 \x01(\v2\x19.quorate.v1.FencingConfigR\x06config\":\n" +
+	"\x06config\x18\x02 \x01(\v2\x19.quorate.v1.FencingConfigR\x06config\"P\n" +
 	"\x12TestFencingRequest\x12$\n" +
-	"\x0epower_off_node\x18\x01 \x01(\tR\fpowerOffNode\"I\n" +
+	"\x0epower_off_node\x18\x01 \x01(\tR\fpowerOffNode\x12\x14\n" +
+	"\x05level\x18\x02 \x01(\rR\x05level\"I\n" +
 	"\x13TestFencingResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"I\n" +
 	"\x14ConfirmFencedRequest\x12\x1b\n" +

@@ -135,6 +135,10 @@ impl Folder {
         self.write("facts.json", facts)
     }
 
+    pub(crate) fn remove_facts(&self) -> io::Result<()> {
+        remove(&self.0.join("facts.json"))
+    }
+
     /// Writes the facts of a runner again, unless the folder has them or those of another live runner.
     pub(crate) fn repair(&self, facts: &Facts) -> io::Result<()> {
         if matches!(self.facts(), Ok(Some(known)) if known.run == facts.run || known.has_runner()) {
@@ -168,7 +172,7 @@ impl Folder {
 
     /// How it ended. When that cannot be written, nothing is known of it any more, for nothing is left of it.
     pub(crate) fn write_end(&self, end: &End) -> io::Result<()> {
-        self.write("end.json", end).or_else(|_| remove(&self.0.join("facts.json")))?;
+        self.write("end.json", end).or_else(|_| self.remove_facts())?;
         // The launch may have secrets, which only a stop needs.
         if let Ok(Some(facts)) = self.facts()
             && facts.run == end.run

@@ -45,6 +45,9 @@ pub enum RemainsError {
     /// Its kill command did not succeed.
     #[error("the kill command failed, so processes of the service may still run: {0}")]
     NotKilled(String),
+    /// The clean-up was interrupted, and must be repeated.
+    #[error("its clean-up takes long")]
+    Slow,
     /// It cannot be found out what is left.
     #[error("the remaining processes cannot be listed: {0}")]
     System(#[from] io::Error),

@@ -10,6 +10,7 @@ use std::{
 use tokio::{
     fs::DirEntry,
     sync::{Semaphore, mpsc},
+    time::timeout,
 };
 use tokio_util::task::AbortOnDropHandle;
 
@@ -22,7 +23,7 @@ use crate::{
     remains::RemainsError,
 };
 
-/// How long the processes that are left of one instance may take to go.
+/// Longest time for the clean-up of one instance. The agent joins only afterwards, so it finishes a slower one as a member.
 const CLEAN: Duration = Duration::from_secs(10);
 
 /// How many folders are looked into at once. Most of the time of each is spent waiting: for a runner that leaves, or does not
@@ -88,9 +89,10 @@ async fn look(entry: DirEntry, turns: Arc<Semaphore>) -> Option<Swept> {
         Ok(Found::Nothing) => return None,
         Ok(Found::Running(instance, events)) => Swept::Running(instance, events),
         Ok(Found::Gone(end)) => Swept::Gone(end),
-        Ok(Found::Remains(remains)) => match remains.clean(CLEAN).await {
-            Ok(end) => Swept::Cleaned(end),
-            Err(why) => Swept::Left(why),
+        Ok(Found::Remains(remains)) => match timeout(CLEAN, remains.clean(CLEAN)).await {
+            Ok(Ok(end)) => Swept::Cleaned(end),
+            Ok(Err(why)) => Swept::Left(why),
+            Err(_) => Swept::Left(RemainsError::Slow),
         },
         Err(why) => Swept::Silent(why),
     })

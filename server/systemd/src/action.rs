@@ -5,7 +5,9 @@ use std::{collections::BTreeSet, io, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
+    cgroup,
     failure::{Failure, is_booted},
+    stop::check_remains,
     systemd::{ANSWER, Systemd, Unit},
 };
 
@@ -26,6 +28,18 @@ pub(crate) async fn start(
     let parts = systemd.with_parts(name).await?;
     if needs_proof {
         check_wants(&systemd, &parts).await?;
+        for part in parts.iter().filter(|part| part.ends_with(".mount")) {
+            if systemd.load(part).await?.outcome().await?.unmounts_lazily {
+                return Err(Failure::Unmet(format!(
+                    "{part} has LazyUnmount=yes, so its stop proves nothing: remove that"
+                )));
+            }
+        }
+        if let Err(failure) = check_remains(&systemd, &parts).await {
+            // The stop that follows fails as well, and keeps the instance here.
+            begun().map_err(Failure::Untold)?;
+            return Err(failure);
+        }
     }
     for part in &parts {
         systemd.load(part).await?.reset_failed().await;
@@ -38,6 +52,10 @@ pub(crate) async fn start(
     let job = unit.start().await?;
     let result = jobs.end_of(&systemd, &job).await?;
     let state = unit.state().await?;
+    let outcome = unit.outcome().await.unwrap_or_default();
+    if needs_proof {
+        reset_clean_failures(&systemd, &parts).await?;
+    }
     if state.is_up() {
         return Ok(());
     }
@@ -48,7 +66,7 @@ pub(crate) async fn start(
         Some("done") if state.active == "inactive" => {
             format!("{name} ended as soon as it was started: if that is intended, set RemainAfterExit=yes in the unit")
         }
-        Some("done" | "failed") | None => state.in_words(name, &unit.outcome().await.unwrap_or_default()),
+        Some("done" | "failed") | None => state.in_words(name, &outcome),
         Some("assert") => {
             return Err(Failure::Unmet(format!(
                 "{name} was not started: an assertion in its file is not met on this node"
@@ -56,6 +74,17 @@ pub(crate) async fn start(
         }
         Some(result) => format!("{name} was not started: {result}"),
     }))
+}
+
+/// Resets the units whose failed start has left nothing. Only now is it known that no failed stop came before.
+async fn reset_clean_failures(systemd: &Systemd, parts: &[String]) -> Result<(), Failure> {
+    for part in parts {
+        let unit = systemd.load(part).await?;
+        if unit.is_suspect().await? && !unit.outcome().await?.may_have_remains() {
+            unit.reset_failed().await;
+        }
+    }
+    Ok(())
 }
 
 /// Whether the cluster may start it.
@@ -72,40 +101,42 @@ async fn check(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
 
 /// Fails if these units would leave something behind: a mount that they pull in, also through other units, or a service of a target.
 async fn check_wants(systemd: &Systemd, parts: &[String]) -> Result<(), Failure> {
-    let mut seen = BTreeSet::from_iter(parts.iter().cloned());
     for part in parts {
-        let own = systemd.load(part).await?.state().await?;
-        let mut open = [own.wants.as_slice(), &own.triggers].concat();
-        while let Some(name) = open.pop() {
-            let is_member = part.ends_with(".target") && name.ends_with(".service") && own.wants.contains(&name);
-            if !seen.insert(name.clone()) && !is_member {
+        let mut seen = BTreeSet::new();
+        // Each unit, and whether only targets lead to it.
+        let mut open = vec![(part.clone(), true)];
+        while let Some((name, is_member)) = open.pop() {
+            if !seen.insert((name.clone(), is_member)) {
                 continue;
             }
             let state = systemd.load(&name).await?.state().await?;
-            if state.load != "loaded" || parts.contains(&state.id) {
+            let (is_root, is_target, is_up) = (name == *part, name.ends_with(".target"), state.is_up());
+            // The targets of the boot lead to every mount of the machine.
+            if !is_root && (state.load != "loaded" || parts.contains(&state.id) || is_up && is_target) {
                 continue;
             }
-            if !state.is_up() && (is_member || name.ends_with(".mount")) {
+            if !is_root && !is_up && (name.ends_with(".mount") || is_member && name.ends_with(".service")) {
                 return Err(Failure::Unmet(format!(
                     "{part} would start {name}, which stays after a move: give that PartOf={part}, or make it an earlier member of the group"
                 )));
             }
-            // The targets of the boot lead to every mount of the machine.
-            if !state.is_up() {
-                open.extend(state.wants.into_iter().chain(state.triggers));
-            } else if !name.ends_with(".target") {
-                open.extend(state.wants);
-            }
+            let has_members = is_member && is_target && name != "network-online.target";
+            open.extend(state.wants.into_iter().map(|name| (name, has_members)));
+            open.extend(state.triggers.into_iter().filter(|_| is_root || !is_up).map(|name| (name, false)));
         }
     }
     Ok(())
 }
 
-/// Succeeds if the unit or one of its parts is active, or is starting or stopping.
-pub(crate) async fn probe(name: &str) -> Result<(), Failure> {
+/// Succeeds if the unit or one of its parts is active, or is starting or stopping. With `needs_proof`, its remains count as well.
+pub(crate) async fn probe(name: &str, needs_proof: bool) -> Result<(), Failure> {
     let systemd = Systemd::connect().await?;
     for part in systemd.with_parts(name).await? {
-        if !matches!(systemd.load(&part).await?.state().await?.active.as_str(), "inactive" | "failed") {
+        let unit = systemd.load(&part).await?;
+        let state = unit.state().await?;
+        if !matches!(state.active.as_str(), "inactive" | "failed")
+            || needs_proof && (cgroup::is_populated(&state.id) || unit.is_suspect().await?)
+        {
             return Ok(());
         }
     }

@@ -45,7 +45,7 @@ pub fn main(arguments: impl Iterator<Item = String>, begun: impl FnOnce() -> io:
         match verb {
             Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
-            Verb::Probe => action::probe(&unit).await,
+            Verb::Probe | Verb::StrictProbe => action::probe(&unit, verb == Verb::StrictProbe).await,
             Verb::Stop if has_fencing => stop::release(&unit).await,
             Verb::Kill if has_fencing => stop::release_or_kill(&unit).await,
             Verb::Stop => stop::stop(&systemd::Systemd::connect().await?, &unit).await,

@@ -52,6 +52,10 @@ pub(crate) struct Outcome {
     pub has_stop_error: bool,
     /// Whether a start command may have done its work, and only `ExecStop=` undoes that. systemd does not run it after a failed start.
     pub needs_stop: bool,
+    /// Whether an earlier stop command may have failed. systemd forgets the results of commands at a reload and at the next start.
+    pub may_hide_stop_error: bool,
+    /// Whether it is a mount whose stop succeeds while the file system is still in use.
+    pub unmounts_lazily: bool,
 }
 
 impl State {
@@ -127,12 +131,20 @@ impl Outcome {
         let has_stop_error = failed_commands(properties, "ExecStop").any(|start| start < main_end)
             || failed_commands(properties, "ExecStopPost").next().is_some();
         let has_worked = |command: Command| matches!(command.exit, (1, 0) | (2.., _));
-        let needs_stop = commands(properties, "ExecStart").any(has_worked)
+        let needs_stop = commands(properties, "ExecStartPre").chain(commands(properties, "ExecStart")).any(has_worked)
             && commands(properties, "ExecStop").next().is_some()
             && commands(properties, "ExecStopPost").next().is_none();
         let (code, status) = (number("ExecMainCode"), number("ExecMainStatus"));
+        let result = text(properties, "Result");
+        let stop_commands = || commands(properties, "ExecStop").chain(commands(properties, "ExecStopPost"));
+        let has_other_cause = result != "exit-code" || matches!((code, status), (1, 1..));
+        let may_hide_stop_error = stop_commands().next().is_some()
+            && (remains_active || !has_other_cause && stop_commands().all(|command| command.start == 0));
+        let unmounts_lazily = matches!(value("LazyUnmount"), Some(Variant::Bool(true)));
         Self {
-            result: text(properties, "Result"),
+            result,
+            may_hide_stop_error,
+            unmounts_lazily,
             code,
             status,
             is_oneshot,
@@ -142,7 +154,12 @@ impl Outcome {
         }
     }
 
-    /// Returns whether a failed service may have left something that is no process.
+    /// Returns whether a failed service may have left something that is no process, now or earlier.
+    pub(crate) fn is_suspect(&self) -> bool {
+        self.may_have_remains() || self.may_hide_stop_error
+    }
+
+    /// Returns whether the last run of a failed service may have left something that is no process.
     pub(crate) fn may_have_remains(&self) -> bool {
         self.has_stop_error || self.is_oneshot && (self.needs_stop || (self.code, self.status) == (1, 0))
     }

@@ -66,11 +66,15 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
         }
     }
     stop(&systemd, name).await?;
-    for name in systemd.with_parts(name).await? {
-        let unit = systemd.load(&name).await?;
-        if unit.state().await?.active == "failed" && unit.outcome().await?.may_have_remains() {
+    check_remains(&systemd, &systemd.with_parts(name).await?).await
+}
+
+/// Fails if one of these units may have left something that is no process.
+pub(crate) async fn check_remains(systemd: &Systemd, names: &[String]) -> Result<(), Failure> {
+    for name in names {
+        if systemd.load(name).await?.is_suspect().await? {
             return Err(Failure::State(format!(
-                "the stop command of {name} has failed, or has not run after a failed start"
+                "the stop command of {name} has failed or has not run; release it by hand, then `systemctl reset-failed`"
             )));
         }
     }

@@ -126,6 +126,11 @@ impl Unit<'_> {
         Ok(Outcome::of(&self.systemd.properties(&self.path, &interface).await?))
     }
 
+    /// Returns whether it has failed, and may have left something that is no process.
+    pub(crate) async fn is_suspect(&self) -> Result<bool, Failure> {
+        Ok(self.state().await?.active == "failed" && self.outcome().await?.is_suspect())
+    }
+
     /// Returns the services of a socket with `Accept=yes`, and an unused one that stands for those to come. systemd forgets in a reload that
     /// the socket has triggered them.
     async fn connections(&self) -> Result<Vec<String>, Failure> {

@@ -11,6 +11,8 @@ pub enum Verb {
     Watch(Duration),
     /// Succeeds if it or one of its parts is there.
     Probe,
+    /// The same for a service with fencing, for which the remains of a unit count.
+    StrictProbe,
     /// Stops it, and waits until nothing of it is left.
     Stop,
     /// Kills all its processes, and sees to it that systemd does not start it again.
@@ -31,6 +33,7 @@ impl Verb {
             Self::Start => ("start", None),
             Self::Watch(hold) => ("watch", Some(humantime::format_duration(hold).to_string())),
             Self::Probe => ("probe", None),
+            Self::StrictProbe => ("strict-probe", None),
             Self::Stop => ("stop", None),
             Self::Kill => ("kill", None),
             Self::Acquire => ("acquire", None),
@@ -46,6 +49,7 @@ pub(crate) fn parse(arguments: &[String]) -> Option<(Verb, String)> {
         [word, unit] if word == "start" => (Verb::Start, unit),
         [word, unit, hold] if word == "watch" => (Verb::Watch(humantime::parse_duration(hold).ok()?), unit),
         [word, unit] if word == "probe" => (Verb::Probe, unit),
+        [word, unit] if word == "strict-probe" => (Verb::StrictProbe, unit),
         [word, unit] if word == "stop" => (Verb::Stop, unit),
         [word, unit] if word == "kill" => (Verb::Kill, unit),
         [word, unit] if word == "acquire" => (Verb::Acquire, unit),

@@ -35,7 +35,8 @@ switches the right machine. Exits with 10 if the test fails.
 
 Examples:
   quorate fence test
-  quorate fence test n3 --power-off";
+  quorate fence test n3 --power-off
+  quorate fence test n3 --power-off --level 2";
 
 /// Arguments of `quorate fence`.
 #[derive(Debug, Args)]
@@ -81,6 +82,9 @@ pub enum FenceAction {
         /// Move the services of the node away, then switch it off and on
         #[arg(long, requires = "node")]
         power_off: bool,
+        /// Use only this level of the node's devices, from 1; otherwise the first one that works
+        #[arg(long, requires = "power_off", value_parser = clap::value_parser!(u32).range(1..))]
+        level: Option<u32>,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,

@@ -37,7 +37,7 @@ pub async fn run(mut app: App, action: FenceAction) -> Result<(), Failure> {
             Ok(app.out.show(&Fencing::from(&now), |paint| text::list(&now, paint))?)
         }
         FenceAction::Plan { node } => plan(app, &node).await,
-        FenceAction::Test { node: Some(node), power_off: true, yes } => power_off(app, &node, yes).await,
+        FenceAction::Test { node: Some(node), power_off: true, level, yes } => power_off(app, &node, level, yes).await,
         FenceAction::Test { node, .. } => check(app, node.as_deref()).await,
         FenceAction::Confirm { node, yes } => confirm_off(app, &node, yes).await,
     }
@@ -164,7 +164,7 @@ async fn check(mut app: App, name: Option<&str>) -> Result<(), Failure> {
     fault.map_or(Ok(()), |fault| Err(Failure::Unsound(fault)))
 }
 
-async fn power_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
+async fn power_off(mut app: App, name: &str, level: Option<u32>, yes: bool) -> Result<(), Failure> {
     let (shown, mut node) = (clean(name), find(&status(&app).await?, name)?);
     let question = v1::ExplainRecoveryRequest { failed_nodes: Vec::new(), drained_nodes: vec![name.to_owned()] };
     // The agent gives the reason if it refuses the test.
@@ -174,7 +174,7 @@ async fn power_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
         app.out.warn("no_other_node", &clean(&text));
     }
     confirm(&format!("The services of {shown} will move away. Then its power will be cut, without a shutdown."), yes)?;
-    app.client.test_fencing(Some(name)).await?;
+    app.client.test_fence_level(name, level.unwrap_or(0)).await?;
     let earlier = node.last_proof.as_ref().and_then(|proof| proof.time);
     let is_done = |now: &v1::Recovery| {
         let before = std::mem::replace(&mut node, find(now, name).unwrap_or_default());
@@ -195,6 +195,13 @@ async fn power_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
     };
     if !node.reason.is_empty() {
         return Err(Failure::Unsound(clean(&format!("{name} was switched off, but not on again: {}", node.reason))));
+    }
+    for (number, other) in (1..).zip(&node.levels).filter(|(number, _)| level.is_none_or(|level| level == *number)) {
+        let devices = other.devices.join(", ");
+        if !proof.text.ends_with(&format!(" by {devices}")) {
+            let text = format!("{devices} is not tested: run `quorate fence test {name} --power-off --level {number}`");
+            app.out.warn("untested_level", &clean(&text));
+        }
     }
     app.report(&crate::json::NodeFencing::from(&node), &format!("{shown} was {}", clean(&proof.text)))
 }

@@ -401,12 +401,12 @@ fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, needs_pro
 }
 
 /// Returns the command that looks for a resource, with its time limit. It exits with 0 if the resource runs.
-pub(crate) fn probe(from: &v1::Service, program: &Program) -> Option<(Vec<String>, Duration)> {
+pub(crate) fn probe(from: &v1::Service, program: &Program, is_strict: bool) -> Option<(Vec<String>, Duration)> {
     let RunKind::Commands { monitor, timeout, monitor_timeout, .. } = &program.kind else { return None };
     // Resource agents recognise a probe by the interval 0.
     let interval = "OCF_RESKEY_CRM_meta_interval=";
     let argv = match &from.kind {
-        Some(Kind::Systemd(unit)) => unit_command(unit, Verb::Probe),
+        Some(Kind::Systemd(unit)) => unit_command(unit, if is_strict { Verb::StrictProbe } else { Verb::Probe }),
         _ => monitor
             .iter()
             .map(|word| if word.starts_with(interval) { format!("{interval}0") } else { word.clone() })

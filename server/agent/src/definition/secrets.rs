@@ -54,9 +54,12 @@ pub(crate) fn read_files<'a>(
     files.into_iter().map(variable).collect()
 }
 
-/// Returns a text without these secrets.
+/// Returns a text without the lines of these secrets. A reason may quote only one of them.
 pub(crate) fn mask<'a>(text: &str, secrets: impl Iterator<Item = &'a String>) -> String {
-    secrets.filter(|secret| !secret.is_empty()).fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
+    let mut lines: Vec<&str> = secrets.flat_map(|all| all.lines()).filter(|line| !line.trim().is_empty()).collect();
+    // One secret may be a part of another.
+    lines.sort_by_key(|line| std::cmp::Reverse(line.len()));
+    lines.into_iter().fold(text.to_owned(), |text, line| text.replace(line, "***"))
 }
 
 fn read_file(path: &str) -> io::Result<String> {
@@ -84,6 +87,12 @@ fn decode(bytes: &[u8]) -> Result<&str, &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_line_of_a_secret_is_masked() {
+        let secrets = ["one", "phone\n\ntwo"].map(String::from);
+        assert_eq!(mask("no login with phone or two", secrets.iter()), "no login with *** or ***");
+    }
     use crate::definition::program::plain_user;
 
     #[test]

@@ -20,6 +20,7 @@ pub async fn record_failures(node: &str, mut failures: mpsc::Receiver<UnitReport
         if count < RATE.0 && (safety.is_stuck || tries <= FIRST_FAILURES || tries.is_power_of_two()) {
             count += 1;
             record(match state {
+                _ if safety.is_stuck && why.is_empty() => format!("service {slot:?} fails to stop on {node} in time"),
                 _ if safety.is_stuck => format!("service {slot:?} fails to stop on {node}: {why}"),
                 UnitState::Stopping if safety.is_from_probe => {
                     format!("a probe found service {slot:?} on {node}, where it must not run, so it is stopped there")

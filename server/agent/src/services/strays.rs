@@ -15,8 +15,10 @@ use crate::definition::{self, circumstances::Circumstances, program, secrets};
 
 /// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
 const PRESENT: [i32; 5] = [0, 8, 9, 190, 191];
-/// Exit codes for one that is not: parameters that do not suit this node, stopped.
-const ABSENT: [i32; 2] = [2, 7];
+/// Exit code for one that is stopped.
+const STOPPED: i32 = 7;
+/// Exit codes for one that is not there: its parameters do not suit this node, or it is stopped.
+const ABSENT: [i32; 2] = [2, STOPPED];
 /// Exit codes for one that cannot be there: not installed, no program to run.
 const NOT_INSTALLED: [i32; 3] = [5, 126, 127];
 
@@ -52,14 +54,16 @@ async fn prepare_anyway(
 pub(super) async fn probe(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<bool> {
     let message = definition::message(service);
     let Ok((program, secret_error)) = prepare_anyway(service, about, users).await else { return Some(false) };
-    let Some((argv, limit)) = program::probe(&message, &program) else { return Some(false) };
+    let is_careful = service.is_storage() || about.requires_fencing;
+    let Some((argv, limit)) = program::probe(&message, &program, is_careful) else { return Some(false) };
     let output = call(&argv, &program.environment.variables, "", limit, None).await.ok();
     let code = output.as_ref().and_then(|output| output.code);
     let is_unit = matches!(message.kind, Some(ServiceKind::Systemd(_)));
-    let is_careful = service.is_storage() || about.requires_fencing;
     match code {
         Some(code) if PRESENT.contains(&code) => Some(true),
         Some(code) if NOT_INSTALLED.contains(&code) => Some(false),
+        // The secret of a later member may be on the storage of its group.
+        Some(STOPPED) if !service.is_storage() => Some(false),
         _ if secret_error.is_some() && is_careful => {
             tracing::warn!(service = %service.name, why = secret_error, "the probe has failed");
             None

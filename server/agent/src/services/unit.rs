@@ -310,8 +310,9 @@ impl Unit {
                 Err(why) if why.terminate_unreachable() => {
                     self.unwell("the socket of its runner was deleted".into()).await
                 }
-                Err(why @ (AdoptError::Silent { .. } | AdoptError::Folder(_))) => {
-                    self.tell(ProcessFactKind::Stuck(why.to_string())).await;
+                Err(why @ AdoptError::Silent { .. }) => self.tell(ProcessFactKind::Stuck(why.to_string())).await,
+                Err(why @ AdoptError::Folder(_)) => {
+                    self.tell(ProcessFactKind::Stuck(with_hint(why.to_string(), &self.folder))).await;
                 }
             }
             sleep(LOOK_AGAIN).await;

@@ -75,6 +75,7 @@ pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
         unprobed: state.unprobed.iter().map(ToString::to_string).collect(),
         former_nodes: state.former_nodes.iter().map(ToString::to_string).collect(),
         suspects: state.suspects.iter().map(suspect_out).collect(),
+        test_level: state.test_level,
         tests: state.tests.iter().map(identity_out).collect(),
     }
 }
@@ -97,6 +98,7 @@ pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         unprobed: all(from.unprobed, |service| service_name("fencing.unprobed", &service))?,
         former_nodes: all(from.former_nodes, |node| name("fencing.former_nodes", &node))?,
         suspects: all(from.suspects, suspect)?,
+        test_level: from.test_level,
         tests: all(from.tests, |from| identity("fencing.tests", Some(from)))?,
     })
 }
@@ -113,8 +115,11 @@ pub(crate) fn change_out(change: &FenceChange) -> pb::FenceChange {
         FenceChange::Trust(device, node, false) => Kind::Distrust(pair_out(device, node)),
         FenceChange::Outlet(device, node, true) => Kind::OutletOff(pair_out(device, node)),
         FenceChange::Outlet(device, node, false) => Kind::OutletOn(pair_out(device, node)),
-        FenceChange::Test(target, true) => Kind::BeginTest(identity_out(target)),
-        FenceChange::Test(target, false) => Kind::AbandonTest(identity_out(target)),
+        FenceChange::BeginTest(target, 0) => Kind::BeginTest(identity_out(target)),
+        FenceChange::BeginTest(target, level) => {
+            Kind::BeginLevelTest(pb::LevelTest { target: Some(identity_out(target)), level: *level })
+        }
+        FenceChange::AbandonTest(target) => Kind::AbandonTest(identity_out(target)),
         FenceChange::EndPowerOn(node) => Kind::EndPowerOn(node.to_string()),
         FenceChange::ClearFormerNode(node) => Kind::ClearFormerNode(node.to_string()),
         FenceChange::Suspect(pair, true) => Kind::Suspect(suspect_out(pair)),
@@ -136,8 +141,9 @@ pub(crate) fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
         Kind::Distrust(from) => pair(from).map(|(device, node)| FenceChange::Trust(device, node, false)),
         Kind::OutletOff(from) => pair(from).map(|(device, node)| FenceChange::Outlet(device, node, true)),
         Kind::OutletOn(from) => pair(from).map(|(device, node)| FenceChange::Outlet(device, node, false)),
-        Kind::BeginTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, true)),
-        Kind::AbandonTest(from) => Ok(FenceChange::Test(identity("fencing.test", Some(from))?, false)),
+        Kind::BeginTest(from) => Ok(FenceChange::BeginTest(identity("fencing.test", Some(from))?, 0)),
+        Kind::BeginLevelTest(from) => Ok(FenceChange::BeginTest(identity("fencing.test", from.target)?, from.level)),
+        Kind::AbandonTest(from) => Ok(FenceChange::AbandonTest(identity("fencing.test", Some(from))?)),
         Kind::EndPowerOn(node) => name("fencing.end_power_on", &node).map(FenceChange::EndPowerOn),
         Kind::ClearFormerNode(node) => name("fencing.clear_former_node", &node).map(FenceChange::ClearFormerNode),
         Kind::Suspect(from) => Ok(FenceChange::Suspect(suspect(from)?, true)),

@@ -46,6 +46,8 @@ pub struct FenceState {
     pub outlets: BTreeSet<(DeviceName, NodeName)>,
     /// The agents whose nodes an operator wants switched off as a test.
     pub tests: BTreeSet<Identity>,
+    /// The number of the level that the test uses, from 1; 0 for the first one that works.
+    pub test_level: u32,
 }
 
 /// The record that an instance may run on a node.
@@ -128,8 +130,10 @@ pub enum FenceChange {
     Trust(DeviceName, NodeName, bool),
     /// Sets whether a device may have its outlet for a node off.
     Outlet(DeviceName, NodeName, bool),
-    /// Begins or abandons a test.
-    Test(Identity, bool),
+    /// Begins a test, with its [`FenceState::test_level`].
+    BeginTest(Identity, u32),
+    /// Abandons a test.
+    AbandonTest(Identity),
     /// Ends the attempts to switch a node on.
     EndPowerOn(NodeName),
     /// Ends the wait for a node of a lost cluster.
@@ -206,15 +210,19 @@ impl FenceState {
         self.tests.iter().any(|target| target.name == *node)
     }
 
-    /// Returns the levels that may fence a node: the trusted ones. A test on which no instance depends takes the others, if any.
+    /// Returns the levels that may fence a node: the trusted ones. A test on which no instance depends takes its own level,
+    /// or else the others, if any.
     #[must_use]
     pub fn usable_levels(&self, node: &NodeName) -> Vec<Level> {
         let is_trusted =
             |level: &Level| level.iter().all(|name| !self.distrusted.contains(&(name.clone(), node.clone())));
-        let (trusted, others): (Vec<_>, Vec<_>) = self.config.levels_of(node).into_iter().partition(is_trusted);
-        let is_retest =
-            !others.is_empty() && self.has_test(node) && self.duties.values().all(|duty| duty.holder.name != *node);
-        if is_retest { others } else { trusted }
+        let levels = self.config.levels_of(node);
+        let is_test = self.has_test(node) && self.duties.values().all(|duty| duty.holder.name != *node);
+        if is_test && let Some(index) = self.test_level.checked_sub(1) {
+            return levels.into_iter().nth(index as usize).into_iter().collect();
+        }
+        let (trusted, others): (Vec<_>, Vec<_>) = levels.into_iter().partition(is_trusted);
+        if is_test && !others.is_empty() { others } else { trusted }
     }
 
     /// Returns the changes that end the selected duties, one for each holder.
@@ -277,11 +285,12 @@ impl FenceState {
                 None
             }
             // Two tests could not tell which device has taken which node.
-            FenceChange::Test(_, true) if !self.tests.is_empty() => None,
-            FenceChange::Test(target, true) => {
+            FenceChange::BeginTest(..) if !self.tests.is_empty() => None,
+            FenceChange::BeginTest(target, level) => {
+                self.test_level = level;
                 self.tests.insert(target.clone()).then(|| format!("power-off test of {} requested", target.name))
             }
-            FenceChange::Test(target, false) => {
+            FenceChange::AbandonTest(target) => {
                 self.tests.remove(&target).then(|| format!("power-off test of {} failed", target.name))
             }
             FenceChange::EndPowerOn(node) => {

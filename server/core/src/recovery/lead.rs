@@ -43,7 +43,7 @@ pub use self::{
     duties::{is_unmanaged, runner_releases},
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
     fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
-    forecast::failover_times,
+    forecast::{failover_times, fence_waits},
 };
 use super::{
     directive::NotDirected,

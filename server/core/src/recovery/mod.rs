@@ -54,8 +54,8 @@ pub use claims::path as instance_path;
 use effect::Out;
 pub use fencer::DeviceCheck;
 pub use lead::{
-    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, freeze_warning,
-    runner_releases, storage_warning,
+    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, fence_waits,
+    freeze_warning, runner_releases, storage_warning,
 };
 use lead::{Lead, Say};
 use member::Member;

@@ -74,7 +74,13 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
     let folder = Folder::new(folder);
     let mut looks = 0;
     loop {
-        let facts = folder.facts().map_err(AdoptError::Folder)?;
+        let facts = match folder.facts() {
+            Err(why) if why.kind() == io::ErrorKind::InvalidData && folder.take_confirmation() => {
+                folder.remove_facts().map_err(AdoptError::Folder)?;
+                None
+            }
+            facts => facts.map_err(AdoptError::Folder)?,
+        };
         let Some(facts) = facts else {
             // Somebody may have removed the file of a runner that is still there.
             let Ok((instance, events)) = connect(&folder.socket()).await else { return Ok(Found::Nothing) };
@@ -127,6 +133,17 @@ mod tests {
         moment::Right,
         program::{Kind, Program},
     };
+
+    #[tokio::test]
+    async fn operator_confirms_the_end_of_an_instance_with_damaged_facts() {
+        let root = tempfile::tempdir().unwrap();
+        fs::write(root.path().join("facts.json"), "{").unwrap();
+        assert!(matches!(adopt(root.path()).await, Err(AdoptError::Folder(_))));
+        fs::write(root.path().join(crate::CONFIRMATION_FILE), "").unwrap();
+        for _ in 0..2 {
+            assert!(matches!(adopt(root.path()).await, Ok(Found::Nothing)));
+        }
+    }
 
     /// A machine that lost its power while an instance ran, or while it ended: whatever is left of the files.
     #[tokio::test]

@@ -460,16 +460,20 @@ class TestFencingRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     POWER_OFF_NODE_FIELD_NUMBER: _builtins.int
+    LEVEL_FIELD_NUMBER: _builtins.int
     power_off_node: _builtins.str
     """Name of a member to switch off and on, after its services have moved. Needs the right `root`."""
+    level: _builtins.int
+    """Number of the level of that node to test, from 1. With 0, the first level that works switches the node off."""
     def __init__(
         self,
         *,
         power_off_node: _builtins.str = ...,
+        level: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["power_off_node", b"power_off_node"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["level", b"level", "power_off_node", b"power_off_node"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

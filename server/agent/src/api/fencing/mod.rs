@@ -37,7 +37,7 @@ const OTHER_TEST: (&str, &str) = ("testing", "another test is under way");
 pub struct Fencing(pub Arc<Context>);
 
 impl Fencing {
-    async fn power_off(&self, node: NodeName) -> Result<(), ApiError> {
+    async fn power_off(&self, node: NodeName, level: u32) -> Result<(), ApiError> {
         require(Need::Right(Right::Root))?;
         let database = self.0.latest_database().await?;
         let member = self.0.handle.view().view.and_then(|view| Some(view.member(&node)?.identity.clone()));
@@ -52,8 +52,15 @@ impl Fencing {
         let is_absent = |node: &NodeName| {
             view.as_ref().is_none_or(|view| view.member(node).is_none()) && !config.levels_of(node).is_empty()
         };
+        let levels = config.levels_of(&target.name).len();
         let (state, text) = match verdict {
-            _ if config.levels_of(&target.name).is_empty() => ("no_device", "the node has no fence agent"),
+            _ if levels == 0 => ("no_device", "the node has no fence agent"),
+            _ if level as usize > levels => {
+                return Err(ApiError::bad_request(
+                    "level",
+                    format!("{} has only the levels 1 to {levels}", target.name),
+                ));
+            }
             _ if !catalog.maintained.is_empty() => ("maintenance", "end the maintenance first"),
             _ if !catalog.fencing.tests.is_empty() => OTHER_TEST,
             DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => (
@@ -61,7 +68,7 @@ impl Fencing {
                 "all nodes with a fence agent must be members, so that the test notices a wrong one going off",
             ),
             DepartureVerdict::KeepsQuorum(_) => {
-                self.0.change_fencing(database.epoch, vec![FenceChange::Test(target.clone(), true)]).await?;
+                self.0.change_fencing(database.epoch, vec![FenceChange::BeginTest(target.clone(), level)]).await?;
                 if self.0.latest_database().await?.rules.catalog.fencing.tests.iter().all(|one| *one == target) {
                     return Ok(());
                 }
@@ -136,9 +143,11 @@ impl FencingService for Fencing {
         request: Request<TestFencingRequest>,
     ) -> Result<Response<TestFencingResponse>, Status> {
         self.0.check_features(Features::FENCING).await?;
-        match request.into_inner().power_off_node.as_str() {
+        let TestFencingRequest { power_off_node, level } = request.into_inner();
+        match power_off_node.as_str() {
+            "" if level != 0 => return Err(ApiError::bad_request("level", "needs power_off_node").into()),
             "" => drop(self.0.ask_leader(RecoveryRequest::CheckDevices(true)).await?),
-            node => self.power_off(node_name("power_off_node", node)?).await?,
+            node => self.power_off(node_name("power_off_node", node)?, level).await?,
         }
         Ok(Response::new(TestFencingResponse { header: self.0.header() }))
     }

@@ -23,7 +23,7 @@ use quorate_proto::{
 
 use super::{
     ApiError, Recoveries, TRIES, rights,
-    safeguards::{fencing_warning, rolling_warning, shrink_warning},
+    safeguards::{fence_wait_warnings, fencing_warning, rolling_warning, shrink_warning},
     storage::check_shared_storage,
 };
 use crate::{consensus, definition, services::metadata};
@@ -73,6 +73,7 @@ impl Recoveries {
             response.warnings.extend(self.check_absences(&database, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);
+                response.warnings.extend(fence_wait_warnings(catalog, &changed));
             }
             if database.rules.features.contains(Features::FENCING) {
                 self.prepare_rollbacks(catalog, &mut edits, request.dry_run).await?;

@@ -1,6 +1,6 @@
 //! Checks of new definitions against the fence devices and the nodes of the cluster.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_core::{
     database::{
@@ -8,7 +8,7 @@ use quorate_core::{
         catalog::{Catalog, Edit},
         fencing::{FenceChange, listed},
     },
-    recovery::{freeze_warning, storage_warning},
+    recovery::{fence_waits, freeze_warning, storage_warning},
     types::{
         NodeName, ServiceName,
         service::{Count, Failover, Fencing, Service},
@@ -114,6 +114,17 @@ pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<St
     } else {
         storage_warning(catalog, service)
     }
+}
+
+/// Returns warnings about services with fencing whose dependents make their failover longer, beyond a few seconds.
+pub(super) fn fence_wait_warnings(before: &Catalog, after: &Catalog) -> impl Iterator<Item = String> + use<> {
+    const NOTABLE: Duration = Duration::from_secs(10);
+    let known = fence_waits(before);
+    let waits = fence_waits(after).into_iter();
+    waits.filter(move |(name, wait)| *wait > NOTABLE && Some(wait) > known.get(name)).map(|(name, wait)| {
+        let seconds = wait.as_secs();
+        format!("service {name}: its lost node is fenced only after {seconds} s, which its dependents have to stop")
+    })
 }
 
 /// Returns a warning if the change of a service cannot take one instance at a time.

@@ -6,6 +6,7 @@ use quorate_core::{
     database::catalog::{Catalog, Edit},
     types::{resource::Storage, service::Service},
 };
+use quorate_proto::v1::service::Kind;
 
 use super::ApiError;
 use crate::definition;
@@ -50,7 +51,21 @@ pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<
             }
         }
     }
-    Ok(warnings.into_values().chain(check_mount_points(catalog, is_changed)?).collect())
+    let units = catalog.services.values().filter(|one| is_changed(one)).filter_map(|one| unit_warning(catalog, one));
+    Ok(warnings.into_values().chain(units).chain(check_mount_points(catalog, is_changed)?).collect())
+}
+
+/// Returns a warning about a unit that requires a mount, and may run on another node. systemd may mount the disk there as well.
+fn unit_warning(catalog: &Catalog, service: &Service) -> Option<String> {
+    let mount = service.requires.iter().filter_map(|name| catalog.services.get(name)).find(|on| {
+        on.is_single() && on.is_storage() && !catalog.share_a_node(service, on) && definition::mount_point(on).is_some()
+    })?;
+    matches!(definition::message(service).kind, Some(Kind::Systemd(_))).then(|| {
+        format!(
+            "service {}: its unit may run without {}, and pull that mount in: set placement.with",
+            service.name, mount.name
+        )
+    })
 }
 
 /// Returns warnings about changed services whose mount may meet another one on the same or an enclosing folder.

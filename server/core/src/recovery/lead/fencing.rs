@@ -296,7 +296,7 @@ impl Lead {
             state.releases(Some(&Proof::Watchdog), |slot, duty| duty.kind == DutyKind::Fencing && is_over(slot, duty)),
         );
         for target in state.tests.iter().filter(|target| self.has_test_failed(target)) {
-            changes.push(FenceChange::Test(target.clone(), false));
+            changes.push(FenceChange::AbandonTest(target.clone()));
             // The test was interrupted after its call, so the device may have switched any machine, or none.
             let calls = state.outlets.iter().filter(|(_, node)| *node == target.name && !self.fencer.has_failed(node));
             changes.extend(calls.cloned().map(|(device, node)| FenceChange::Trust(device, node, false)));

@@ -51,6 +51,15 @@ pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     times
 }
 
+/// Returns the longest time for which each service with fencing waits for its dependents on a lost node. No device acts before that.
+#[must_use]
+pub fn fence_waits(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
+    let order = in_order(catalog, &catalog.levels());
+    let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
+    let fenced = order.iter().filter(|service| catalog.requires_fencing(service));
+    fenced.filter_map(|one| Some((one.name.clone(), one.loss_time() + *delays.get(&one.name)?))).collect()
+}
+
 impl Lead {
     /// Returns the instances that would move or restart, if the cluster keeps quorum.
     pub(in crate::recovery) fn what_if(&self, question: &Question) -> Vec<Shift> {
@@ -67,7 +76,9 @@ impl Lead {
         let mut shifts =
             shifts(&self.before_moves(goal(self), &(&question.gone | &question.drained)), &goal(&then), &then.catalog);
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
-            if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
+            if shift.to.as_ref().is_some_and(|node| then.catalog.is_finished(&shift.slot, node)) {
+                shift.why = String::from("it has finished, and does not run again");
+            } else if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
                 shift.why = self.failover_condition(&shift.slot, node);
             } else if let Some(why) = shift.to.as_ref().and_then(|node| then.start_condition(&shift.slot, node)) {
                 shift.why = why;
