@@ -242,6 +242,16 @@ test_probe_leaves_the_mount_point_of_another_service_alone() {
   says '^a$' on n2 findmnt -no SOURCE /run/data
 }
 
+test_new_agent_probes_storage_that_is_stopped() {
+  start_database
+  q service stop fs --wait=60s
+  signal_agent n2 KILL
+  await test -e "$R/n2.exit"
+  on n2 touch /run/x
+  start_agent n2
+  await not on n2 test -e /run/x
+}
+
 test_two_members_with_failed_stops_are_fenced_in_turn() {
   local keys="fencing = 'required', fence_on_stop_failure = true"
   start_cluster

@@ -180,6 +180,7 @@ test_two_groups_cannot_share_a_device() {
   exits 0 'does not hold a back' plan "fencing = 'none'" "failover = 'manual', placement.with = 'a'"
   exits 0 'm is storage without fencing' q service apply - --dry-run <<<"services.m.systemd = 'srv.mount'"
   exits 0 'may run without m' q service apply - --dry-run <<<"services = { m.systemd = 'srv.mount', u = { systemd = 'u.service', requires = ['m'] } }"
+  exits 0 'a secret names its storage' q service apply - --dry-run <<<"services.m = { ocf.agent = 'heartbeat:Filesystem', secrets.device = '/run/device' }"
   exits 0 'm: several nodes use' q service apply - --dry-run <<<"services.m = { systemd = 'srv.mount', placement.instances = 2 }"
 }
 

@@ -234,6 +234,25 @@ test_probe_checks_a_stop_after_a_failed_start() {
   not traced resource
 }
 
+test_node_without_the_software_is_skipped_but_a_failed_stop_is_not() {
+  start_cluster
+  on n3 touch /run/uninstalled
+  on n2 touch /run/misconfigured /run/blind
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3', 'n2'] }"
+  await says 'r/0 fails to stop on n2' q history
+  not traced resource
+}
+
+test_storage_is_not_ready_after_its_runner_was_killed() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services.fs = { ocf = { agent = 'lab:Resource', parameters.stop_delay = '30' }, fencing = 'required', placement.preferred = ['n3'] }
+    services.db = { $(daemon db) }"
+  on n3 pkill -KILL -o quorate-runner
+  await traced 'n3 db ended'
+  on n3 test -e /run/resource
+}
+
 test_single_instance_waits_for_those_of_every_member() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.every_member = true }"

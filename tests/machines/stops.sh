@@ -84,7 +84,7 @@ boot_with_systemd() {
   printf '%s\n' '[Service]' 'ExecStart=sleep 7007' StandardInput=socket >"$units/door@.service"
   printf '%s\n' '[Socket]' ListenStream=9998 Accept=yes >"$units/indirect.socket"
   printf '%s\n' '[Unit]' Upholds=store.target '[Service]' ExecStart=true >"$units/indirect@.service"
-  printf '%s\n' '[Mount]' What=none Type=tmpfs Where=/run/lazy LazyUnmount=yes >"$units/run-lazy.mount"
+  printf '%s\n' '[Mount]' What=/dev/shared Where=/run/lazy LazyUnmount=yes >"$units/run-lazy.mount"
   printf '%s\n' '[Timer]' OnActiveSec=0 AccuracySec=1ms >"$units/data.timer"
   printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStartPre=touch /run/steps' "ExecStart=sh -c 'sleep 2; test ! -e /run/broken'" \
     'ExecStop=rm /run/steps' >"$units/steps.service"
@@ -167,6 +167,16 @@ test_unit_that_has_failed_before_its_probe_is_not_released() {
   await runs_on volume 'n[13]'
 }
 
+test_lazy_unmount_is_no_stop() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  apply <<<"services.m = { systemd = 'run-store.mount', fencing = 'required', placement.preferred = ['n3'] }"
+  echo LazyUnmount=yes >>"$R/n3.units/run-store.mount"
+  on n3 systemctl daemon-reload
+  q service move m n1
+  await says 'm/0 fails to stop on n3.*LazyUnmount' q history
+}
+
 test_probe_of_a_unit_needs_the_bus() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
@@ -194,6 +204,8 @@ test_parts_of_a_unit_end_before_it_starts_elsewhere() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   exits 10 'loose.target would start data.service' apply <<<"services.loose = { systemd = 'loose.target', fencing = 'required' }"
+  says 'both use the device /dev/shared' q service apply - --dry-run <<<"services.a = { systemd = 'run-lazy.mount', fencing = 'required' }
+    services.b.ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '/dev/shared', directory = '/mnt', fstype = 'ext4' } }"
   exits 10 'has LazyUnmount' apply <<<"services.loose = { systemd = 'run-lazy.mount', fencing = 'required' }"
   exits 10 'would start run-store.mount' apply <<<"services.loose = { systemd = 'indirect.socket', fencing = 'required' }"
   q service apply - --yes --prune --wait=90s <<<"services.app = { systemd = 'app.target', fencing = 'required', placement.preferred = ['n3'] }

@@ -2520,6 +2520,9 @@ pub struct NodeSafety {
     /// Names of the services whose last probe had no result.
     #[prost(string, repeated, tag = "10")]
     pub failed_probes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True from the start of its agent until its first probes have ended.
+    #[prost(bool, tag = "11")]
+    pub is_new: bool,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";

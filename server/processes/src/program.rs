@@ -42,6 +42,9 @@ pub struct Program {
     /// Whether the other processes get that signal only after the main process has ended.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stop_main_only: bool,
+    /// Whether only the exit code 0 of a stop command is a success, also after a failed start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub strict_stop: bool,
     /// How long it may take to end when it is asked to; then it is killed.
     #[serde(default = "seconds::<30>")]
     pub stop_timeout: Duration,
@@ -171,6 +174,7 @@ impl Program {
             folder: None,
             stop_signal: SignalName::TERM,
             stop_main_only: false,
+            strict_stop: false,
             stop_timeout: seconds::<30>(),
             loss_timeout: seconds::<5>(),
             lapse: Lapse::default(),

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::{
     cgroup,
     failure::{Failure, is_booted},
-    stop::check_remains,
+    stop::{check_remains, check_unmount},
     systemd::{ANSWER, Systemd, Unit},
 };
 
@@ -28,12 +28,8 @@ pub(crate) async fn start(
     let parts = systemd.with_parts(name).await?;
     if needs_proof {
         check_wants(&systemd, &parts).await?;
-        for part in parts.iter().filter(|part| part.ends_with(".mount")) {
-            if systemd.load(part).await?.outcome().await?.unmounts_lazily {
-                return Err(Failure::Unmet(format!(
-                    "{part} has LazyUnmount=yes, so its stop proves nothing: remove that"
-                )));
-            }
+        for part in &parts {
+            check_unmount(&systemd.load(part).await?, part).await?;
         }
         if let Err(failure) = check_remains(&systemd, &parts).await {
             // The stop that follows fails as well, and keeps the instance here.

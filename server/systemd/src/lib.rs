@@ -13,6 +13,7 @@
 mod action;
 mod cgroup;
 mod failure;
+mod mounts;
 mod name;
 mod state;
 mod stop;
@@ -22,7 +23,9 @@ mod verb;
 use std::{env, io, path::Path};
 
 pub use failure::Failure;
+pub use mounts::mounts;
 pub use name::check_name;
+pub use state::Mount;
 use tokio::runtime::Builder;
 pub use verb::Verb;
 

@@ -58,6 +58,15 @@ pub(crate) struct Outcome {
     pub unmounts_lazily: bool,
 }
 
+/// The source of a mount unit.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Mount {
+    /// Its `What=`; empty for an unknown unit.
+    pub device: String,
+    /// Its `Type=`.
+    pub kind: String,
+}
+
 impl State {
     pub(crate) fn of(properties: &Properties) -> Self {
         let load_error = match properties.get("LoadError").map(|value| &**value) {
@@ -233,7 +242,7 @@ fn list<'a>(properties: &'a Properties, name: &str) -> Vec<&'a Variant<'static>>
     }
 }
 
-fn text(properties: &Properties, name: &str) -> String {
+pub(crate) fn text(properties: &Properties, name: &str) -> String {
     properties.get(name).map(|value| string(value)).unwrap_or_default()
 }
 

@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::{cgroup, failure::Failure, systemd::Systemd};
+use crate::{
+    cgroup,
+    failure::Failure,
+    systemd::{Systemd, Unit},
+};
 
 /// From one look at what should be gone to the next.
 const ROUND: Duration = Duration::from_millis(20);
@@ -60,6 +64,9 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
                 "the file of {name} is gone, and with it the stop command: restore it"
             )));
         }
+        if !unit.state().await?.is_down() {
+            check_unmount(&unit, &name).await?;
+        }
         let is_starting = async || Ok::<_, Failure>(unit.state().await?.active == "activating");
         while is_starting().await? && unit.outcome().await?.remains_active {
             sleep(ROUND).await;
@@ -67,6 +74,14 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
     }
     stop(&systemd, name).await?;
     check_remains(&systemd, &systemd.with_parts(name).await?).await
+}
+
+/// Fails for a mount whose stop succeeds while the file system is in use.
+pub(crate) async fn check_unmount(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
+    if name.ends_with(".mount") && unit.outcome().await?.unmounts_lazily {
+        return Err(Failure::Unmet(format!("{name} has LazyUnmount=yes, so its stop proves nothing: remove that")));
+    }
+    Ok(())
 }
 
 /// Fails if one of these units may have left something that is no process.

@@ -13,7 +13,7 @@ use zbus::{
 
 use crate::{
     failure::Failure,
-    state::{Outcome, Properties, State},
+    state::{Mount, Outcome, Properties, State, text},
 };
 
 const NAME: &str = "org.freedesktop.systemd1";
@@ -124,6 +124,11 @@ impl Unit<'_> {
         let (first, rest) = kind.split_at(kind.len().min(1));
         let interface = format!("org.freedesktop.systemd1.{}{rest}", first.to_uppercase());
         Ok(Outcome::of(&self.systemd.properties(&self.path, &interface).await?))
+    }
+
+    pub(crate) async fn mount(&self) -> Result<Mount, Failure> {
+        let properties = self.systemd.properties(&self.path, "org.freedesktop.systemd1.Mount").await?;
+        Ok(Mount { device: text(&properties, "What"), kind: text(&properties, "Type") })
     }
 
     /// Returns whether it has failed, and may have left something that is no process.

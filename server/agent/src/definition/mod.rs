@@ -77,10 +77,27 @@ pub fn goes_on(known: &Service, new: &Service) -> bool {
     known.may_become(new) && run(known) == run(new)
 }
 
-/// Returns the storage that a service must not share between nodes, without the links of this node. Blocks.
+/// Returns the storage that each service must not share between nodes, by the links and the mount units of this node. Blocks.
+pub fn exclusive_storage<'a>(services: impl Iterator<Item = &'a Service>) -> Vec<(&'a Service, Storage)> {
+    let services: Vec<_> =
+        services.filter(|one| !one.resource.storage.is_empty()).map(|one| (one, message(one))).collect();
+    let units: Vec<_> = services.iter().filter_map(|(_, from)| storage::mount_unit(from).cloned()).collect();
+    let mounts = quorate_systemd::mounts(&units);
+    let mut all = Vec::new();
+    for (service, from) in &services {
+        let devices =
+            storage::mount_unit(from).and_then(|unit| mounts.get(unit)).into_iter().flat_map(storage::mounted_by);
+        all.extend(
+            storage::exclusive(from, storage::resolve_links).into_iter().chain(devices).map(|one| (*service, one)),
+        );
+    }
+    all
+}
+
+/// Returns whether secrets hide the name of a service's storage.
 #[must_use]
-pub fn exclusive_storage(service: &Service) -> Vec<Storage> {
-    storage::exclusive(&message(service), storage::resolve_links)
+pub fn has_secret_storage(service: &Service) -> bool {
+    service.is_storage() && storage::is_secret(&message(service))
 }
 
 /// Returns the folder on which a service mounts a file system.

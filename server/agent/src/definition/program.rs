@@ -153,6 +153,7 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
     program.environment = Environment { base: true, variables };
     program.stop_signal = signal("stop_signal", &from.stop_signal, "SIGTERM")?;
     program.stop_main_only = from.stop_main_only && run_as.is_some();
+    program.strict_stop = about.requires_fencing;
     program.stop_timeout = stop_timeout;
     program.loss_timeout = span("loss_timeout", from.loss_timeout.as_ref(), Duration::from_millis(500))?;
     let without_quorum = v1::WithoutQuorum::try_from(from.without_quorum).unwrap_or_default();

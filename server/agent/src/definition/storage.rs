@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fs};
 
 use quorate_core::types::resource::{Fingerprint, Resource, Storage};
 use quorate_proto::v1::{self, service::Kind};
+use quorate_systemd::Mount;
 
 use super::ocf::name;
 
@@ -35,11 +36,34 @@ pub(super) fn exclusive(from: &v1::Service, resolve: fn(&str) -> String) -> Vec<
     match &from.kind {
         _ if from.fencing() == v1::Fencing::None => Vec::new(),
         Some(Kind::Ocf(agent)) => opened_by(agent, resolve),
-        Some(Kind::Systemd(v1::SystemdUnit { unit })) if unit.ends_with(".mount") => {
-            vec![Storage { name: format!("the device of {unit}"), is_part: false }]
-        }
-        _ => Vec::new(),
+        _ => Vec::from_iter(
+            mount_unit(from).map(|unit| Storage { name: format!("the device of {unit}"), is_part: false }),
+        ),
     }
+}
+
+/// Returns whether secrets hide the name of the storage.
+pub(super) fn is_secret(from: &v1::Service) -> bool {
+    let Some(Kind::Ocf(agent)) = from.kind.as_ref().filter(|_| from.fencing() != v1::Fencing::None) else {
+        return false;
+    };
+    let mut whole = agent.clone();
+    whole.parameters.extend(from.secrets.clone());
+    !from.secrets.is_empty() && opened_by(&whole, str::to_owned) != opened_by(agent, str::to_owned)
+}
+
+/// Returns the name of a mount unit.
+pub(super) fn mount_unit(from: &v1::Service) -> Option<&String> {
+    let Some(Kind::Systemd(v1::SystemdUnit { unit })) = &from.kind else { return None };
+    unit.ends_with(".mount").then_some(unit)
+}
+
+/// Returns the storage that a mount unit opens on this node.
+pub(super) fn mounted_by(mount: &Mount) -> Vec<Storage> {
+    let parameters =
+        [("device", &mount.device), ("fstype", &mount.kind)].map(|(key, value)| (key.into(), value.clone()));
+    let agent = v1::OcfAgent { agent: "heartbeat:Filesystem".into(), parameters: parameters.into() };
+    if device_path(&mount.device).starts_with("/dev/") { opened_by(&agent, resolve_links) } else { Vec::new() }
 }
 
 /// Returns whether a resource is storage that two nodes must not use at once.
@@ -146,7 +170,9 @@ fn unit_path(name: &str) -> String {
 
 /// Returns the path of a device that is given as for `mount`.
 fn device_path(device: &str) -> String {
-    const TAGS: [(&str, &str); 6] = [
+    const TAGS: [(&str, &str); 8] = [
+        ("--uuid", "uuid"),
+        ("--label", "label"),
         ("UUID=", "uuid"),
         ("-U", "uuid"),
         ("LABEL=", "label"),
@@ -155,7 +181,10 @@ fn device_path(device: &str) -> String {
         ("PARTLABEL=", "partlabel"),
     ];
     let tagged = |(tag, folder): (&str, &str)| {
-        Some(format!("/dev/disk/by-{folder}/{}", device.strip_prefix(tag)?.trim().trim_matches('"')))
+        Some(format!(
+            "/dev/disk/by-{folder}/{}",
+            device.strip_prefix(tag)?.trim_start_matches('=').trim().trim_matches('"')
+        ))
     };
     TAGS.into_iter().find_map(tagged).unwrap_or_else(|| device.to_owned())
 }
@@ -216,6 +245,13 @@ mod tests {
         assert_eq!(partitioned_disk("/dev/loop0"), None);
         let volume = [("vgname", "a"), ("lvname", "b"), ("vg_access_mode", "system_id")];
         assert_eq!(names("LVM-activate", &volume), ["the volume group a"]);
+    }
+
+    #[test]
+    fn all_forms_of_a_tag_name_one_device() {
+        for device in ["UUID=x", "-U x", "-Ux", "--uuid x", "--uuid=x"] {
+            assert_eq!(device_path(device), "/dev/disk/by-uuid/x");
+        }
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod failures;
 pub mod fence_agent;
 mod fencing;
 mod fencing_file;
+mod installation;
 mod journal;
 mod key_file;
 mod lineage;

@@ -10,7 +10,10 @@ use quorate_processes::{Instance, Kind, Launch, Program, Right, RunId, call};
 use quorate_proto::v1::service::Kind as ServiceKind;
 use tokio::time::sleep;
 
-use super::unit::{LOOK_AGAIN, Start, Unit, prepare, prepare_without_secrets};
+use super::{
+    installation::{NOT_INSTALLED, exit_reason},
+    unit::{LOOK_AGAIN, Start, Unit, prepare, prepare_without_secrets},
+};
 use crate::definition::{self, circumstances::Circumstances, program, secrets};
 
 /// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
@@ -19,8 +22,6 @@ const PRESENT: [i32; 5] = [0, 8, 9, 190, 191];
 const STOPPED: i32 = 7;
 /// Exit codes for one that is not there: its parameters do not suit this node, or it is stopped.
 const ABSENT: [i32; 2] = [2, STOPPED];
-/// Exit codes for one that cannot be there: not installed, no program to run.
-const NOT_INSTALLED: [i32; 3] = [5, 126, 127];
 
 /// Pause before a probe without a result is repeated.
 pub(super) const PROBE_PAUSE: std::time::Duration = std::time::Duration::from_secs(5);
@@ -76,7 +77,7 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
                 .keys()
                 .filter_map(|name| program.environment.variables.get(&format!("OCF_RESKEY_{name}")));
             let errors = output.map(|output| secrets::mask(&output.stderr, values)).unwrap_or_default();
-            let why = errors.lines().rev().find_map(|line| line.strip_prefix("ocf-exit-reason:"));
+            let why = exit_reason(&errors);
             tracing::warn!(service = %service.name, exit_code = code, why, "the probe has failed");
             (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
         }

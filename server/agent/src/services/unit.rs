@@ -24,7 +24,7 @@ use tokio::{
     time::{Sleep, sleep},
 };
 
-use super::{fencing_file, key_file, metadata, record::Record};
+use super::{fencing_file, installation::check_installation, key_file, metadata, record::Record};
 use crate::{
     access::keys::ValidKey,
     definition::{
@@ -46,6 +46,8 @@ const TELL_AGAIN: Duration = Duration::from_millis(50);
 /// Longest interval of a health check for whose first success a rolling change waits.
 const HEALTH_WAIT: Duration = Duration::from_secs(60);
 
+/// Reason of an instance whose runner has died.
+const RUNNER_KILLED: &str = "its runner was killed";
 /// What is said while an instance cannot be started for that.
 const EARLIER: &str = "an earlier run of it has not ended";
 
@@ -152,6 +154,7 @@ impl Unit {
         let Start { about, record, epoch, runner, turns, hook, key, users } = start;
         let failed = |why: String| ProcessFactKind::Gone(why);
         let mut program = told.unless_stopped(prepare(&self.service, &about, users.as_deref())).await??;
+        told.unless_stopped(check_installation(&self.service, &program)).await??;
         if let Err(why) = key_file::write(&self.folder, &key, &mut program) {
             tracing::warn!(service = %self.slot.service, "the service starts without an access key: {why}");
         }
@@ -174,7 +177,7 @@ impl Unit {
                 Err(why @ LaunchError::Silent(_)) => {
                     // What it may have started runs, or is killed now.
                     self.tell(ProcessFactKind::Stuck(why.to_string())).await;
-                    return self.find().await;
+                    return self.find(false).await;
                 }
                 Err(why @ (LaunchError::InUse(_) | LaunchError::Folder(_))) => {
                     // What an earlier start of the agent has left ends still: that is no failure of this one. Nor is this
@@ -293,13 +296,18 @@ impl Unit {
         if let Err(why) = instance.repair_folder(&self.folder) {
             tracing::error!(folder = %self.folder.display(), "cannot make the folder of an instance again: {why}");
         }
-        self.find().await
+        self.find(true).await
     }
 
-    /// The connection to its runner broke: it is there still, or what it left is killed.
-    async fn find(&self) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
+    /// The connection to its runner broke: it is there still, or what it left is killed. `has_started` says that the runner is that of this start.
+    async fn find(&self, has_started: bool) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
         loop {
-            match adopt(&self.folder).await {
+            let found = adopt(&self.folder).await;
+            // The clean-up takes time, and dependents must not count on the instance meanwhile.
+            if has_started && matches!(found, Ok(Found::Remains(_))) {
+                self.unwell(RUNNER_KILLED.to_owned()).await;
+            }
+            match found {
                 Ok(Found::Running(instance, events)) => return Ok((*instance, events)),
                 Ok(Found::Gone(end)) => return Err(end_fact(&end)),
                 Ok(Found::Nothing) => return Err(ProcessFactKind::Gone("its runtime folder is gone".to_owned())),
@@ -321,7 +329,7 @@ impl Unit {
 
     /// Has what an earlier start of the agent left here end, and waits for that.
     pub(super) async fn make_room(&self) {
-        while let Ok((instance, mut events)) = self.find().await {
+        while let Ok((instance, mut events)) = self.find(false).await {
             let _ = instance.stop(None);
             while let Some(event) = events.recv().await {
                 if matches!(event, Event::Gone(_) | Event::Lost) {
@@ -593,7 +601,7 @@ fn in_words(end: &End) -> String {
         Why::Lapsed => "its quorum grant had expired".to_owned(),
         Why::Orphaned => "stopped because its agent was gone".to_owned(),
         Why::Terminated => "its runner was asked to stop".to_owned(),
-        Why::RunnerDied => "its runner was killed".to_owned(),
+        Why::RunnerDied => RUNNER_KILLED.to_owned(),
     };
     match &end.stop {
         Some(StopOutcome::Failed(stop)) => format!("{why}; its stop command failed: {stop}"),

@@ -113,6 +113,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
             .iter()
             .map(|(name, version)| pb::ProbeResult { service: name.to_string(), version: *version })
             .collect(),
+        is_new: from.is_new,
         failed_probes: from.failed_probes.iter().map(ToString::to_string).collect(),
         results: from.results.iter().map(result).collect(),
         watchdog: armed.map(|watchdog| term_out(watchdog.term)),
@@ -134,6 +135,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         machine: from.machine,
         former_ids: list("safety.former_ids", from.former_ids, |bytes| id("safety.former_ids", &bytes).map(NodeId))?,
         probes: list("safety.probes", from.probes, probe)?.into_iter().collect(),
+        is_new: from.is_new,
         failed_probes: list("safety.failed_probes", from.failed_probes, |name| {
             service_name("safety.failed_probes", &name)
         })?,

@@ -113,6 +113,7 @@ impl Member {
         Self {
             safety: NodeSafety {
                 failed_probes: Vec::new(),
+                is_new: true,
                 identity: me.clone(),
                 machine: 0,
                 former_ids: Vec::new(),

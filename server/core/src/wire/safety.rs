@@ -65,6 +65,8 @@ pub struct NodeSafety {
     pub probes: BTreeMap<ServiceName, u64>,
     /// The services whose last probe had no result.
     pub failed_probes: Vec<ServiceName>,
+    /// Whether its agent has yet to finish its first probes. Its machine may have mounted anything while it booted.
+    pub is_new: bool,
     /// The results of its jobs, by id.
     pub results: BTreeMap<u64, FenceResult>,
     /// The state of its watchdog, once that is known.

@@ -101,7 +101,9 @@ impl Machine {
     fn outcome(&self, exit: Exit, said: Option<String>) -> StopOutcome {
         match exit {
             Exit::Code(0) => StopOutcome::Done,
-            Exit::Code(code) if UNUSABLE.contains(&code) && !self.ready => StopOutcome::Done,
+            Exit::Code(code) if UNUSABLE.contains(&code) && !self.ready && !self.launch.program.strict_stop => {
+                StopOutcome::Done
+            }
             _ => StopOutcome::Failed(said.unwrap_or_else(|| format!("it {exit}"))),
         }
     }

@@ -41,7 +41,14 @@ impl Fencing {
         require(Need::Right(Right::Root))?;
         let database = self.0.latest_database().await?;
         let member = self.0.handle.view().view.and_then(|view| Some(view.member(&node)?.identity.clone()));
-        let target = member.ok_or_else(|| ApiError::NodeNotFound { name: node.to_string() })?;
+        let Some(target) = member else {
+            let has_device = !database.rules.catalog.fencing.config.levels_of(&node).is_empty();
+            return Err(if has_device {
+                ApiError::ClusterState { state: "absent", text: "the node is no member now: wait for its return" }
+            } else {
+                ApiError::NodeNotFound { name: node.to_string() }
+            });
+        };
         let verdict = self
             .0
             .handle

@@ -17,10 +17,8 @@ use crate::definition;
 /// [`ApiError::ServiceInvalid`] if two groups that require fencing share storage.
 pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
     let mut all: BTreeMap<String, Vec<(&Service, Storage)>> = BTreeMap::new();
-    for service in catalog.services.values().filter(|service| !service.resource.storage.is_empty()) {
-        for storage in definition::exclusive_storage(service) {
-            all.entry(storage.name.clone()).or_default().push((service, storage));
-        }
+    for (service, storage) in definition::exclusive_storage(catalog.services.values().map(AsRef::as_ref)) {
+        all.entry(storage.name.clone()).or_default().push((service, storage));
     }
     let follows = |one: &Service, other: &Service| catalog.group_chain(one).any(|member| member.name == other.name);
     let are_tied = |one, other| catalog.share_a_node(one, other) || follows(one, other) || follows(other, one);
@@ -50,6 +48,17 @@ pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<
                 warnings.entry(name).or_insert(text);
             }
         }
+    }
+    for Service { name, .. } in catalog
+        .services
+        .values()
+        .map(AsRef::as_ref)
+        .filter(|one| is_changed(one) && definition::has_secret_storage(one))
+    {
+        warnings.insert(
+            name,
+            format!("service {name}: a secret names its storage, so nothing checks whether another service uses it"),
+        );
     }
     let units = catalog.services.values().filter(|one| is_changed(one)).filter_map(|one| unit_warning(catalog, one));
     Ok(warnings.into_values().chain(units).chain(check_mount_points(catalog, is_changed)?).collect())

@@ -109,8 +109,8 @@ impl Lead {
             && !self.is_live(name)
     }
 
-    /// Returns the services that the members probe.
-    fn services_to_probe(&self) -> Vec<&Service> {
+    /// Returns the services that a member probes. A new one also probes the storage that is not to run.
+    fn services_to_probe(&self, is_new: bool) -> Vec<&Service> {
         let doubts: BTreeSet<_> = self
             .catalog
             .fencing
@@ -123,7 +123,8 @@ impl Lead {
         let may_run = |service: &Service| {
             (self.catalog.group_chain(service).all(|one| self.catalog.is_wanted(&one.name))
                 && !self.is_down(&service.name)
-                || doubts.contains(&service.name))
+                || doubts.contains(&service.name)
+                || is_new && self.catalog.needs_all_probes(&service.name))
                 && !self.is_all_kept(service)
                 && service.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket))
         };
@@ -154,19 +155,21 @@ impl Lead {
 
     fn find_probes(&self) -> Probes {
         let mut probes = Probes { suspects: self.maintenance_suspects(), ..Probes::default() };
-        let (services, mut machines) = (self.services_to_probe(), BTreeMap::<u64, usize>::new());
+        let (services, mut machines) = (self.services_to_probe(false), BTreeMap::<u64, usize>::new());
         for safety in self.posts.values().filter_map(|post| post.safety.as_ref()) {
             *machines.entry(safety.machine).or_default() += 1;
         }
         for (node, post) in &self.posts {
             let found = post.units.values().filter(|unit| unit.safety.is_from_probe);
             probes.suspects.extend(found.map(|unit| (unit.slot.service.clone(), node.clone())));
+            let is_new = post.safety.as_ref().is_some_and(|safety| safety.is_new);
+            let services = if is_new { &self.services_to_probe(true) } else { &services };
             let Some(safety) = post.safety.as_ref().filter(|_| !services.is_empty()) else { continue };
             // Agents on one machine would find each other's resources.
             if safety.machine != 0 && machines[&safety.machine] > 1 {
                 probes.clean.extend(self.catalog.fencing.suspects.iter().filter(|(_, at)| at == node).cloned());
             } else {
-                self.add_probes(&mut probes, post, &safety.probes, &services);
+                self.add_probes(&mut probes, post, &safety.probes, services);
             }
         }
         probes

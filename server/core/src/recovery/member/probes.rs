@@ -34,6 +34,9 @@ impl Member {
         let (probing, before) = (&self.probing, self.safety.failed_probes.len());
         self.safety.failed_probes.retain(|name| probing.contains_key(name));
         self.unsaid |= self.safety.failed_probes.len() != before;
+        if probing.len() == self.safety.failed_probes.len() {
+            self.unsaid |= core::mem::take(&mut self.safety.is_new);
+        }
     }
 
     /// Reports a probe without a result, and repeats it.

@@ -1,0 +1,33 @@
+//! The check that a node has all that a resource agent needs.
+
+use std::time::Duration;
+
+use quorate_core::{recovery::ProcessFactKind, types::service::Service};
+use quorate_processes::{Program, call};
+use quorate_proto::v1::service::Kind as ServiceKind;
+
+use crate::definition::{self, program};
+
+/// Exit codes of `monitor` for a resource that cannot be there: not installed, no program to run.
+pub(super) const NOT_INSTALLED: [i32; 3] = [5, 126, 127];
+/// Longest delay of a start by the check of its installation.
+const CHECK_TIME: Duration = Duration::from_secs(5);
+
+/// Fails if a resource agent with fencing lacks something on this node. Its `stop` would fail after a start, and hold the instance here.
+pub(super) async fn check_installation(service: &Service, program: &Program) -> Result<(), ProcessFactKind> {
+    let message = definition::message(service);
+    let is_due = program.strict_stop && service.safeguards.probe && matches!(message.kind, Some(ServiceKind::Ocf(_)));
+    let Some((argv, limit)) = program::probe(&message, program, true).filter(|_| is_due) else { return Ok(()) };
+    match call(&argv, &program.environment.variables, "", limit.min(CHECK_TIME), None).await {
+        Ok(output) if output.code.is_some_and(|code| NOT_INSTALLED.contains(&code)) => {
+            let why = exit_reason(&output.stderr).map(|why| format!(": {why}")).unwrap_or_default();
+            Err(ProcessFactKind::Unfit(format!("its resource agent lacks something on this node{why}")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the last reason that a resource agent has given.
+pub(super) fn exit_reason(errors: &str) -> Option<&str> {
+    errors.lines().rev().find_map(|line| line.strip_prefix("ocf-exit-reason:"))
+}
