@@ -234,3 +234,22 @@ test_later_member_does_not_change_ahead_of_an_earlier_one() {
   done
   not traced 'db2 stops'
 }
+
+test_list_and_forecast_show_the_instance_that_a_halted_change_keeps() {
+  local node
+  start_cluster
+  apply <<<"services.w = { $(daemon good), placement.instances = 2 }"
+  exits 10 'has halted' apply <<<"services.w = { command = ['sh', '-c', 'sleep 1; exit 1'], placement.instances = 2 }"
+  node=$(q -o json recovery | jq -r '.recovery.rollouts[0].queued_nodes[0]')
+  says "runs on unchanged on $node" q recovery what-if --drain "$node"
+  q drain "$node" --reason test
+  is ".service.node_names | index(\"$node\")" service show w
+}
+
+test_move_to_an_absent_node_names_the_cause() {
+  start_cluster
+  sentinel n1
+  power n3 off
+  await has_members 2
+  exits 4 "'n3' is no member" q service move sentinel n3
+}

@@ -277,3 +277,11 @@ test_change_during_a_probe_is_probed_too() {
   on n3 rm /run/slow
   await runs_on r n1
 }
+
+test_stopped_runner_is_resumed() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', health.interval = '200ms', $ON_N3 }"
+  on n3 pkill -STOP quorate-runner
+  on n3 rm /run/resource
+  await traced 'starts,n. resource starts'
+}

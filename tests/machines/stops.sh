@@ -99,7 +99,7 @@ boot_with_systemd() {
       mkdir -p /run/dev/{pts,shm}
       for device in null zero full random urandom; do touch /run/dev/\$device; mount --bind /dev/\$device /run/dev/\$device; done
       mount --rbind /run/dev /dev; mount --bind $units /etc/systemd/system
-      mount --bind -o ro /proc/sys /proc/sys; mount -t cgroup2 none /sys/fs/cgroup
+      mount --bind -o ro /proc/sys /proc/sys; mount -o remount,bind,ro /sys; mount -t cgroup2 none /sys/fs/cgroup
       exec setpriv --bounding-set -sys_boot,-sys_module,-sys_time env -i container=test /lib/systemd/systemd --system"
   ) &
   await pgrep -P $!

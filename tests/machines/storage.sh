@@ -14,12 +14,17 @@ watch_mounts() {
 }
 sql() { PGCONNECT_TIMEOUT=2 psql -h 10.0.0.100 -U postgres -Atc "$1"; }
 
-# Defines the group on n3, and writes the first row.
-start_group() {
-  local bin=(/usr/lib/postgresql/*/bin) loop
+# Makes a file system on the device $loop.
+make_disk() {
   truncate -s 200M "$R/disk" && mkfs.ext4 -q "$R/disk" && mkdir "$R/mnt"
   # The kernel removes the device when its last user is gone.
   loop=$(losetup --find --show "$R/disk") && exec 9<"$loop" && losetup --detach "$loop"
+}
+
+# Defines the group on n3, and writes the first row.
+start_group() {
+  local bin=(/usr/lib/postgresql/*/bin)
+  make_disk
   mount "$loop" "$R/mnt" && chown postgres "$R/mnt"
   setpriv --reuid postgres --regid postgres --init-groups env -C / "${bin[0]}/initdb" -A trust "$R/mnt/data"
   echo 'host all all all trust' >"$R/mnt/data/pg_hba.conf"
@@ -136,6 +141,61 @@ test_database_is_never_mounted_twice() {
   for node in n1 n2 n3; do power $node off; done
   start_cluster
   survives n
+}
+
+# file_system FOLDER: prints the key of a resource that mounts the disk there.
+file_system() { echo "ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '$loop', directory = '$1', fstype = 'ext4' } }"; }
+start_file_system() {
+  make_disk
+  start_cluster
+  apply <<<"services.fs = { $(file_system "$R/mnt"), fencing = 'required', $ON_N3 }"
+}
+# stays_until PATTERN COMMAND...: the stop of fs on n3 fails with such a reason, until the command has run there.
+stays_until() {
+  q service move fs n1
+  await says "fs/0 fails to stop on n3.*$loop is still $1" q history
+  not on n1 findmnt "$loop"
+  on n3 "${@:2}"
+  await runs_on fs n1
+}
+
+test_file_system_stays_with_the_mount_namespace_of_a_container() {
+  start_file_system
+  on n3 unshare -m sh -c 'touch /run/started; exec sleep 7007' &
+  await on n3 test -e /run/started
+  stays_until 'mounted on .* in the namespace of process' pkill -fx 'sleep 7007'
+}
+
+test_file_system_stays_with_its_user_after_a_lazy_unmount() {
+  start_file_system
+  q maintenance on --reason test
+  keep_busy n3
+  on n3 umount -l "$R/mnt"
+  q maintenance off
+  await says "fs/0 fails to stop on n3.*$loop is still used by process .* .sleep" q history
+  on n3 pkill -f 'sleep 1000'
+  await runs_on fs n
+}
+
+test_file_system_stays_with_a_bind_mount_of_its_unit() {
+  make_disk
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  for node in n1 n2 n3; do
+    on $node mknod "$loop" b "$(stat -c %Hr "$loop")" "$(stat -c %Lr "$loop")"
+    printf '%s\n' '[Mount]' "What=$loop" Where=/run/disk Type=ext4 >"$R/$node.units/run-disk.mount"
+    on $node systemctl daemon-reload
+  done
+  apply <<<"services.fs = { systemd = 'run-disk.mount', fencing = 'required', $ON_N3 }"
+  on n3 mount --mkdir --bind /run/disk /run/export
+  stays_until 'mounted on /run/export' umount /run/export
+}
+
+test_file_system_with_two_mount_points_moves() {
+  start_file_system
+  apply <<<"services.second = { $(file_system /run/second), placement.with = 'fs' }"
+  q service move fs n1 --wait=60s
+  not says 'fails to stop' q history
 }
 
 test_probe_adopts_one_address_and_stops_the_other() {

@@ -96,10 +96,11 @@ impl<'a> Standing<'a> {
         self.wanted > 0 && current >= self.wanted && self.unplaced.is_empty() && self.blocked_by.is_empty()
     }
 
-    /// The nodes where it is to run.
+    /// The nodes where it is to run, and those where it runs on until its turn in a rolling change.
     pub fn nodes(&self) -> Vec<&'a str> {
-        let wanted = self.instances.iter().filter(|one| one.wanted);
-        wanted.map(|one| one.node_name.as_str()).collect::<BTreeSet<_>>().into_iter().collect()
+        let wanted = self.instances.iter().filter(|one| one.wanted).map(|one| &one.node_name);
+        let queued = self.rollout.into_iter().flat_map(|rollout| &rollout.queued_nodes);
+        wanted.chain(queued).map(String::as_str).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Its state in one word.

@@ -8,14 +8,14 @@ use quorate_agent::{
     agent::{self, Runtimes},
     cli::{self, Command, ConfigCommand, RunArgs},
     config::{Config, memory::memory_limit},
-    definition::UNIT,
+    definition::{UNIT, UNMOUNT},
     dev,
     ended::{self, ENDED},
     error::AgentError,
     init, logging,
     own_program::OWN_PROGRAM,
     parent, scheduling,
-    services::{CALL_GUARD, FEEDER},
+    services::{CALL_GUARD, FEEDER, unmount},
     upgrade::installed::{self, Description},
 };
 use quorate_processes::UNAVAILABLE;
@@ -41,6 +41,7 @@ fn main() -> ExitCode {
     match std::env::args_os().nth(1) {
         Some(word) if word == RUNNER => return quorate_processes::runner::main(),
         Some(word) if word == UNIT => return unit(),
+        Some(word) if word == UNMOUNT => return unmount::main(),
         Some(word) if word == FEEDER => return quorate_processes::watchdog::main(),
         Some(word) if word == CALL_GUARD => return quorate_processes::call_guard::main(),
         Some(word) if word == ENDED => return ended::main(),
@@ -70,7 +71,7 @@ fn unit() -> ExitCode {
         Err(why) if why.kind() != std::io::ErrorKind::NotFound => Err(why),
         _ => Ok(()),
     };
-    match quorate_systemd::main(std::env::args().skip(2), begun) {
+    match quorate_systemd::main(std::env::args().skip(2), begun, unmount::check_unmounted) {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             eprintln!("{why}");

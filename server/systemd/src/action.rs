@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::{
     cgroup,
     failure::{Failure, is_booted},
-    stop::{check_remains, check_unmount},
+    stop::{check_remains, refuse_lazy_unmount},
     systemd::{ANSWER, Systemd, Unit},
 };
 
@@ -29,7 +29,7 @@ pub(crate) async fn start(
     if needs_proof {
         check_wants(&systemd, &parts).await?;
         for part in &parts {
-            check_unmount(&systemd.load(part).await?, part).await?;
+            refuse_lazy_unmount(&systemd.load(part).await?, part).await?;
         }
         if let Err(failure) = check_remains(&systemd, &parts).await {
             // The stop that follows fails as well, and keeps the instance here.

@@ -26,6 +26,7 @@ pub use failure::Failure;
 pub use mounts::mounts;
 pub use name::check_name;
 pub use state::Mount;
+pub use stop::UnmountCheck;
 use tokio::runtime::Builder;
 pub use verb::Verb;
 
@@ -36,11 +37,15 @@ pub const TEMPORARY_FAILURE: u8 = 75;
 pub const FENCING_FILE: &str = "QUORATE_FENCING_FILE";
 
 /// Does what the arguments say, which are those of [`Verb::arguments`]. `begun` is called before a unit is started: when it fails,
-/// nothing is.
+/// nothing is. With fencing, `check_unmounted` is called for each mount that a stop has ended.
 ///
 /// # Errors
 /// [`Failure`], in words for people.
-pub fn main(arguments: impl Iterator<Item = String>, begun: impl FnOnce() -> io::Result<()>) -> Result<(), Failure> {
+pub fn main(
+    arguments: impl Iterator<Item = String>,
+    begun: impl FnOnce() -> io::Result<()>,
+    check_unmounted: UnmountCheck,
+) -> Result<(), Failure> {
     let (verb, unit) = verb::parse(&arguments.collect::<Vec<_>>()).ok_or(Failure::Usage)?;
     let runtime = Builder::new_current_thread().enable_all().build().map_err(Failure::Runtime)?;
     let has_fencing = env::var_os(FENCING_FILE).is_some_and(|file| Path::new(&file).exists());
@@ -49,12 +54,12 @@ pub fn main(arguments: impl Iterator<Item = String>, begun: impl FnOnce() -> io:
             Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
             Verb::Probe | Verb::StrictProbe => action::probe(&unit, verb == Verb::StrictProbe).await,
-            Verb::Stop if has_fencing => stop::release(&unit).await,
-            Verb::Kill if has_fencing => stop::release_or_kill(&unit).await,
+            Verb::Stop if has_fencing => stop::release(&unit, check_unmounted).await,
+            Verb::Kill if has_fencing => stop::release_or_kill(&unit, check_unmounted).await,
             Verb::Stop => stop::stop(&systemd::Systemd::connect().await?, &unit).await,
             Verb::Kill => stop::kill(&unit).await,
-            Verb::Release => stop::release(&unit).await,
-            Verb::ReleaseOrKill => stop::release_or_kill(&unit).await,
+            Verb::Release => stop::release(&unit, check_unmounted).await,
+            Verb::ReleaseOrKill => stop::release_or_kill(&unit, check_unmounted).await,
         }
     })
 }

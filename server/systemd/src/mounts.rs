@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use tokio::{runtime::Builder, time::timeout};
 
 use crate::{
-    failure::Failure,
     state::Mount,
     systemd::{ANSWER, Systemd},
 };
@@ -15,15 +14,16 @@ use crate::{
 pub fn mounts(units: &[String]) -> BTreeMap<String, Mount> {
     let mut mounts = BTreeMap::new();
     let read = async {
-        let systemd = Systemd::connect().await?;
+        let Ok(systemd) = Systemd::connect().await else { return };
         for name in units {
-            mounts.insert(name.clone(), systemd.load(name).await?.mount().await?);
+            if let Ok(unit) = systemd.load(name).await
+                && let Ok(mount) = unit.mount().await
+            {
+                mounts.insert(name.clone(), mount);
+            }
         }
-        Ok::<_, Failure>(())
     };
-    match Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) if !units.is_empty() => drop(runtime.block_on(async { timeout(ANSWER, read).await })),
-        _ => drop(read),
-    }
+    let runtime = (!units.is_empty()).then(|| Builder::new_current_thread().enable_all().build().ok()).flatten();
+    runtime.and_then(|runtime| runtime.block_on(async { timeout(ANSWER, read).await.ok() }));
     mounts
 }

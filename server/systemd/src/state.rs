@@ -1,6 +1,6 @@
 //! How a unit stands, in systemd's words and in ours.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, path::PathBuf};
 
 use zbus::{OwnedVariant, Variant};
 
@@ -58,13 +58,15 @@ pub(crate) struct Outcome {
     pub unmounts_lazily: bool,
 }
 
-/// The source of a mount unit.
+/// The settings of a mount unit.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Mount {
     /// Its `What=`; empty for an unknown unit.
     pub device: String,
     /// Its `Type=`.
     pub kind: String,
+    /// Its `Where=`.
+    pub folder: PathBuf,
 }
 
 impl State {

@@ -128,7 +128,11 @@ impl Unit<'_> {
 
     pub(crate) async fn mount(&self) -> Result<Mount, Failure> {
         let properties = self.systemd.properties(&self.path, "org.freedesktop.systemd1.Mount").await?;
-        Ok(Mount { device: text(&properties, "What"), kind: text(&properties, "Type") })
+        Ok(Mount {
+            device: text(&properties, "What"),
+            kind: text(&properties, "Type"),
+            folder: text(&properties, "Where").into(),
+        })
     }
 
     /// Returns whether it has failed, and may have left something that is no process.

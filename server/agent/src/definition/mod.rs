@@ -22,7 +22,9 @@ use quorate_proto::v1::{self, check, placement, readiness, service::Kind};
 
 use self::fault::{Fault, span};
 pub use self::{
+    ocf::UNMOUNT,
     program::{BUS, UNIT},
+    storage::device_path,
     warnings::warnings,
 };
 
@@ -231,8 +233,7 @@ fn safeguards(from: &v1::Service) -> Result<Safeguards, Fault> {
         !matches!(from.placement.as_ref().and_then(|one| one.count), Some(placement::Count::EveryMember(_)));
     let is_storage = match &from.kind {
         Some(Kind::Ocf(agent)) => storage::is_storage(agent),
-        Some(Kind::Systemd(v1::SystemdUnit { unit })) => unit.ends_with(".mount"),
-        _ => false,
+        _ => storage::mount_unit(from).is_some(),
     };
     let fencing = match v1::Fencing::try_from(from.fencing).map_err(|_| unknown("fencing", from.fencing))? {
         v1::Fencing::Unspecified if is_storage && is_single && from.failover() != v1::Failover::Manual => {

@@ -7,7 +7,10 @@ use quorate_processes::Kind as RunKind;
 use quorate_proto::v1::{self, placement::Count};
 
 use super::{circumstances::Circumstances, fault::Fault};
+use crate::own_program::OWN_PROGRAM;
 
+/// The word by which this program runs the `stop` of a file system, and checks its result.
+pub const UNMOUNT: &str = "unmount";
 /// Where resource agents are installed, unless the agent's own `OCF_ROOT` says otherwise.
 const ROOT: &str = "/usr/lib/ocf";
 /// The version of Pacemaker's interface that agents may rely on.
@@ -54,6 +57,11 @@ pub(super) fn name(agent: &str) -> Result<(&str, &str), Fault> {
     named.ok_or_else(|| ("ocf.agent", format!("{agent:?} is not of the form \"heartbeat:IPaddr2\"")))
 }
 
+/// Returns whether a resource agent mounts a file system.
+pub(super) fn is_file_system(agent: &v1::OcfAgent) -> bool {
+    matches!(name(&agent.agent), Ok((_, "Filesystem")))
+}
+
 /// Returns whether a text can name a parameter.
 pub(crate) fn is_parameter_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-'))
@@ -83,7 +91,8 @@ pub(crate) fn commands(agent: &v1::OcfAgent, times: Times) -> Result<RunKind, Fa
         [vec!["/usr/bin/env".to_owned()], variables.into(), vec![path.clone(), name.to_owned()]].concat()
     };
     let limit = |time: Option<Duration>| time.unwrap_or(ACTION);
-    let stop = action("stop", limit(times.stop), Duration::ZERO);
+    let check = [OWN_PROGRAM, UNMOUNT].into_iter().filter(|_| is_file_system(agent)).map(str::to_owned);
+    let stop: Vec<_> = check.chain(action("stop", limit(times.stop), Duration::ZERO)).collect();
     Ok(RunKind::Commands {
         start: action("start", limit(times.start), Duration::ZERO),
         says_begun: false,

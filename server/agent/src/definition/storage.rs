@@ -6,7 +6,7 @@ use quorate_core::types::resource::{Fingerprint, Resource, Storage};
 use quorate_proto::v1::{self, service::Kind};
 use quorate_systemd::Mount;
 
-use super::ocf::name;
+use super::ocf::{is_file_system, name};
 
 /// Returns the resource of a definition. It is the same on all nodes.
 pub(super) fn resource(from: &v1::Service) -> Resource {
@@ -155,11 +155,8 @@ fn partitioned_disk(path: &str) -> Option<&str> {
 /// Returns the mount point of a `Filesystem` or a mount unit.
 pub(super) fn mount_point(from: &v1::Service) -> Option<String> {
     match from.kind.as_ref()? {
-        Kind::Ocf(agent) if matches!(name(&agent.agent), Ok((_, "Filesystem"))) => {
-            agent.parameters.get("directory").cloned()
-        }
-        Kind::Systemd(v1::SystemdUnit { unit }) => unit.strip_suffix(".mount").map(unit_path),
-        _ => None,
+        Kind::Ocf(agent) if is_file_system(agent) => agent.parameters.get("directory").cloned(),
+        _ => mount_unit(from)?.strip_suffix(".mount").map(unit_path),
     }
 }
 
@@ -169,7 +166,8 @@ fn unit_path(name: &str) -> String {
 }
 
 /// Returns the path of a device that is given as for `mount`.
-fn device_path(device: &str) -> String {
+#[must_use]
+pub fn device_path(device: &str) -> String {
     const TAGS: [(&str, &str); 8] = [
         ("--uuid", "uuid"),
         ("--label", "label"),

@@ -1,5 +1,5 @@
-//! The file that tells the commands of a systemd unit that it has come to require fencing since its start. A file also reaches a runner
-//! whose agent is gone, and the clean-up after a killed runner.
+//! The file that tells the commands of a resource that it requires fencing, which may have begun after its start. A file also reaches a
+//! runner whose agent is gone, and the clean-up after a killed runner.
 
 use std::{
     fs::{self, File},
@@ -16,14 +16,18 @@ pub(super) fn announce(folder: &Path, program: &mut Program) {
     program.environment.variables.extend(path.map(|path| (quorate_systemd::FENCING_FILE.to_owned(), path)));
 }
 
+/// Creates the file of a new instance if it requires fencing, and otherwise removes that of an earlier instance.
+pub(super) fn reset(folder: &Path, requires_fencing: bool) {
+    if requires_fencing {
+        create(folder);
+    } else {
+        let _ = fs::remove_file(folder.join(FILE));
+    }
+}
+
 /// Creates the file.
 pub(super) fn create(folder: &Path) {
     if let Err(why) = fs::create_dir_all(folder).and_then(|()| File::create(folder.join(FILE))) {
         tracing::error!(folder = %folder.display(), "cannot record that the instance requires fencing, so restart it: {why}");
     }
-}
-
-/// Removes the file of an earlier instance.
-pub(super) fn remove(folder: &Path) {
-    let _ = fs::remove_file(folder.join(FILE));
 }

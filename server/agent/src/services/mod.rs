@@ -15,13 +15,17 @@ mod fencing_file;
 mod installation;
 mod journal;
 mod key_file;
+mod launch;
 mod lineage;
 pub mod metadata;
+mod monitoring;
 pub mod output;
+mod reasons;
 mod record;
 mod strays;
 mod supervisor;
 mod unit;
+pub mod unmount;
 
 pub use failures::record_failures;
 pub use fence_agent::CALL_GUARD;

@@ -11,8 +11,10 @@ use quorate_proto::v1::service::Kind as ServiceKind;
 use tokio::time::sleep;
 
 use super::{
+    fencing_file,
     installation::{NOT_INSTALLED, exit_reason},
-    unit::{LOOK_AGAIN, Start, Unit, prepare, prepare_without_secrets},
+    launch::{Start, prepare, prepare_without_secrets},
+    unit::{LOOK_AGAIN, Unit},
 };
 use crate::definition::{self, circumstances::Circumstances, program, secrets};
 
@@ -112,6 +114,7 @@ impl Unit {
         if let Kind::Commands { start, says_begun, .. } = &mut program.kind {
             (*start, *says_begun) = (vec!["true".into()], false);
         }
+        fencing_file::announce(&self.folder, &mut program);
         start.record.write(&self.folder).map_err(|why| why.to_string())?;
         let launch = Launch { run: RunId::new(), program, right: Right::Forever, hook: None };
         Ok(Instance::launch(&self.folder, &start.runner, launch).await.map_err(|why| why.to_string())?.0)

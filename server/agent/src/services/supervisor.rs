@@ -21,9 +21,10 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use super::{
     fencing::{Executor, TimedWork},
     fencing_file, key_file,
+    launch::Start,
     record::{Record, folder_name},
     strays,
-    unit::{Order, Start, Told, Unit},
+    unit::{Order, Told, Unit},
 };
 use crate::{
     access::keys::{self, ServiceKeys},
@@ -317,8 +318,8 @@ impl Supervisor {
     fn take(&mut self, Work { order, right, ended }: Work) {
         match order {
             ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, requires_fencing } => {
-                if service.safeguards.is_resource && !requires_fencing {
-                    fencing_file::remove(&self.folder(&slot));
+                if service.safeguards.is_resource {
+                    fencing_file::reset(&self.folder(&slot), requires_fencing);
                 }
                 let record = Record::new(&slot, run, service.version, generation, level, &service.body);
                 let hook =
@@ -336,6 +337,9 @@ impl Supervisor {
                 tokio::spawn(self.unit(slot, run, service, right, None).0.end_leftover(None));
             }
             ProcessOrder::Clean { slot, run, service, requires_fencing } => {
+                if requires_fencing {
+                    fencing_file::create(&self.folder(&slot));
+                }
                 let record = Record::new(&slot, run, service.version, 0, 0, &service.body);
                 let about = Circumstances { requires_fencing, ..self.circumstances(&slot, Epoch(0), None) };
                 let start = self.start(about, record);

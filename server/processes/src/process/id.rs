@@ -42,6 +42,12 @@ impl ProcessId {
         Stat::read(self.pid).is_some_and(|stat| stat.id() == self && !stat.has_ended())
     }
 
+    /// Sends it SIGCONT if a signal has stopped it, and returns whether that was done. A debugger keeps its process.
+    #[must_use]
+    pub fn resume(self) -> bool {
+        Stat::read(self.pid).is_some_and(|stat| stat.state == b'T') && self.signal(Signal::CONT).unwrap_or(false)
+    }
+
     /// Sends it a signal, to it and nobody else. Whether it was there.
     pub(crate) fn signal(self, signal: Signal) -> io::Result<bool> {
         let Some(pid) = Pid::from_raw(self.pid) else { return Ok(false) };

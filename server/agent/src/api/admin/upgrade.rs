@@ -30,7 +30,7 @@ fn read(answer: Option<Vec<u8>>) -> Option<NodeProgram> {
 fn member(context: &Context, text: &str) -> Result<NodeName, ApiError> {
     let view = context.handle.view().view.ok_or(ApiError::NoView)?;
     let name = NodeName::new(text).map_err(|why| ApiError::bad_request("node_name", why.to_string()))?;
-    view.member(&name).map(|_| name.clone()).ok_or_else(|| ApiError::NodeNotFound { name: text.to_owned() })
+    view.member(&name).map(|_| name.clone()).ok_or_else(|| ApiError::NotMember { name: text.to_owned() })
 }
 
 pub(super) async fn get(context: &Context, only: &str) -> Result<GetUpgradeResponse, ApiError> {

@@ -116,7 +116,7 @@ impl Quorum {
         let view = self.0.handle.view().view;
         let known = |name: &NodeName| view.as_ref().is_some_and(|view| view.member(name).is_some());
         if let Some(name) = names.iter().find(|name| !known(name)) {
-            return Err(ApiError::NodeNotFound { name: name.to_string() });
+            return Err(ApiError::NotMember { name: name.to_string() });
         }
         let nodes = self.0.handle.nodes_named(names.iter().cloned().collect()).await?;
         match nodes.iter().find(|node| node.profile.candidacy == Candidacy::Never) {

@@ -139,7 +139,10 @@ impl Recoveries {
 
     /// Fails unless a node is a member, or an absent one that the cluster knows.
     async fn check_known(&self, node: &NodeName) -> Result<(), ApiError> {
-        let Err(unknown) = self.check_members("action", &[node.to_string()]) else { return Ok(()) };
+        if self.check_members("action", &[node.to_string()]).is_ok() {
+            return Ok(());
+        }
+        let unknown = ApiError::NodeNotFound { name: node.to_string() };
         let is_voter = self.0.handle.quorum().await?.voters.iter().any(|voter| voter.name == *node);
         if is_voter || self.0.database().await?.known_nodes().contains(node) { Ok(()) } else { Err(unknown) }
     }
@@ -192,7 +195,7 @@ impl Recoveries {
                 Ok(self.catalog().await?.revision)
             }
             Answered::Refused(refusal) => Err(match refusal.kind() {
-                RecoveryRefusalKind::UnknownNode => ApiError::NodeNotFound { name: node.to_owned() },
+                RecoveryRefusalKind::UnknownNode => ApiError::NotMember { name: node.to_owned() },
                 RecoveryRefusalKind::CannotMove => ApiError::CannotMove(refusal.text),
                 _ => ApiError::ServiceNotFound { name: service.to_owned() },
             }),

@@ -144,7 +144,7 @@ impl Recoveries {
         let known: BTreeSet<&str> =
             view.iter().flat_map(|view| &view.members).map(|member| member.identity.name.as_str()).collect();
         match names.iter().find(|name| !known.contains(name.as_str())) {
-            Some(name) => Err(ApiError::NodeNotFound { name: name.clone() }),
+            Some(name) => Err(ApiError::NotMember { name: name.clone() }),
             None => Ok(()),
         }
     }

@@ -95,7 +95,7 @@ pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<St
         Some(warning)
     } else if service.failover == Failover::Manual
         && !catalog.requires_fencing(service)
-        && let Some(first) = catalog.single_members(service).last().filter(|first| first.failover == Failover::Auto)
+        && let Some(first) = catalog.first_member(service).filter(|first| first.failover == Failover::Auto)
     {
         Some(format!(
             "service {name}: its manual failover does not hold {0} back, which starts elsewhere while {name} may still run; give {0} that key too",

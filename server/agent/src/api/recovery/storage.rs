@@ -49,19 +49,12 @@ pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<
             }
         }
     }
-    for Service { name, .. } in catalog
-        .services
-        .values()
-        .map(AsRef::as_ref)
-        .filter(|one| is_changed(one) && definition::has_secret_storage(one))
-    {
-        warnings.insert(
-            name,
-            format!("service {name}: a secret names its storage, so nothing checks whether another service uses it"),
-        );
-    }
-    let units = catalog.services.values().filter(|one| is_changed(one)).filter_map(|one| unit_warning(catalog, one));
-    Ok(warnings.into_values().chain(units).chain(check_mount_points(catalog, is_changed)?).collect())
+    let changed = || catalog.services.values().filter(|one| is_changed(one));
+    let secrets = changed().filter(|one| definition::has_secret_storage(one)).map(|one| {
+        format!("service {}: a secret names its storage, so nothing checks whether another service uses it", one.name)
+    });
+    let units = changed().filter_map(|one| unit_warning(catalog, one));
+    Ok(warnings.into_values().chain(secrets).chain(units).chain(check_mount_points(catalog, is_changed)?).collect())
 }
 
 /// Returns a warning about a unit that requires a mount, and may run on another node. systemd may mount the disk there as well.

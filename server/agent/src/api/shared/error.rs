@@ -39,6 +39,12 @@ pub enum ApiError {
         /// Its name.
         name: String,
     },
+    /// The view has no node of this name.
+    #[error("'{name}' is no member of the cluster now: check the name, or wait for the return of that node")]
+    NotMember {
+        /// The name.
+        name: String,
+    },
     /// The node has had no view since its start.
     #[error("this node has not joined a view since it started: retry, or ask another agent")]
     NoView,
@@ -352,7 +358,7 @@ impl ApiError {
     fn kind(&self) -> (Code, ErrorReason) {
         match self {
             Self::BadRequest { .. } => (Code::InvalidArgument, ErrorReason::BadRequest),
-            Self::NodeNotFound { .. } => (Code::NotFound, ErrorReason::NodeNotFound),
+            Self::NodeNotFound { .. } | Self::NotMember { .. } => (Code::NotFound, ErrorReason::NodeNotFound),
             Self::NoView => (Code::Unavailable, ErrorReason::NoView),
             Self::Stopping => (Code::Unavailable, ErrorReason::Stopping),
             Self::BadCursor(_) => (Code::InvalidArgument, ErrorReason::BadCursor),
@@ -395,7 +401,9 @@ impl ApiError {
     fn metadata(&self) -> HashMap<String, String> {
         let pairs: Vec<(&str, String)> = match self {
             Self::BadRequest { field, .. } => vec![("field", (*field).to_owned())],
-            Self::NodeNotFound { name } | Self::EvictionState { name, .. } => vec![("node_name", name.clone())],
+            Self::NodeNotFound { name } | Self::NotMember { name } | Self::EvictionState { name, .. } => {
+                vec![("node_name", name.clone())]
+            }
             Self::ServiceNotFound { name } => vec![("service", name.clone())],
             Self::ValueChanged { path, modified } => {
                 vec![("path", path.clone()), ("modified_revision", modified.to_string())]

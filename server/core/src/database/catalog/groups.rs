@@ -31,10 +31,16 @@ impl Catalog {
         self.group_chain(service).filter(|member| member.is_single())
     }
 
+    /// Returns the first of those, which stands for the group on its node.
+    #[must_use]
+    pub fn first_member<'a>(&'a self, service: &'a Service) -> Option<&'a Service> {
+        self.single_members(service).last()
+    }
+
     /// Returns whether placement keeps two services on one node.
     #[must_use]
     pub fn share_a_node(&self, one: &Service, other: &Service) -> bool {
-        let first = self.single_members(one).last();
+        let first = self.first_member(one);
         first.is_some_and(|first| self.group_chain(other).any(|member| member.name == first.name))
     }
 

@@ -26,7 +26,7 @@ impl Catalog {
     #[must_use]
     pub fn usage(&self, service: &Service) -> Usage {
         let mut usage = Usage::default();
-        for member in self.group_chain(service).take(MAX_MEMBERS).chain(self.single_members(service).last()) {
+        for member in self.group_chain(service).take(MAX_MEMBERS).chain(self.first_member(service)) {
             usage.members.insert((member.name.clone(), member.resource.fingerprint));
             usage.storage.extend(member.resource.storage.iter().filter(|_| member.is_single()).cloned());
         }

@@ -102,7 +102,9 @@ impl Lead {
             }
         }
         let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { self.rollouts.clone() };
-        for shift in shifts.iter_mut().filter(|one| rollouts.halted.contains_key(&one.slot.service)) {
+        // A version that fails soon after each start halts its change only between its starts.
+        let is_halted = |name: &ServiceName| rollouts.halted.contains_key(name) || rollouts.failures.contains_key(name);
+        for shift in shifts.iter_mut().filter(|one| is_halted(&one.slot.service)) {
             let stays = |node: &NodeName| {
                 !question.gone.contains(node) && rollouts.queued.contains(&(shift.slot.clone(), node.clone()))
             };

@@ -44,8 +44,7 @@ impl Lead {
 
     /// Returns all members of the groups with such a resource, with their nodes.
     pub(super) fn immobile_services(&self) -> BTreeMap<ServiceName, NodeName> {
-        let first =
-            |name: &ServiceName| Some(&self.catalog.single_members(self.catalog.services.get(name)?).last()?.name);
+        let first = |name: &ServiceName| Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name);
         let groups: BTreeMap<_, _> =
             self.blocked_resources().into_keys().filter_map(|name| first(name).zip(self.ready_node(name))).collect();
         let names = self.catalog.services.keys().take_while(|_| !groups.is_empty());

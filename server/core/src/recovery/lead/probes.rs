@@ -242,7 +242,7 @@ impl Lead {
     /// Returns the member that stands for the group of a service with fencing.
     fn first_fenced_member(&self, name: &ServiceName) -> Option<&ServiceName> {
         let service = self.catalog.services.get(name).filter(|service| self.catalog.requires_fencing(service))?;
-        Some(&self.catalog.single_members(service).last()?.name)
+        Some(&self.catalog.first_member(service)?.name)
     }
 
     /// Returns the services whose probe has no result on a member.
