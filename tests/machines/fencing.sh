@@ -43,6 +43,18 @@ test_operator_confirms_and_duty_outlasts_a_power_failure() {
   says 'n3: confirmed by an operator' q history
 }
 
+test_list_shows_no_earlier_proof_while_a_node_lacks_one() {
+  start_cluster
+  stuck_resource
+  power n3 off
+  power n3 on
+  await says '^n3 +member.*nothing is left' q fence list
+  await q service move r n3 --wait=60s
+  power n3 off
+  await stage_is n3 blocked
+  not says 'nothing is left' q fence list
+}
+
 test_manual_failover_outlasts_a_power_failure() {
   start_cluster
   sentinel n3

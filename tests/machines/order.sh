@@ -285,3 +285,13 @@ test_stopped_runner_is_resumed() {
   on n3 rm /run/resource
   await traced 'starts,n. resource starts'
 }
+
+test_history_has_the_cause_of_a_failed_stop_after_its_timeout() {
+  start_cluster
+  stuck_resource "ocf.parameters.password = 'old'"
+  on n3 touch /run/hung
+  q service stop r
+  await says 'r/0 fails to stop on n3' q history
+  on n3 rm /run/hung
+  await says 'r/0 fails to stop on n3.*no login with old' q history
+}

@@ -67,6 +67,18 @@ test_service_with_a_long_grace_outlasts_the_switch() {
   traced '^n3 db starts$'
 }
 
+test_group_stops_in_order_when_its_node_returns_within_its_grace() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services.fs = { $(daemon fs), grace = '5m', placement.preferred = ['n3'] }
+    services.db = { $(daemon db 3), grace = '5m', stop_timeout = '1m' }"
+  cable n3 down
+  await stage_is n3 pending
+  cable n3 up
+  await traced 'db starts.*db starts'
+  traced 'n3 db stops,n3 db ended,n3 fs stops'
+}
+
 # boot_with_systemd NODE: the packaged unit runs the agent. This systemd starts nothing else, and cannot touch devices or the kernel.
 boot_with_systemd() {
   local units=$R/$1.units

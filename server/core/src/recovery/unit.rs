@@ -76,6 +76,8 @@ pub struct Unit {
     pub deferred_stop: Option<(Instant, Duration)>,
     /// The time after which its stop has failed.
     pub stop_deadline: Option<Instant>,
+    /// The number of reasons for its failed stop that the history has got after the first.
+    pub later_reasons: u8,
     /// On a leaving node: the time until which its dependencies wait for a retry of its failed stop.
     pub retry_end: Option<Instant>,
     /// Whether its run began as the adoption of a stray resource.
@@ -131,6 +133,7 @@ impl Unit {
             awaits_health: false,
             deferred_stop: None,
             stop_deadline: None,
+            later_reasons: 0,
             retry_end: None,
             is_adoption: false,
             dependents: Vec::new(),
@@ -181,7 +184,7 @@ impl Unit {
         self.probation_end = now + if self.late { PROBATION.1.min(self.service.restart.window) } else { PROBATION.0 };
         (self.safety.is_recent, self.safety.is_stray) = (self.service.rolls(), false);
         (self.stop_deadline, self.safety.is_stuck, self.safety.is_from_probe) = (None, false, false);
-        (self.late, self.failback) = (false, false);
+        (self.late, self.failback, self.later_reasons) = (false, false, 0);
         self.unready.clear();
         self.say("");
     }

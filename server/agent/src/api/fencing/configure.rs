@@ -116,8 +116,11 @@ fn agent_faults(device: &v1::FenceDevice, mut described: v1::ServiceAgent) -> Ve
     if described.actions.iter().all(|action| action.name != "status") {
         faults.push(format!("{} has no action `status`, so it gives no proof", device.agent));
     }
-    if device.power_on != Some(false) && described.actions.iter().all(|action| action.name != "reboot") {
-        faults.push(format!("{} has no action `reboot`, so a fenced node stays off", device.agent));
+    if described.actions.iter().all(|action| action.name != "reboot") {
+        faults.push(format!(
+            "{} has no action `reboot`, so a fenced node stays off; if it cuts access instead of power, it fails the power-off test and gives only one proof: use another device",
+            device.agent
+        ));
     }
     faults
 }

@@ -17,6 +17,8 @@ use crate::{
 const FORGET: Duration = Duration::from_secs(600);
 /// Longest time for which a leaving node repeats a failed stop, before it stops the earlier members of the group.
 const MAX_RETRY_TIME: Duration = Duration::from_secs(30);
+/// Most reasons for one failed stop that the history gets after the first.
+const MAX_LATER_REASONS: u8 = 3;
 
 impl Unit {
     /// Whether it may run only with the right to act.
@@ -122,7 +124,13 @@ impl Member {
                 }
             }
             ProcessFactKind::Stuck(why) => {
+                let before = unit.why.clone();
                 unit.say(&why);
+                // The first reason may only be a timeout, and a later one name the cause.
+                if unit.safety.is_stuck && unit.why != before && unit.later_reasons < MAX_LATER_REASONS {
+                    unit.later_reasons += 1;
+                    out.push(Effect::Publish(News::Failure(unit.report(&slot, None))));
+                }
                 unit.retry_end = unit
                     .retry_end
                     .or(unit.stop_deadline.filter(|_| self.leaving).map(|end| end.min(now + MAX_RETRY_TIME)));

@@ -64,9 +64,12 @@ impl Member {
             && stuck.any(|unit| self.earlier_members(unit).any(|name| *name == slot.service))
     }
 
-    /// Stops an instance that has lost its name, within its `loss_timeout`.
+    /// Stops an instance that has lost its name, within its `loss_timeout`. A duty keeps other nodes from starting it, so it may then also
+    /// use the rest of its `grace` (U7). Its runner gets no further right, and so keeps that limit.
     pub(super) fn lose(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
         let has_dependents = self.dependents(slot).next().is_some();
+        let has_duty = self.units.get(slot).filter(|unit| unit.has_duty());
+        let rest = has_duty.map_or(Duration::ZERO, |unit| self.deadline(unit).since(now));
         let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.kept) else { return };
         self.dirty.insert(slot.clone());
         if unit.is_live() {
@@ -74,9 +77,11 @@ impl Member {
             if !unit.safety.is_stuck {
                 unit.say(why);
             }
-            let (within, delay) = (unit.service.loss_timeout, unit.stop_delay());
+            let Service { loss_timeout, stop_timeout, .. } = *unit.service;
+            let (within, delay) = ((loss_timeout + rest).min(stop_timeout.max(loss_timeout)), unit.stop_delay());
             if has_dependents && unit.is_up() && !delay.is_zero() {
-                (unit.state, unit.deferred_stop) = (State::Stopping { failed: false }, Some((now + delay, within)));
+                (unit.state, unit.deferred_stop) =
+                    (State::Stopping { failed: false }, Some((now + delay.max(rest), within)));
             } else {
                 self.stop(now, slot, within, false, out);
             }
