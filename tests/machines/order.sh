@@ -229,7 +229,9 @@ test_agent_leaves_a_resource_that_it_has_found_in_maintenance() {
 test_probe_checks_a_stop_after_a_failed_start() {
   start_cluster
   on n3 touch /run/misconfigured
-  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3'] }"
+  # This name makes it storage without fencing, whose runner believes the failed stop.
+  ln -s Resource "$OCF_ROOT/resource.d/lab/ZFS"
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:ZFS', placement.preferred = ['n3'] }"
   await says 'r/0 fails to stop on n3' q history
   not traced resource
 }
@@ -294,4 +296,15 @@ test_history_has_the_cause_of_a_failed_stop_after_its_timeout() {
   await says 'r/0 fails to stop on n3' q history
   on n3 rm /run/hung
   await says 'r/0 fails to stop on n3.*no login with old' q history
+}
+
+test_status_reports_a_standby_that_has_lost_a_secret() {
+  start_cluster
+  for node in n1 n2 n3; do on $node cp "$R/daemon" /run/password; done
+  stuck_resource "fencing = 'required', secrets.key = '/run/password'"
+  on n2 rm /run/password
+  await says 'the probe of r fails there' q status
+  on n2 cp "$R/daemon" /run/password
+  await not says 'the probe of r fails' q status
+  traced '^n3 resource starts$'
 }

@@ -3,12 +3,13 @@
 use std::{
     fs,
     hash::{DefaultHasher, Hash, Hasher},
+    time::Duration,
 };
 
 use quorate_core::{recovery::ProcessFactKind, types::service::Service};
 use quorate_processes::{Instance, Kind, Launch, Program, Right, RunId, call};
 use quorate_proto::v1::service::Kind as ServiceKind;
-use tokio::time::sleep;
+use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{
     fencing_file,
@@ -26,7 +27,9 @@ const STOPPED: i32 = 7;
 const ABSENT: [i32; 2] = [2, STOPPED];
 
 /// Pause before a probe without a result is repeated.
-pub(super) const PROBE_PAUSE: std::time::Duration = std::time::Duration::from_secs(5);
+pub(super) const PROBE_PAUSE: Duration = Duration::from_secs(5);
+/// Interval of the check that the files of secrets are still there.
+const SECRETS_CHECK: Duration = Duration::from_secs(10);
 
 /// Returns a number that agents share which see the same mounts and addresses; 0 if it is unknown.
 #[must_use]
@@ -83,6 +86,19 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
             tracing::warn!(service = %service.name, exit_code = code, why, "the probe has failed");
             (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
         }
+    }
+}
+
+/// Waits until a secret of a service that was readable is so no longer. A failover would be the first to notice that otherwise.
+pub(super) async fn await_loss_of_secret(service: &Service) {
+    let mut was_readable = false;
+    loop {
+        let message = definition::message(service);
+        let is_readable = matches!(spawn_blocking(move || secrets::read(&message)).await, Ok(Ok(_)));
+        if std::mem::replace(&mut was_readable, is_readable) && !is_readable {
+            return;
+        }
+        sleep(SECRETS_CHECK).await;
     }
 }
 

@@ -17,6 +17,7 @@ use quorate_core::{
 use quorate_processes::{Event, Instance, Moment, Right, Swept, sweep};
 use quorate_proto::v1;
 use tokio::sync::{Semaphore, mpsc, watch};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     fencing::{Executor, TimedWork},
@@ -169,6 +170,7 @@ pub struct Supervisor {
     units: HashMap<Slot, Known>,
     turns: Arc<Semaphore>,
     probes: Arc<Semaphore>,
+    secret_checks: HashMap<Slot, AbortOnDropHandle<()>>,
 }
 
 #[derive(Debug)]
@@ -231,8 +233,17 @@ impl Supervisor {
         tokio::spawn(executor.run_watchdog());
         let ways = Ways { place: place.clone(), work, rights, epoch, facts, fence_work, fence_facts };
         let probes = Arc::new(Semaphore::new(PROBES));
-        let mut supervisor =
-            Self { place, work: waiting, rights: allowed, epoch: obeyed, facts: tell, units, turns, probes };
+        let mut supervisor = Self {
+            place,
+            work: waiting,
+            rights: allowed,
+            epoch: obeyed,
+            facts: tell,
+            units,
+            turns,
+            probes,
+            secret_checks: HashMap::new(),
+        };
         for one in found {
             supervisor.adopt(one);
         }
@@ -390,8 +401,25 @@ impl Supervisor {
         }
     }
 
-    fn probe(&self, service: Arc<Service>, is_retry: bool, requires_fencing: bool) {
+    /// Has the core repeat the probe of storage whenever this node loses one of its secrets.
+    fn watch_secrets(&mut self, slot: Slot, service: Arc<Service>) {
+        self.secret_checks.remove(&slot);
+        if service.is_storage() && !definition::message(&service).secrets.is_empty() {
+            let (facts, fact) =
+                (self.facts.clone(), ProcessFact { slot: slot.clone(), run: 0, kind: ProcessFactKind::ProbeOutdated });
+            let check = async move {
+                loop {
+                    strays::await_loss_of_secret(&service).await;
+                    let _ = facts.send(fact.clone()).await;
+                }
+            };
+            self.secret_checks.insert(slot, AbortOnDropHandle::new(tokio::spawn(check)));
+        }
+    }
+
+    fn probe(&mut self, service: Arc<Service>, is_retry: bool, requires_fencing: bool) {
         let slot = Slot { service: service.name.clone(), index: 0 };
+        self.watch_secrets(slot.clone(), service.clone());
         let about = Circumstances { requires_fencing, ..self.circumstances(&slot, Epoch(0), None) };
         let (probes, users, facts) = (self.probes.clone(), self.place.users.clone(), self.facts.clone());
         tokio::spawn(async move {

@@ -195,6 +195,8 @@ pub enum ProcessFactKind {
     Probe(bool),
     /// A probe has ended without an answer.
     ProbeFailed,
+    /// The node has lost something that its last probe had, so the next one may fail.
+    ProbeOutdated,
     /// An earlier start of the agent has left it, and it is being stopped.
     Leftover {
         /// The service as it was started.

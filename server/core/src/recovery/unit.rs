@@ -184,7 +184,7 @@ impl Unit {
         self.probation_end = now + if self.late { PROBATION.1.min(self.service.restart.window) } else { PROBATION.0 };
         (self.safety.is_recent, self.safety.is_stray) = (self.service.rolls(), false);
         (self.stop_deadline, self.safety.is_stuck, self.safety.is_from_probe) = (None, false, false);
-        (self.late, self.failback, self.later_reasons) = (false, false, 0);
+        (self.late, self.failback) = (false, false);
         self.unready.clear();
         self.say("");
     }

@@ -336,7 +336,9 @@ impl Recovered {
                 let had_failed = member.is_some_and(|member| member.led.is_none() && member.failed.contains(&at.1));
                 let is_late = self.failed.contains_key(&at) || self.due.get(&at).is_some_and(|due| *due <= time);
                 let lacks = |on| self.is_down(status, catalog, &done, on, &unit.node);
-                let waits = !self.is_ready(status, catalog, unit) && !is_late && !had_failed;
+                // An instance in maintenance keeps its old definition.
+                let is_kept = unit.report.as_ref().is_some_and(|report| report.kept);
+                let waits = !self.is_ready(status, catalog, unit) && !is_late && !had_failed && !is_kept;
                 !waits || service.requires.iter().any(lacks)
             };
             let mut units = status.units.iter().filter(|unit| unit.wanted && unit.slot.service == service.name);

@@ -233,6 +233,8 @@ const FOUND: &[(u64, Size)] = &[
     // The views that restarted seats had stored were taken for an agreement: the checker's own fault (V6).
     (29_100_379, TICKETS),
     (29_101_756, TICKETS),
+    // The checker waited for the new definition of an instance in maintenance (R1).
+    (50_211, SERVING),
 ];
 
 const SMALL: Size = Size::SMALL;

@@ -60,6 +60,7 @@ impl Member {
                 self.on_leftover(now, slot, Unit { run, ..Unit::new(service, 0, level) })
             }
             ProcessFactKind::Probe(is_running) => self.on_probe(slot, is_running, out),
+            ProcessFactKind::ProbeOutdated => self.probe_again(&slot.service, out),
             ProcessFactKind::ProbeFailed => self.on_probe_failure(slot, out),
             kind => {
                 let has_ended = matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed);
@@ -83,7 +84,7 @@ impl Member {
         };
         if matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed) {
             (unit.unattended, unit.inherits, unit.safety.is_stuck) = (false, false, false);
-            (unit.deferred_stop, unit.stop_deadline, unit.retry_end) = (None, None, None);
+            (unit.deferred_stop, unit.stop_deadline, unit.retry_end, unit.later_reasons) = (None, None, None, 0);
             // An adoption can end before its runner starts. The resource is then still there.
             if unit.safety.is_stray && unit.is_adoption {
                 unit.state = State::Stray;
@@ -165,14 +166,15 @@ impl Member {
             | ProcessFactKind::Leftover { .. }
             | ProcessFactKind::Probe(_)
             | ProcessFactKind::ProbeFailed
+            | ProcessFactKind::ProbeOutdated
             | ProcessFactKind::Unfit(_) => {}
         }
         let has_failed = |unit: &&Unit| was_live && matches!(unit.state, State::Backoff(_) | State::Failed(_));
         if let Some(unit) = self.units.get(&slot).filter(has_failed) {
             out.push(Effect::Publish(News::Failure(unit.report(&slot, None))));
         }
-        if needs_probe && self.safety.probes.remove(&slot.service).is_some() {
-            self.probe(out);
+        if needs_probe {
+            self.probe_again(&slot.service, out);
         }
         self.advance(now, &slot, out);
     }

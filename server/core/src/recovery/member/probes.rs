@@ -8,7 +8,7 @@ use crate::{
         effect::{Effect, Out, ProcessOrder},
         unit::{State, Unit},
     },
-    types::{Instant, Slot, service::Fencing},
+    types::{Instant, ServiceName, Slot, service::Fencing},
 };
 
 impl Member {
@@ -36,6 +36,13 @@ impl Member {
         self.unsaid |= self.safety.failed_probes.len() != before;
         if probing.len() == self.safety.failed_probes.len() {
             self.unsaid |= core::mem::take(&mut self.safety.is_new);
+        }
+    }
+
+    /// Repeats the probe of a service, if it has a result.
+    pub(super) fn probe_again(&mut self, name: &ServiceName, out: Out<'_>) {
+        if self.safety.probes.remove(name).is_some() {
+            self.probe(out);
         }
     }
 
