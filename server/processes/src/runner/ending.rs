@@ -52,6 +52,7 @@ impl Machine {
         let doomed = self.frozen.is_some() && self.right.is_over(Moment::now());
         self.phase = Phase::Ending(Ending {
             why: why.clone(),
+            since: Moment::now(),
             kill_at,
             doomed,
             stage: Stage::Asked,
@@ -72,7 +73,7 @@ impl Machine {
         if let (Phase::Ending(ending), Kind::Commands { stop, timeout, .. }) = (&self.phase, &self.launch.program.kind)
             && !was_known
         {
-            let (stop, limit) = (stop.clone(), (*timeout).min(Moment::now().until(ending.kill_at)));
+            let (stop, limit) = (stop.clone(), (*timeout).min(ending.kill_at.until(Moment::now())));
             self.command(&stop, limit);
         }
     }
@@ -126,11 +127,27 @@ impl Machine {
     }
 
     pub(super) fn on_stop_ended(&mut self, outcome: StopOutcome) {
-        match self.launch.program.kind.clone() {
-            Kind::Commands { kill: Some(kill), timeout, .. } if outcome != StopOutcome::Done => {
+        match (self.launch.program.kind.clone(), outcome) {
+            (Kind::Commands { kill: Some(kill), stop, timeout, .. }, StopOutcome::Failed(why)) => {
+                // The agent does not know a limit from the metadata, and the same command may take as long again.
+                let is_slow =
+                    matches!(&self.phase, Phase::Ending(ending) if Moment::now().until(ending.since) >= timeout / 2);
+                if is_slow && kill == stop && timeout < self.launch.program.stop_timeout {
+                    self.report_failed_stop(why);
+                }
                 self.kill_by_command(&kill, timeout);
             }
-            _ => self.on_ended_by_command(outcome),
+            (_, outcome) => self.on_ended_by_command(outcome),
+        }
+    }
+
+    /// Tells the agent the reason of a failed stop, unless it has that already.
+    fn report_failed_stop(&mut self, why: String) {
+        if let Phase::Ending(ending) = &mut self.phase
+            && why != ending.not_killed
+        {
+            ending.not_killed.clone_from(&why);
+            self.tell(Event::NotKilled(why));
         }
     }
 
@@ -151,11 +168,7 @@ impl Machine {
             }
             StopOutcome::Failed(why) => {
                 self.set_stage(Stage::Again { at: Moment::now().after(AGAIN) });
-                let Phase::Ending(ending) = &mut self.phase else { return };
-                if why != ending.not_killed {
-                    ending.not_killed.clone_from(&why);
-                    self.tell(Event::NotKilled(why));
-                }
+                self.report_failed_stop(why);
             }
         }
     }

@@ -89,6 +89,8 @@ impl Agent {
 /// How far the end of an instance is.
 pub(super) struct Ending {
     pub why: Why,
+    /// The begin of the stop.
+    pub since: Moment,
     /// When asking is over.
     pub kill_at: Moment,
     /// It was frozen and its right was over: whoever went on to end in order would work beside what was started elsewhere.
