@@ -186,6 +186,7 @@ test_failed_stop_fences_a_member_and_the_second_time_leaves_it_off() {
   q service move r n3 --wait=60s
   signal_all n3 STOP
   await says 'it stays off' q history
+  await says 'switch it on by hand' q fence list
   await runs_on r 'n[12]'
   not is_on n3
 }
@@ -393,4 +394,29 @@ test_power_off_test_names_a_service_without_another_node() {
   pdu a | q fence apply - --yes
   apply <<<"services.db = { $(daemon db), placement = { preferred = ['n3'], only_preferred = true } }"
   exits 0 'db/0 has no other node' q fence test n3 --power-off --yes
+}
+
+test_maintenance_of_a_service_without_fencing_spares_no_lost_node() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  stuck_resource
+  apply <<<"services.web = { command = ['sleep', '1d'], placement.every_member = true }"
+  q maintenance on --service web --reason test
+  cable n3 down
+  await runs_on r 'n[12]'
+}
+
+test_maintenance_cancels_a_power_off_test() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.db = { command = ['sh', '-c', 'trap : TERM; until [ -e /run/done ]; do sleep .1; done'], stop_timeout = '5m', $ON_N3 }"
+  exits 10 'To cancel it: quorate maintenance on --node n3' q fence test n3 --power-off --yes &
+  local test=$!
+  await stage_is n3 pending
+  q maintenance on --node n3 --reason test &
+  wait $test
+  on n3 touch /run/done
+  wait $!
+  q maintenance off --node n3 --wait=60s
+  not test -s "$R/power-cuts"
 }

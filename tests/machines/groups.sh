@@ -177,6 +177,8 @@ test_two_groups_cannot_share_a_device() {
   says 'has the mount point /mnt, as . does' plan "fencing = 'required'" "fencing = 'none'"
   not says 'mount point' plan "fencing = 'required'" "fencing = 'none', placement.apart = ['a']"
   exits 0 'a: its lost node is fenced only after 30.. s' plan "fencing = 'required'" "fencing = 'none', requires = ['a'], placement.apart = ['a'], loss_timeout = '50m'"
+  exits 0 'a: its lost node is fenced only after 3000 s' plan "fencing = 'required', grace = '50m'" "fencing = 'none', placement.apart = ['a']"
+  says 'several nodes use.*set fencing = "none"' plan "fencing = 'required', placement.instances = 2" "fencing = 'none', placement.apart = ['a']"
   exits 0 'does not hold a back' plan "fencing = 'none'" "failover = 'manual', placement.with = 'a'"
   exits 0 'm is storage without fencing' q service apply - --dry-run <<<"services.m.systemd = 'srv.mount'"
   exits 0 'may run without m' q service apply - --dry-run <<<"services = { m.systemd = 'srv.mount', u = { systemd = 'u.service', requires = ['m'] } }"
@@ -200,6 +202,8 @@ test_agent_leaves_once_only_a_failed_stop_is_left() {
   await says 'r/0 fails to stop on n3' q history
   says 'r/0 +n3 +n2 +only after an operator' q recovery what-if --fail n3
   says 'fs/0 +n3 +n2 +only after r has ended on n3' q recovery what-if --drain n3
+  not says 'r/0 +n2' q recovery what-if --fail n2
+  says 'it fails to stop on n3' q service list
   AT=n3 exits 10 '1 instance failed to stop on n3' q leave --yes
   await test -e "$R/n3.exit"
   traced 'n3 fs ended'
@@ -263,4 +267,11 @@ test_services_that_join_a_group_while_they_run_stop_in_order() {
   exits 0 'keeps running' apply <<<"groups.g = ['fs', 'db']"$'\n'"$services"
   q service stop fs --wait=60s
   traced 'db ended,n3 fs stops'
+}
+
+test_plan_warns_of_a_member_without_its_list_and_not_of_a_check_level() {
+  start_stuck_group
+  apply <<<"services.fs = { $(daemon fs), fencing = 'required', $ON_N3 }"
+  says 'r leaves the group of fs' q service apply - --dry-run <<<"services.r.ocf.agent = 'lab:Resource'"
+  not says 'no parameter' q service apply - --dry-run <<<"services.d.ocf = { agent = 'heartbeat:Dummy', parameters.OCF_CHECK_LEVEL = '10' }"
 }

@@ -308,3 +308,14 @@ test_status_reports_a_standby_that_has_lost_a_secret() {
   await not says 'the probe of r fails' q status
   traced '^n3 resource starts$'
 }
+
+test_stop_has_failed_after_one_attempt_with_the_time_of_the_metadata() {
+  sed 's|^  stop)|& if mkdir /run/once; then echo ocf-exit-reason:first attempt >\&2; fi|' "$HERE/Resource" >"$OCF_ROOT/resource.d/lab/Once"
+  chmod +x "$OCF_ROOT/resource.d/lab/Once"
+  start_cluster
+  on n3 tee /run/metadata <<<'<resource-agent><action name="stop" timeout="2s"/></resource-agent>'
+  apply <<<"services.r = { ocf.agent = 'lab:Once', $ON_N3 }"
+  on n3 touch /run/hung
+  q service stop r
+  await says 'r/0 fails to stop on n3.*first attempt' q history
+}

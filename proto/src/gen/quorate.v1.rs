@@ -2389,6 +2389,10 @@ pub struct LeaveRequest {
     /// True to go ahead even if the remaining nodes lose quorum.
     #[prost(bool, tag = "1")]
     pub end_quorum: bool,
+    /// The `boot_count` of the agent that is to leave, from AdminService.GetAgent; 0 for any. With it, a retry does not stop a
+    /// later agent of that node. Agents before 0.4.0 ignore it.
+    #[prost(uint64, tag = "2")]
+    pub boot_count: u64,
 }
 /// Response message for Leave.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2702,7 +2706,7 @@ pub mod membership_service_client {
         /// the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
         ///
         /// Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-        /// "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+        /// "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
         pub async fn leave(
             &mut self,
             request: impl tonic::IntoRequest<super::LeaveRequest>,
@@ -2852,7 +2856,7 @@ pub mod membership_service_server {
         /// the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
         ///
         /// Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-        /// "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+        /// "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
         async fn leave(
             &self,
             request: tonic::Request<super::LeaveRequest>,

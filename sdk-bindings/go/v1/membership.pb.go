@@ -936,7 +936,10 @@ func (*Bookmark) Descriptor() ([]byte, []int) {
 type LeaveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// True to go ahead even if the remaining nodes lose quorum.
-	EndQuorum     bool `protobuf:"varint,1,opt,name=end_quorum,json=endQuorum,proto3" json:"end_quorum,omitempty"`
+	EndQuorum bool `protobuf:"varint,1,opt,name=end_quorum,json=endQuorum,proto3" json:"end_quorum,omitempty"`
+	// The `boot_count` of the agent that is to leave, from AdminService.GetAgent; 0 for any. With it, a retry does not stop a
+	// later agent of that node. Agents before 0.4.0 ignore it.
+	BootCount     uint64 `protobuf:"varint,2,opt,name=boot_count,json=bootCount,proto3" json:"boot_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -976,6 +979,13 @@ func (x *LeaveRequest) GetEndQuorum() bool {
 		return x.EndQuorum
 	}
 	return false
+}
+
+func (x *LeaveRequest) GetBootCount() uint64 {
+	if x != nil {
+		return x.BootCount
+	}
+	return 0
 }
 
 // Response message for Leave.
@@ -1302,10 +1312,12 @@ const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\rNodeForgotten\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\"\n" +
 	"\n" +
-	"\bBookmark\"-\n" +
+	"\bBookmark\"L\n" +
 	"\fLeaveRequest\x12\x1d\n" +
 	"\n" +
-	"end_quorum\x18\x01 \x01(\bR\tendQuorum\"\x84\x01\n" +
+	"end_quorum\x18\x01 \x01(\bR\tendQuorum\x12\x1d\n" +
+	"\n" +
+	"boot_count\x18\x02 \x01(\x04R\tbootCount\"\x84\x01\n" +
 	"\rLeaveResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n" +
 	"\tconfirmed\x18\x02 \x01(\bR\tconfirmed\x12!\n" +

@@ -66,7 +66,7 @@ type MembershipServiceClient interface {
 	// the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
 	//
 	// Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-	// "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+	// "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
 	// Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
 	//
@@ -207,7 +207,7 @@ type MembershipServiceServer interface {
 	// the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
 	//
 	// Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-	// "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+	// "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
 	// Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
 	//

@@ -153,7 +153,7 @@ async fn leaving_is_confirmed_and_ends_the_agent() {
     let mut events = EventServiceClient::connect(c.api.clone()).await.unwrap();
     let mut watch = events.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
     let mut client = MembershipServiceClient::connect(c.api.clone()).await.unwrap();
-    let left = timeout(LIMIT, client.leave(LeaveRequest { end_quorum: false })).await.unwrap().unwrap().into_inner();
+    let left = timeout(LIMIT, client.leave(LeaveRequest::default())).await.unwrap().unwrap().into_inner();
     assert!(left.confirmed);
     assert!(timeout(LIMIT, c.ended).await.unwrap().unwrap().is_ok());
     let last = async {

@@ -47,6 +47,11 @@ async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_a
     for kind in [ocf, Kind::Systemd(v1::SystemdUnit { unit: "web.service".into() })] {
         denied(define(&dev, v1::Service { kind: Some(kind), ..web.clone() }, false).await);
     }
+    denied(define(&dev, v1::Service { fencing: v1::Fencing::Required.into(), ..web.clone() }, false).await);
+    let storage = v1::Service { fencing: v1::Fencing::Required.into(), ..service(&stage, "storage", "", "") };
+    define(&root(n1), storage, false).await.unwrap();
+    let dependent = v1::Service { requires: vec!["storage".into()], ..web.clone() };
+    assert!(denied(define(&dev, dependent, false).await).contains("operate:storage"));
     denied(define(&dev, web.clone(), true).await);
     // The service of dev could read the key of another service of its user.
     define(&root(n1), service(&stage, "db", "nobody", ""), false).await.unwrap();

@@ -106,7 +106,7 @@ async fn c5_q7_voters_that_talk_through_a_third_node_do_not_survive_its_departur
     .await;
     cluster.quorum_all().await;
     assert!(!cluster.agent("n3").is_ready().await);
-    let leave = v1::LeaveRequest { end_quorum: false };
+    let leave = v1::LeaveRequest::default();
     let refusal = MembershipServiceClient::new(cluster.agent("n1").channel()).leave(leave).await.unwrap_err();
     assert_eq!(refusal.code(), Code::FailedPrecondition, "{refusal:?}");
 

@@ -34,7 +34,7 @@ fn is_allowed<T>(outcome: Result<T, Status>) -> bool {
 }
 
 async fn leave(agent: &Agent, end_quorum: bool) -> bool {
-    is_allowed(MembershipServiceClient::new(agent.channel()).leave(LeaveRequest { end_quorum }).await)
+    is_allowed(MembershipServiceClient::new(agent.channel()).leave(LeaveRequest { end_quorum, boot_count: 0 }).await)
 }
 
 async fn evict(agent: &Agent, name: &str) -> bool {

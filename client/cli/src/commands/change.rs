@@ -12,12 +12,25 @@ use crate::words::{clean, count};
 /// Has the node behind the one endpoint leave.
 pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     app.one_endpoint("leaving")?;
-    let node = app.client.agent().await?.agent.unwrap_or_default().node_name;
+    let v1::Agent { node_name: node, boot_count, .. } = app.client.agent().await?.agent.unwrap_or_default();
     let name = clean(&node);
     let loss = lost_quorum(&app, &node, Departure::Leaves).await?;
-    let question = format!("{name} will leave the cluster, and its agent will stop.");
+    let mut question = format!("{name} will leave the cluster, and its agent will stop.");
+    // A node without quorum has no such status, and may leave all the same.
+    let fencing = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default().fencing;
+    if fencing.iter().any(|one| one.node_name == node && !one.instances.is_empty() && !one.levels.is_empty()) {
+        question += " If a service with fencing fails to stop, a device will switch the node off.";
+    }
     let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;
-    let answer = app.client.leave_with(v1::LeaveRequest { end_quorum }).await.map_err(refusal)?;
+    let has_restarted = async || {
+        app.client.agent().await.is_ok_and(|answer| answer.agent.is_some_and(|now| now.boot_count != boot_count))
+    };
+    let answer = match app.client.leave_with(v1::LeaveRequest { end_quorum, boot_count }).await {
+        Err(error) if error.reason() == Some(&Reason::ClusterState) && has_restarted().await => {
+            return Err(error.into());
+        }
+        answer => answer.map_err(refusal)?,
+    };
     let confirmed = Some(answer.confirmed);
     let header = answer.header.as_ref().map(Header::from);
     let change = Change { action: "leave", node_name: node, header, confirmed };
@@ -26,7 +39,7 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
         _ if !answer.confirmed => Err(Failure::Unconfirmed(name)),
         0 => Ok(()),
         number => Err(Failure::Unsound(format!(
-            "{} failed to stop on {name}, and may still be in use there: see `quorate fence list` on another node",
+            "{} failed to stop on {name}, and may still be in use there; with fencing, a device now switches {name} off: see `quorate fence list` on another node",
             count(number as usize, "instance")
         ))),
     }

@@ -175,6 +175,11 @@ async fn power_off(mut app: App, name: &str, level: Option<u32>, yes: bool) -> R
     }
     confirm(&format!("The services of {shown} will move away. Then its power will be cut, without a shutdown."), yes)?;
     app.client.test_fence_level(name, level.unwrap_or(0)).await?;
+    if !app.out.is_json() {
+        eprintln!(
+            "The test continues if you end this command. To cancel it: quorate maintenance on --node {shown} --reason test"
+        );
+    }
     let earlier = node.last_proof.as_ref().and_then(|proof| proof.time);
     let is_done = |now: &v1::Recovery| {
         let before = std::mem::replace(&mut node, find(now, name).unwrap_or_default());

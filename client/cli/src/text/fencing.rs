@@ -104,6 +104,14 @@ fn details(node: &v1::NodeFencing) -> String {
     let name = &node.node_name;
     let advice = (node.stage() == FenceStage::Blocked)
         .then(|| format!("When you are sure that {name} is off: quorate fence confirm {name}"));
+    let is_off = |proof: &v1::FenceProof| proof.kind() == v1::FenceProofKind::Device && !proof.powering_on;
+    let advice = advice.or_else(|| {
+        (node.stage() == FenceStage::Absent && node.last_proof.as_ref().is_some_and(is_off)).then(|| {
+            format!(
+                "If {name} is not booting, switch it on by hand. A node that is fenced twice in 10 minutes stays off."
+            )
+        })
+    });
     let problems = node.problems.iter().map(|problem| format!("! {name}: {problem}"));
     (!node.reason.is_empty())
         .then(|| line(node))

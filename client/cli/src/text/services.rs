@@ -23,7 +23,7 @@ pub fn list(all: &Services, paint: Paint) -> String {
         let note = match one.defined.intent() {
             ServiceIntent::Disabled => one.defined.reason.clone(),
             _ if one.is_standby => "another site has its ticket, or none".to_owned(),
-            _ if !one.failed_stops.is_empty() => "it fails to stop".to_owned(),
+            _ if let Some(stuck) = one.failed_stops.first() => format!("it fails to stop on {}", stuck.node_name),
             _ if let Some(stuck) = one.other_failed_stops.first() => {
                 format!("still runs on {}, where {} fails to stop", stuck.node_name, stuck.service)
             }

@@ -419,7 +419,9 @@ async fn streams_end_with_stopping_and_calls_with_their_answer() {
     let mut watch = api.watch("").await;
     told(&mut watch, 1).await;
     let mut client = api.membership();
-    let left = client.leave(v1::LeaveRequest { end_quorum: true }).await.unwrap().into_inner();
+    let refusal = client.leave(v1::LeaveRequest { end_quorum: true, boot_count: 7 }).await.unwrap_err();
+    assert!(refusal.message().contains("has restarted"), "{refusal}");
+    let left = client.leave(v1::LeaveRequest { end_quorum: true, boot_count: 1 }).await.unwrap().into_inner();
     assert!(left.confirmed);
     api.stopping.cancel();
     let status = timeout(LIMIT, watch.message()).await.unwrap().unwrap_err();

@@ -64,7 +64,9 @@ pub fn installed() -> Vec<String> {
 /// What is wrong with the parameters that an agent is given, by its own description.
 #[must_use]
 pub fn faults(agent: &OcfAgent, described: &ServiceAgent) -> Vec<String> {
-    let is_known = |name: &str| described.parameters.iter().any(|known| known.name == name);
+    // The library of the resource agents takes this parameter for all of them.
+    let is_known =
+        |name: &str| name == "OCF_CHECK_LEVEL" || described.parameters.iter().any(|known| known.name == name);
     let mut given: Vec<&String> = agent.parameters.keys().collect();
     given.sort();
     let unknown = given.into_iter().filter(|name| !is_known(name)).map(|name| {

@@ -478,16 +478,22 @@ class LeaveRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     END_QUORUM_FIELD_NUMBER: _builtins.int
+    BOOT_COUNT_FIELD_NUMBER: _builtins.int
     end_quorum: _builtins.bool
     """True to go ahead even if the remaining nodes lose quorum."""
+    boot_count: _builtins.int
+    """The `boot_count` of the agent that is to leave, from AdminService.GetAgent; 0 for any. With it, a retry does not stop a
+    later agent of that node. Agents before 0.4.0 ignore it.
+    """
     def __init__(
         self,
         *,
         end_quorum: _builtins.bool = ...,
+        boot_count: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["end_quorum", b"end_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["boot_count", b"boot_count", "end_quorum", b"end_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

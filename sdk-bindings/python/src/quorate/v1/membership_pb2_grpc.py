@@ -130,7 +130,7 @@ class MembershipServiceServicer(object):
         the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
 
         Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-        "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+        "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

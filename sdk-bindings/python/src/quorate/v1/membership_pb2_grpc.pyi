@@ -71,7 +71,7 @@ class MembershipServiceStub:
     the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
 
     Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-    "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+    "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
     """
     EvictNode: _grpc.UnaryUnaryMultiCallable[_membership_pb2.EvictNodeRequest, _membership_pb2.EvictNodeResponse]
     """Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
@@ -131,7 +131,7 @@ class MembershipServiceAsyncStub(MembershipServiceStub):
     the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
 
     Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-    "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+    "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
     """
     EvictNode: _aio.UnaryUnaryMultiCallable[_membership_pb2.EvictNodeRequest, _membership_pb2.EvictNodeResponse]  # type: ignore[assignment]
     """Removes a node from the cluster. All members refuse the node until ReadmitNode is called.
@@ -218,7 +218,7 @@ class MembershipServiceServicer(metaclass=_abc_1.ABCMeta):
         the quorum of the remaining nodes. So the call may first wait for others, for up to 60 s.
 
         Safe to retry at the same agent: a second call waits for the same departure. Errors: CLUSTER_STATE with the state
-        "ends_quorum"; NOT_SERVED if its turn did not come; STOPPING.
+        "ends_quorum" or "restarted"; NOT_SERVED if its turn did not come; STOPPING.
         """
 
     @_abc_1.abstractmethod

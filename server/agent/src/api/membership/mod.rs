@@ -152,6 +152,11 @@ impl MembershipService for Membership {
     }
 
     async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<LeaveResponse>, Status> {
+        if ![0, self.0.about.starts].contains(&request.get_ref().boot_count) {
+            let text =
+                "the agent has restarted meanwhile, and stays: its node may have been fenced, see `quorate history`";
+            return Err(ApiError::ClusterState { state: "restarted", text }.into());
+        }
         let (me, accepts_end) =
             (&self.0.about.identity.name, accepts_end(request.get_ref().end_quorum, request.metadata()));
         let turn = self.0.await_departure(me, DepartureKind::Leave, accepts_end).await?;

@@ -23,7 +23,7 @@ use quorate_proto::{
 
 use super::{
     ApiError, Recoveries, TRIES, rights,
-    safeguards::{fence_wait_warnings, fencing_warning, rolling_warning, shrink_warning},
+    safeguards::{fence_wait_warnings, fencing_warning, group_warning, rolling_warning, shrink_warning},
     storage::check_shared_storage,
 };
 use crate::{consensus, definition, services::metadata};
@@ -63,9 +63,9 @@ impl Recoveries {
             }
             response.warnings = doubts(&edits, &mut described).await;
             response.warnings.extend(services.values().filter_map(|service| fencing_warning(&changed, service)));
-            response
-                .warnings
-                .extend(services.values().filter_map(|service| rolling_warning(catalog, &changed, service)));
+            for warning in [rolling_warning, group_warning] {
+                response.warnings.extend(services.values().filter_map(|service| warning(catalog, &changed, service)));
+            }
             let (next, new) = (changed.clone(), edits.clone());
             let shared = tokio::task::spawn_blocking(move || check_shared_storage(&next, &new)).await;
             response.warnings.extend(shared.map_err(|_| ApiError::Internal("the check of shared storage failed"))??);

@@ -27,6 +27,9 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
             .chain(catalog.services.get(name))
             .try_for_each(|service| require(Need::Right(to_define(service))))?;
         require(Need::Service(name.to_string()))?;
+        // A dependent can move the group of a service with fencing, and delay its failover.
+        let needs = new.into_iter().flat_map(|service| service.needs()).filter_map(|on| catalog.services.get(on));
+        needs.filter(|on| catalog.requires_fencing(on)).try_for_each(|on| require_operation(on.name.as_str()))?;
         users.extend(new.map(|service| to_define(service)).filter(|right| *right != Right::Root));
     }
     // A service can read the keys of all services of its user.
@@ -37,16 +40,21 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
 
 fn to_define(service: &Service) -> Right {
     let message = definition::message(service);
+    // Fencing has machines switched off, and its times hold for the whole node.
     definition::program::plain_user(&message)
+        .filter(|_| !service.is_storage() && !service.safeguards.fence_on_stop_failure)
         .and_then(|user| format!("define:{user}").parse().ok())
         .unwrap_or(Right::Root)
 }
 
+fn require_operation(service: &str) -> Result<(), ApiError> {
+    require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
+}
+
 /// Checks an action of an operator.
 pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
-    let check = |service: &str| require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)));
     if let Action::RollBack(asked) = action {
-        asked.other_services.iter().try_for_each(|service| check(service))?;
+        asked.other_services.iter().try_for_each(|service| require_operation(service))?;
     }
     let service = match action {
         Action::Start(name) | Action::Stop(name) | Action::Restart(name) | Action::Enable(name) => name,
@@ -57,5 +65,5 @@ pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
         Action::Maintain(asked) | Action::EndMaintenance(asked) => &asked.service,
         Action::Drain(_) | Action::Undrain(_) | Action::ConfirmStopped(_) | Action::ShutDown(_) => "",
     };
-    check(service)
+    require_operation(service)
 }

@@ -116,15 +116,31 @@ pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<St
     }
 }
 
-/// Returns warnings about services with fencing whose dependents make their failover longer, beyond a few seconds.
+/// Returns warnings about services with fencing that newly delay the fencing of their node, beyond a few seconds.
 pub(super) fn fence_wait_warnings(before: &Catalog, after: &Catalog) -> impl Iterator<Item = String> + use<> {
     const NOTABLE: Duration = Duration::from_secs(10);
     let known = fence_waits(before);
     let waits = fence_waits(after).into_iter();
     waits.filter(move |(name, wait)| *wait > NOTABLE && Some(wait) > known.get(name)).map(|(name, wait)| {
-        let seconds = wait.as_secs();
-        format!("service {name}: its lost node is fenced only after {seconds} s, which its dependents have to stop")
+        format!(
+            "service {name}: its lost node is fenced only after {} s, which it and its dependents have to stop; all services with fencing on that node wait as long",
+            wait.as_secs()
+        )
     })
+}
+
+/// Returns a warning if a service leaves a group with storage, as when its definition is applied without the list of the group.
+pub(super) fn group_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let is_left = |member: &&Service| {
+        member.is_storage()
+            && after.services.contains_key(&member.name)
+            && after.group_chain(service).all(|other| other.name != member.name)
+    };
+    let storage = before.group_chain(before.services.get(&service.name)?).find(is_left)?;
+    Some(format!(
+        "service {} leaves the group of {}, and may then run without that storage and its fencing: is the list in [groups] missing?",
+        service.name, storage.name
+    ))
 }
 
 /// Returns a warning if the change of a service cannot take one instance at a time.

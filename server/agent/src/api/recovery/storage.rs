@@ -14,7 +14,7 @@ use crate::definition;
 /// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances. Blocks.
 ///
 /// # Errors
-/// [`ApiError::ServiceInvalid`] if two groups that require fencing share storage.
+/// [`ApiError::ServiceInvalid`] if two groups or instances that require fencing share storage.
 pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
     let mut all: BTreeMap<String, Vec<(&Service, Storage)>> = BTreeMap::new();
     for (service, storage) in definition::exclusive_storage(catalog.services.values().map(AsRef::as_ref)) {
@@ -45,6 +45,9 @@ pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<
                 warnings.insert(name, text);
             } else if service.rolls() {
                 let text = format!("service {name}: several nodes use {storage} at once, so each needs its own");
+                if catalog.requires_fencing(service) && !own.name.ends_with(".mount") {
+                    return Err(ApiError::ServiceInvalid(format!("{text}: set fencing = \"none\" if each has")));
+                }
                 warnings.entry(name).or_insert(text);
             }
         }

@@ -122,8 +122,11 @@ impl Lead {
     pub(super) fn is_in_maintenance(&self, node: &NodeName) -> bool {
         // A base with several instances is in maintenance everywhere, although the operator works on one node.
         let is_meant = |name: &ServiceName| {
-            self.catalog.maintained.contains_key(&Scope::Service(name.clone()))
-                || self.catalog.services.get(name).is_some_and(|service| service.is_single())
+            let service = self.catalog.services.get(name);
+            // The maintenance of any small service must not hold up the failover of storage.
+            (self.posts.contains_key(node) || service.is_some_and(|one| self.catalog.requires_fencing(one)))
+                && (self.catalog.maintained.contains_key(&Scope::Service(name.clone()))
+                    || service.is_some_and(|service| service.is_single()))
         };
         [Scope::Cluster, Scope::Node(node.clone())].iter().any(|scope| self.catalog.maintained.contains_key(scope))
             || self.catalog.kept.iter().any(|(slot, at)| {

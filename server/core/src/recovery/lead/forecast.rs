@@ -14,7 +14,7 @@ use crate::{
         fencing::{Duty, DutyKind},
     },
     recovery::{
-        placement::{Facts, Goal, Obstacle, place},
+        placement::{Facts, Goal, Obstacle, of_service, place},
         status::{Question, Shift},
     },
     types::{
@@ -51,13 +51,13 @@ pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     times
 }
 
-/// Returns the longest time for which each service with fencing waits for its dependents on a lost node. No device acts before that.
+/// Returns the longest time that each service with fencing and its dependents have to stop on a lost node. No device acts before that.
 #[must_use]
 pub fn fence_waits(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = in_order(catalog, &catalog.levels());
     let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
     let fenced = order.iter().filter(|service| catalog.requires_fencing(service));
-    fenced.filter_map(|one| Some((one.name.clone(), one.loss_time() + *delays.get(&one.name)?))).collect()
+    fenced.map(|one| (one.name.clone(), one.loss_time() + delays.get(&one.name).copied().unwrap_or_default())).collect()
 }
 
 impl Lead {
@@ -143,14 +143,17 @@ impl Lead {
         })
     }
 
-    /// Returns a goal in which the instances that have not yet left these nodes are still there, such as after a failed stop.
+    /// Returns a goal in which the instances that have yet to leave these nodes, or fail to stop on their way to them, have not moved.
     fn before_moves(&self, mut goal: Goal, nodes: &BTreeSet<NodeName>) -> Goal {
-        for (node, post) in self.posts.iter().filter(|(node, _)| nodes.contains(*node)) {
+        for (node, post) in &self.posts {
             for unit in post.units.values().filter(|unit| unit.state.is_live()) {
                 let is_awaited = |(slot, at): &(Slot, NodeName)| {
-                    *slot == unit.slot && self.unit(slot, at).is_none_or(|other| !other.state.is_live())
+                    *slot == unit.slot
+                        && (nodes.contains(node) || unit.safety.is_stuck && nodes.contains(at))
+                        && self.unit(slot, at).is_none_or(|other| !other.state.is_live())
                 };
-                if let Some(target) = goal.units.iter().find(|target| is_awaited(target)).cloned() {
+                let target = of_service(&goal.units, &unit.slot.service).find(|target| is_awaited(target)).cloned();
+                if let Some(target) = target {
                     goal.units.remove(&target);
                     goal.units.insert((unit.slot.clone(), node.clone()));
                 }
