@@ -23,7 +23,7 @@ use super::{
 };
 use crate::definition::{self, circumstances::Circumstances, ocf, program, secrets};
 
-/// What a start needs.
+/// The inputs of a start.
 #[derive(Debug)]
 pub(super) struct Start {
     pub about: Circumstances,
@@ -33,7 +33,7 @@ pub(super) struct Start {
     pub runner: Vec<OsString>,
     /// Starts are made one after the other, so that many at once do not starve the node.
     pub turns: Arc<Semaphore>,
-    /// What reports its end when the agent was killed.
+    /// The command that reports its end if the agent was killed.
     pub hook: Option<Hook>,
     /// Its access key.
     pub key: String,

@@ -32,7 +32,7 @@ const RUNNER_CHECK: Duration = Duration::from_secs(10);
 /// Longest interval of a health check for whose first success a rolling change waits.
 const HEALTH_WAIT: Duration = Duration::from_secs(60);
 
-/// What is looked at next, and what came of earlier looks.
+/// The next check of an instance, and the results of earlier ones.
 struct Watch {
     looks: Looks,
     signal: SignalName,

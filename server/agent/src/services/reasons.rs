@@ -10,7 +10,7 @@ use crate::definition::ocf;
 
 /// Reason of an instance whose runner has died.
 pub(super) const RUNNER_KILLED: &str = "its runner was killed";
-/// What is said while an instance cannot be started for that.
+/// Reason of an instance that waits for the end of its last run.
 pub(super) const EARLIER: &str = "an earlier run of it has not ended";
 
 /// Returns the reason why an instance does not end, if the event gives one.

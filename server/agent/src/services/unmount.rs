@@ -21,7 +21,7 @@ use super::record::Record;
 use crate::definition;
 
 /// Time for which a user may outlast the stop, such as a process that is ending.
-const PATIENCE: Duration = Duration::from_secs(1);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two searches for users.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Inode of the kernel's initial PID namespace: `PID_NS_INIT_INO`.
@@ -50,7 +50,7 @@ pub fn check_unmounted(device: &str, mount_point: &Path) -> Result<(), String> {
     let (Some(file), Some(disk)) = (fencing_file, Disk::find(device)) else { return Ok(()) };
     let mut others = file.ancestors().nth(2).map(mount_points_of_instances).unwrap_or_default();
     others.remove(&escape(mount_point));
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + RELEASE_TIMEOUT;
     loop {
         // Several services may mount one file system. The last stop makes the check.
         let is_shared = disk.mount_points(Path::new("/proc/self")).iter().any(|path| others.contains(path));
