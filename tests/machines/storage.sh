@@ -191,6 +191,26 @@ test_file_system_stays_with_a_bind_mount_of_its_unit() {
   stays_until 'mounted on /run/export' umount /run/export
 }
 
+test_file_system_stays_with_an_overlay_after_the_loss_of_its_link() {
+  make_disk
+  ln -s "$loop" "$R/link"
+  start_cluster
+  apply <<<"services.fs = { $(loop=$R/link file_system "$R/mnt"), failover = 'manual', $ON_N3 }"
+  on n3 mkdir "$R"/mnt/{upper,work}
+  on n3 mount --mkdir -t overlay none -o "lowerdir=/usr,upperdir=$R/mnt/upper,workdir=$R/mnt/work" /run/overlay
+  rm "$R/link"
+  stays_until 'used by the kernel' sh -c "ln -s $loop $R/link; umount /run/overlay"
+}
+
+test_file_system_that_binds_a_folder_moves() {
+  start_file_system
+  apply <<<"[services.bind]
+    ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '$R/ocf', directory = '/run/bind', fstype = 'none', options = 'bind' } }
+    placement.with = 'fs'"
+  q service move fs n1 --wait=60s
+  not says 'fails to stop' q history
+}
+
 test_file_system_with_two_mount_points_moves() {
   start_file_system
   apply <<<"services.second = { $(file_system /run/second), placement.with = 'fs' }"

@@ -71,7 +71,7 @@ fn unit() -> ExitCode {
         Err(why) if why.kind() != std::io::ErrorKind::NotFound => Err(why),
         _ => Ok(()),
     };
-    match quorate_systemd::main(std::env::args().skip(2), begun, unmount::check_unmounted) {
+    match quorate_systemd::main(std::env::args().skip(2), begun, unmount::InstanceMounts::of_this_process()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             eprintln!("{why}");

@@ -23,10 +23,9 @@ mod verb;
 use std::{env, io, path::Path};
 
 pub use failure::Failure;
-pub use mounts::mounts;
+pub use mounts::{MountCheck, mounts};
 pub use name::check_name;
 pub use state::Mount;
-pub use stop::UnmountCheck;
 use tokio::runtime::Builder;
 pub use verb::Verb;
 
@@ -37,29 +36,47 @@ pub const TEMPORARY_FAILURE: u8 = 75;
 pub const FENCING_FILE: &str = "QUORATE_FENCING_FILE";
 
 /// Does what the arguments say, which are those of [`Verb::arguments`]. `begun` is called before a unit is started: when it fails,
-/// nothing is. With fencing, `check_unmounted` is called for each mount that a stop has ended.
+/// nothing is. `check` judges the stops of mounts.
 ///
 /// # Errors
 /// [`Failure`], in words for people.
 pub fn main(
     arguments: impl Iterator<Item = String>,
     begun: impl FnOnce() -> io::Result<()>,
-    check_unmounted: UnmountCheck,
+    check: Option<impl MountCheck>,
 ) -> Result<(), Failure> {
     let (verb, unit) = verb::parse(&arguments.collect::<Vec<_>>()).ok_or(Failure::Usage)?;
     let runtime = Builder::new_current_thread().enable_all().build().map_err(Failure::Runtime)?;
     let has_fencing = env::var_os(FENCING_FILE).is_some_and(|file| Path::new(&file).exists());
-    runtime.block_on(async {
+    let action = async {
         match verb {
             Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
             Verb::Probe | Verb::StrictProbe => action::probe(&unit, verb == Verb::StrictProbe).await,
-            Verb::Stop if has_fencing => stop::release(&unit, check_unmounted).await,
-            Verb::Kill if has_fencing => stop::release_or_kill(&unit, check_unmounted).await,
+            Verb::Stop if has_fencing => stop::release(&unit).await,
+            Verb::Kill if has_fencing => stop::release_or_kill(&unit).await,
             Verb::Stop => stop::stop(&systemd::Systemd::connect().await?, &unit).await,
             Verb::Kill => stop::kill(&unit).await,
-            Verb::Release => stop::release(&unit, check_unmounted).await,
-            Verb::ReleaseOrKill => stop::release_or_kill(&unit, check_unmounted).await,
+            Verb::Release => stop::release(&unit).await,
+            Verb::ReleaseOrKill => stop::release_or_kill(&unit).await,
+        }
+    };
+    runtime.block_on(async {
+        match (verb, &check) {
+            (Verb::Start | Verb::Acquire, Some(check)) => {
+                action.await?;
+                mounts::record(&unit, check).await;
+                Ok(())
+            }
+            (Verb::Stop | Verb::Release | Verb::Kill | Verb::ReleaseOrKill, Some(check)) => {
+                // A kill must not wait for a bus that hangs.
+                if matches!(verb, Verb::Stop | Verb::Release) {
+                    mounts::record(&unit, check).await;
+                }
+                action.await?;
+                mounts::check_unmounted(&unit, check).await
+            }
+            _ => action.await,
         }
     })
 }

@@ -1,10 +1,11 @@
 //! The devices of mount units.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use tokio::{runtime::Builder, time::timeout};
 
 use crate::{
+    failure::Failure,
     state::Mount,
     systemd::{ANSWER, Systemd},
 };
@@ -26,4 +27,36 @@ pub fn mounts(units: &[String]) -> BTreeMap<String, Mount> {
     let runtime = (!units.is_empty()).then(|| Builder::new_current_thread().enable_all().build().ok()).flatten();
     runtime.and_then(|runtime| runtime.block_on(async { timeout(ANSWER, read).await.ok() }));
     mounts
+}
+
+/// The check that the stop of a mount has released its file system.
+pub trait MountCheck {
+    /// Records the device that is mounted on a folder now.
+    fn record(&self, mount_point: &Path);
+
+    /// Checks that this node no longer uses the recorded devices, nor the one with this name. Blocks.
+    ///
+    /// # Errors
+    /// A text that names the user.
+    fn check_unmounted(&self, device: &str, mount_point: &Path) -> Result<(), String>;
+}
+
+/// Returns the mounts among a unit and its parts.
+async fn mounts_of(name: &str) -> Result<Vec<Mount>, Failure> {
+    let (systemd, mut mounts) = (Systemd::connect().await?, Vec::new());
+    for name in systemd.with_parts(name).await?.iter().filter(|name| name.ends_with(".mount")) {
+        mounts.push(systemd.load(name).await?.mount().await?);
+    }
+    Ok(mounts)
+}
+
+/// Records the devices of a unit and its parts. Without the bus, the check uses those of the start.
+pub(crate) async fn record(name: &str, check: &impl MountCheck) {
+    mounts_of(name).await.iter().flatten().for_each(|mount| check.record(&mount.folder));
+}
+
+/// Fails while this node uses a file system of a unit that has stopped, or of its parts.
+pub(crate) async fn check_unmounted(name: &str, check: &impl MountCheck) -> Result<(), Failure> {
+    let mounts = mounts_of(name).await?;
+    mounts.iter().try_for_each(|mount| check.check_unmounted(&mount.device, &mount.folder)).map_err(Failure::State)
 }

@@ -1,6 +1,6 @@
 //! The end of a unit, and of the units that are its parts.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use tokio::time::sleep;
 
@@ -12,9 +12,6 @@ use crate::{
 
 /// From one look at what should be gone to the next.
 const ROUND: Duration = Duration::from_millis(20);
-
-/// A check that nothing uses the file system of a device and a mount point any more. Its error names the user.
-pub type UnmountCheck = fn(&str, &Path) -> Result<(), String>;
 
 /// Stops a unit, and waits until nothing of it and its parts is left.
 pub(crate) async fn stop(systemd: &Systemd, name: &str) -> Result<(), Failure> {
@@ -57,7 +54,7 @@ async fn await_end(systemd: &Systemd, name: &str) -> Result<(), Failure> {
 }
 
 /// Stops a unit, and checks that the stop commands have done their work.
-pub(crate) async fn release(name: &str, check_unmounted: UnmountCheck) -> Result<(), Failure> {
+pub(crate) async fn release(name: &str) -> Result<(), Failure> {
     let systemd = Systemd::connect().await?;
     // systemd runs no `ExecStop=` for a unit whose start it interrupts.
     for name in systemd.with_parts(name).await? {
@@ -76,13 +73,7 @@ pub(crate) async fn release(name: &str, check_unmounted: UnmountCheck) -> Result
         }
     }
     stop(&systemd, name).await?;
-    let parts = systemd.with_parts(name).await?;
-    check_remains(&systemd, &parts).await?;
-    for name in parts.iter().filter(|name| name.ends_with(".mount")) {
-        let mount = systemd.load(name).await?.mount().await?;
-        check_unmounted(&mount.device, &mount.folder).map_err(Failure::State)?;
-    }
-    Ok(())
+    check_remains(&systemd, &systemd.with_parts(name).await?).await
 }
 
 /// Fails for a mount whose stop succeeds while the file system is in use.
@@ -106,7 +97,7 @@ pub(crate) async fn check_remains(systemd: &Systemd, names: &[String]) -> Result
 }
 
 /// Kills those of a unit and its parts whose work is processes, and releases the others. Without an answer, it kills the unit.
-pub(crate) async fn release_or_kill(name: &str, check_unmounted: UnmountCheck) -> Result<(), Failure> {
+pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
     let kill_daemons = async {
         let systemd = Systemd::connect().await?;
         for name in systemd.with_parts(name).await? {
@@ -122,7 +113,7 @@ pub(crate) async fn release_or_kill(name: &str, check_unmounted: UnmountCheck) -
         Ok::<_, Failure>(())
     };
     kill_daemons.await.inspect_err(|_| cgroup::kill(&cgroup::own_name(name)))?;
-    release(name, check_unmounted).await
+    release(name).await
 }
 
 /// Kills all processes of a unit and its parts, first without the bus.

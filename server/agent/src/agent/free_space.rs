@@ -20,7 +20,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Bytes of values whose deletion gives a disk no space to speak of.
 const FEW_BYTES: u64 = 4 * 1024 * 1024;
 const PROBLEM: &str = "nearly full";
-const TEXT: &str = "the disk of the data folder is nearly full, so the cluster may refuse new values: delete values, or free disk space";
+const TEXT: &str = "the disk of the data folder is nearly full, so the cluster may refuse new values, and this node may fail to start services: delete values, or free disk space";
 
 pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
     let Some(values) = handle.own_values() else { return };

@@ -9,7 +9,7 @@ use quorate_proto::v1::{self, placement::Count};
 use super::{circumstances::Circumstances, fault::Fault};
 use crate::own_program::OWN_PROGRAM;
 
-/// The word by which this program runs the `stop` of a file system, and checks its result.
+/// The word by which this program runs `start` and `stop` of a file system, and checks that the stop has released it.
 pub const UNMOUNT: &str = "unmount";
 /// Where resource agents are installed, unless the agent's own `OCF_ROOT` says otherwise.
 const ROOT: &str = "/usr/lib/ocf";
@@ -91,10 +91,13 @@ pub(crate) fn commands(agent: &v1::OcfAgent, times: Times) -> Result<RunKind, Fa
         [vec!["/usr/bin/env".to_owned()], variables.into(), vec![path.clone(), name.to_owned()]].concat()
     };
     let limit = |time: Option<Duration>| time.unwrap_or(ACTION);
-    let check = [OWN_PROGRAM, UNMOUNT].into_iter().filter(|_| is_file_system(agent)).map(str::to_owned);
-    let stop: Vec<_> = check.chain(action("stop", limit(times.stop), Duration::ZERO)).collect();
+    let checked = |name: &str, time: Option<Duration>| -> Vec<String> {
+        let check = [OWN_PROGRAM, UNMOUNT].into_iter().filter(|_| is_file_system(agent)).map(str::to_owned);
+        check.chain(action(name, limit(time), Duration::ZERO)).collect()
+    };
+    let stop = checked("stop", times.stop);
     Ok(RunKind::Commands {
-        start: action("start", limit(times.start), Duration::ZERO),
+        start: checked("start", times.start),
         says_begun: false,
         monitor: action("monitor", limit(times.monitor), interval),
         kill: Some(stop.clone()),

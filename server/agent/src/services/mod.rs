@@ -8,6 +8,7 @@
 //! It decides nothing: which instance runs, and for how long without quorum, is the core's business; that nothing is left
 //! behind is the runner's.
 
+mod block_device;
 mod failures;
 pub mod fence_agent;
 mod fencing;
