@@ -124,7 +124,12 @@ impl Folder {
         }
     }
 
-    /// Returns whether an operator has confirmed the end of the instance, and removes that confirmation.
+    /// Returns whether an operator has confirmed the end of the instance.
+    pub(crate) fn has_confirmation(&self) -> bool {
+        self.0.join(CONFIRMATION_FILE).exists()
+    }
+
+    /// Returns the same, and removes that confirmation.
     pub(crate) fn take_confirmation(&self) -> bool {
         fs::remove_file(self.0.join(CONFIRMATION_FILE)).is_ok()
     }

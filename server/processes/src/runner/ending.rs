@@ -1,6 +1,6 @@
 //! Ending an instance: asked, then killed, until nothing is left.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::mpsc::channel, time::Duration};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
@@ -9,10 +9,12 @@ use super::{
     machine::Machine,
     signals::kill,
     state::{Ending, Phase, Role, Stage},
+    writer::{flush, write_later},
 };
 use crate::{
     end::{End, StopOutcome, Why, time_now},
     event::Event,
+    folder::Folder,
     moment::Moment,
     program::Kind,
 };
@@ -48,7 +50,10 @@ impl Machine {
             Phase::Starting | Phase::Clearing(_) | Phase::Up => {}
         }
         // A confirmation from before the stop says nothing about its result.
-        self.spawner.folder().take_confirmation();
+        let folder = self.spawner.folder().clone();
+        write_later(move || {
+            folder.take_confirmation();
+        });
         let doomed = self.frozen.is_some() && self.right.is_over(Moment::now());
         self.phase = Phase::Ending(Ending {
             why: why.clone(),
@@ -163,14 +168,21 @@ impl Machine {
     pub(super) fn on_kill_ended(&mut self, outcome: StopOutcome) {
         match outcome {
             StopOutcome::Done => self.on_ended_by_command(outcome),
-            StopOutcome::Failed(_) if self.spawner.folder().take_confirmation() => {
-                self.on_ended_by_command(StopOutcome::Done)
-            }
+            StopOutcome::Failed(_) if self.is_confirmed() => self.on_ended_by_command(StopOutcome::Done),
             StopOutcome::Failed(why) => {
                 self.set_stage(Stage::Again { at: Moment::now().after(AGAIN) });
                 self.report_failed_stop(why);
             }
         }
+    }
+
+    /// Returns whether an operator has confirmed the end since the stop began. It does not wait long for the disk.
+    fn is_confirmed(&self) -> bool {
+        let (folder, (answer, result)) = (self.spawner.folder().clone(), channel());
+        write_later(move || {
+            let _ = answer.send(folder.has_confirmation());
+        });
+        result.recv_timeout(AGAIN).unwrap_or(false)
     }
 
     fn on_ended_by_command(&mut self, outcome: StopOutcome) {
@@ -270,6 +282,8 @@ impl Machine {
     fn on_gone(&mut self, why: Why, stop: Option<StopOutcome>) {
         let lines_dropped = self.log.take().map_or(0, |log| log.close(LOG));
         let end = End { run: self.launch.run, why, exit: self.exit, stop, time: time_now(), lines_dropped };
+        flush();
+        self.own_folder().map(Folder::take_confirmation);
         if let Some(Err(why)) = self.own_folder().map(|folder| folder.write_end(&end)) {
             complain(format_args!("the end cannot be written: {why}"));
         }

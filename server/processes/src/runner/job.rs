@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::{
-    complain::complain,
     log::{ExitReasons, Log},
     machine::Machine,
     signals::kill,
@@ -62,9 +61,7 @@ impl Machine {
         };
         job.pid = pid;
         self.facts.service = ProcessId::of(pid);
-        if let Some(Err(why)) = self.own_folder().map(|folder| folder.write_facts(&self.facts)) {
-            complain(format_args!("the facts cannot be written: {why}"));
-        }
+        self.update_facts();
         self.tell(Event::Started { pid });
     }
 

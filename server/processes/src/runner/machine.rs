@@ -15,6 +15,7 @@ use super::{
     notify::Notices,
     state::{Agent, Frozen, Job, Phase},
     timer::Timer,
+    writer::write_later,
 };
 use crate::{
     end::Why,
@@ -34,6 +35,8 @@ use crate::{
 
 /// How long the last words may take to be written.
 const LAST_WORDS: Duration = Duration::from_secs(1);
+/// Longest wait of a start for the record of its process.
+const FIRST_FACTS: Duration = Duration::from_secs(1);
 
 /// What a runner is made of.
 pub(super) struct Parts {
@@ -134,12 +137,22 @@ impl Machine {
         }
         self.start_program()?;
         self.facts.service = self.job.as_ref().and_then(|job| ProcessId::of(job.pid));
-        // Should this fail, what was started is still found by its environment.
-        if let Err(why) = self.spawner.folder().write_facts(&self.facts) {
-            complain(format_args!("the facts cannot be written: {why}"));
-        }
-        self.spawner.folder().keep_room();
+        let limit = self.right.end().map_or(FIRST_FACTS, |end| end.until(Moment::now()).min(FIRST_FACTS));
+        let _ = self.update_facts().recv_timeout(limit);
         Ok(self)
+    }
+
+    /// Has the facts written again. If that fails, the processes of the instance are still found by their environment.
+    pub(super) fn update_facts(&self) -> Receiver<()> {
+        let (folder, facts) = (self.spawner.folder().clone(), self.facts.clone());
+        write_later(move || {
+            if folder.is_working_folder() {
+                if let Err(why) = folder.write_facts(&facts) {
+                    complain(format_args!("the facts cannot be written: {why}"));
+                }
+                folder.keep_room();
+            }
+        })
     }
 
     /// Works until nothing is left to be done.

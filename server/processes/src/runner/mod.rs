@@ -12,11 +12,12 @@
 //!     hook.rs       the end is reported when no agent is connected
 //!   children.rs, timer.rs, connection.rs, notify.rs: a thread each, which waits and tells the loop
 //!   daemons.rs   a thread that records detached children, in case the runner is killed
+//!   writer.rs    a thread that changes files while the instance has processes
 //!   log/         the output, in threads of its own
 //! ```
 //!
 //! The loop waits for nothing but its inputs: neither for an agent, nor for the disk that the log is on, nor for a
-//! process. Only before the first process is started and after the last has ended does it write files, and after a failed stop.
+//! process. Only before the first process is started and after the last has ended does it write files itself.
 //!
 //! It keeps nothing of the agent open, and passes nothing on (descriptors.rs).
 
@@ -38,6 +39,7 @@ mod signals;
 mod state;
 mod thread;
 mod timer;
+mod writer;
 
 use std::{
     env, fs,
@@ -79,6 +81,7 @@ pub fn main() -> ExitCode {
     match descriptors::let_go().map_err(|why| Refusal::System(why.to_string())).and_then(|()| begin()) {
         Ok(machine) => {
             machine.run();
+            writer::flush();
             ExitCode::SUCCESS
         }
         Err(refusal) => {
