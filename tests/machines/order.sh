@@ -319,3 +319,24 @@ test_stop_has_failed_after_one_attempt_with_the_time_of_the_metadata() {
   q service stop r
   await says 'r/0 fails to stop on n3.*first attempt' q history
 }
+
+test_service_ends_without_quorum_while_its_data_folder_hangs() {
+  truncate -s 200M "$R/disk" && mkfs.ext4 -q "$R/disk"
+  mount --mkdir -o loop "$R/disk" "$R/n3"
+  start_cluster
+  apply <<<"services.db = { $(daemon db), $ON_N3 }"
+  # A frozen file system would outlast this test.
+  trap 'fsfreeze --unfreeze "$R/n3"' EXIT
+  fsfreeze --freeze "$R/n3"
+  cable n3 down
+  await traced 'n3 db stops'
+}
+
+test_stopped_service_in_maintenance_is_shown_to_run() {
+  start_cluster
+  sentinel n3
+  q maintenance on --service sentinel --reason test
+  q service stop sentinel
+  await says 'is to stop.*still runs on n3 until its maintenance ends' eval 'q service why sentinel | xargs'
+  says 'still runs on n3' q service list
+}

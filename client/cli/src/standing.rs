@@ -233,6 +233,17 @@ fn explain<'a>(
             why.causes.push(cause);
         }
     }
+    if matches!(standing.defined.intent(), ServiceIntent::Stopped | ServiceIntent::Disabled) {
+        for one in standing.instances.iter().filter(|one| one.state() == InstanceState::Ready) {
+            let end = if one.unattended { " until its maintenance ends" } else { "" };
+            let text = format!("{name}/{} still runs on {}{end}", one.instance, one.node_name);
+            why.causes.push(Cause {
+                instance: Some(one.instance),
+                node_name: Some(one.node_name.clone()),
+                ..cause("running", text)
+            });
+        }
+    }
     match standing.defined.intent() {
         ServiceIntent::Disabled => {
             let reason = &standing.defined.reason;

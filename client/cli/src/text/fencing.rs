@@ -10,11 +10,9 @@ pub fn list(now: &v1::Recovery, paint: Paint) -> String {
     let mut table = paint.table(["NODE", "STATE", "DEVICES", "WATCHDOG", "INSTANCES", "LAST PROOF"]);
     let mut notes = String::new();
     for node in &now.fencing {
-        // An earlier proof would read as the one that the node still lacks.
         let proof = node
             .last_proof
             .as_ref()
-            .filter(|_| !matches!(node.stage(), FenceStage::Pending | FenceStage::Blocked))
             .map(|proof| format!("{} {}", proof.time.as_ref().and_then(time).unwrap_or_default(), proof.text));
         let cells = [levels(node), watchdog(node), node.instances.join(", "), proof.unwrap_or_default()];
         let first = [paint.cell(&node.node_name, Tone::Plain), paint.cell(word::<FenceStage>(node.stage), tone(node))];

@@ -20,7 +20,9 @@ pub fn list(all: &Services, paint: Paint) -> String {
         let state = one.state();
         let nodes = one.nodes().join(", ");
         let blocked = one.blocked_by.join(", ");
+        let kept = one.instances.iter().find(|one| one.unattended && !one.wanted);
         let note = match one.defined.intent() {
+            _ if let Some(kept) = kept => format!("still runs on {} until its maintenance ends", kept.node_name),
             ServiceIntent::Disabled => one.defined.reason.clone(),
             _ if one.is_standby => "another site has its ticket, or none".to_owned(),
             _ if let Some(stuck) = one.failed_stops.first() => format!("it fails to stop on {}", stuck.node_name),
@@ -98,6 +100,9 @@ pub fn why(standing: &Standing<'_>, answer: &Why, paint: Paint) -> String {
     let some = format!("{} of {}", standing.ready, count(standing.wanted, "instance"));
     let head = match (answer.runs, standing.ready) {
         (true, _) => paint.text(format!("{name} runs: {some} ready, on {}", standing.nodes().join(", ")), Tone::Good),
+        _ if standing.state() == "stopping" && !standing.is_standby => {
+            paint.text(format!("{name} is to stop, and may still run"), Tone::Middling)
+        }
         (false, 0) => paint.text(format!("{name} does not run"), Tone::Bad),
         (false, _) => paint.text(format!("{name} runs in part: {some} ready"), Tone::Middling),
     };

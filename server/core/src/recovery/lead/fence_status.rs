@@ -11,7 +11,7 @@ use super::Lead;
 use crate::{
     database::{
         catalog::Catalog,
-        fencing::{Duty, DutyKind, ProofRecord, listed},
+        fencing::{Duty, DutyKind, Proof, ProofRecord, listed},
     },
     recovery::fencer::DeviceCheck,
     types::{
@@ -45,7 +45,7 @@ pub struct NodeFencing {
     pub watchdog: Option<(DeviceName, Option<Watchdog>)>,
     /// Reasons why its fencing may not work.
     pub problems: Vec<String>,
-    /// Its last proof.
+    /// Its last proof, unless its lost instances lack another one.
     pub proof: Option<ProofRecord>,
 }
 
@@ -149,6 +149,11 @@ impl Lead {
             ),
             stage => stage,
         };
+        // An earlier proof, or that of another instance, would read as the one that the node still lacks.
+        let misleads = |record: &ProofRecord| {
+            let mut lost = duties.iter().filter(|(_, duty)| self.heir(duty).is_none());
+            lost.any(|(_, duty)| record.proof == Proof::Node || duty.holder != record.holder)
+        };
         NodeFencing {
             node: node.clone(),
             stage,
@@ -160,7 +165,7 @@ impl Lead {
             checks,
             watchdog: watchdog.map(|name| (name, reported.and_then(Result::ok))),
             problems,
-            proof: state.proofs.get(node).cloned(),
+            proof: state.proofs.get(node).filter(|record| !misleads(record)).cloned(),
         }
     }
 
