@@ -330,6 +330,7 @@ test_service_ends_without_quorum_while_its_data_folder_hangs() {
   fsfreeze --freeze "$R/n3"
   cable n3 down
   await traced 'n3 db stops'
+  await says 'slot=db state=Waiting' cat "$R/n3.log"
 }
 
 test_stopped_service_in_maintenance_is_shown_to_run() {

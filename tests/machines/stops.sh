@@ -179,6 +179,24 @@ test_unit_that_has_failed_before_its_probe_is_not_released() {
   await runs_on volume 'n[13]'
 }
 
+test_stop_command_that_is_killed_is_no_proof_and_a_cleanup_may_finish() {
+  for node in n1 n2 n3; do
+    mkdir "$R/$node.units"
+    printf '%s\n' '[Service]' ExecStartPre=true 'ExecStart=sleep 1d' 'ExecStop=sleep 1d' >"$R/$node.units/hung.service"
+    printf '%s\n' '[Service]' 'ExecStart=sleep 1d' 'ExecStop=sleep 1d' "ExecStopPost=sh -c 'sleep .3; touch /run/clean'" >"$R/$node.units/slow.service"
+    boot_with_systemd $node
+  done
+  await has_members 3
+  for name in slow hung; do
+    apply <<<"services.$name = { systemd = '$name.service', fencing = 'required', stop_timeout = '5s', $ON_N3 }"
+  done
+  q service move slow n1
+  await runs_on slow n1
+  on n3 test -e /run/clean
+  q service move hung n1
+  await says 'hung/0 fails to stop on n3.*stop command' q history
+}
+
 test_lazy_unmount_is_no_stop() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3

@@ -139,8 +139,11 @@ impl Outcome {
         let main_end =
             if let Some(Variant::U64(time @ 1..)) = value("ExecMainExitTimestampMonotonic") { *time } else { u64::MAX };
         // After a crash, `ExecStop=` usually fails because there is nothing left to stop.
-        let has_stop_error = failed_commands(properties, "ExecStop").any(|start| start < main_end)
-            || failed_commands(properties, "ExecStopPost").next().is_some();
+        // The kill of a daemon does the work of its `ExecStop=`, unless other commands have prepared something.
+        let is_prepared =
+            commands(properties, "ExecStartPre").chain(commands(properties, "ExecStartPost")).next().is_some();
+        let has_stop_error = failed_commands(properties, "ExecStop", is_prepared).any(|start| start < main_end)
+            || failed_commands(properties, "ExecStopPost", true).next().is_some();
         let has_worked = |command: Command| matches!(command.exit, (1, 0) | (2.., _));
         let needs_stop = commands(properties, "ExecStartPre").chain(commands(properties, "ExecStart")).any(has_worked)
             && commands(properties, "ExecStop").next().is_some()
@@ -232,9 +235,11 @@ fn commands(properties: &Properties, name: &str) -> impl Iterator<Item = Command
     })
 }
 
-/// Returns the start times of the commands that have exited with an error that counts.
-fn failed_commands(properties: &Properties, name: &str) -> impl Iterator<Item = u64> {
-    commands(properties, name).filter(|one| !one.may_fail && matches!(one.exit, (1, 1..))).map(|one| one.start)
+/// Returns the start times of the commands that have exited with an error that counts, or that a signal has ended.
+fn failed_commands(properties: &Properties, name: &str, counts_signal: bool) -> impl Iterator<Item = u64> {
+    let has_failed =
+        move |one: &Command| matches!(one.exit, (1, 1..)) || counts_signal && matches!(one.exit, (2 | 3, _));
+    commands(properties, name).filter(move |one| !one.may_fail && has_failed(one)).map(|one| one.start)
 }
 
 fn list<'a>(properties: &'a Properties, name: &str) -> Vec<&'a Variant<'static>> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::{
     cgroup,
@@ -12,6 +12,8 @@ use crate::{
 
 /// From one look at what should be gone to the next.
 const ROUND: Duration = Duration::from_millis(20);
+/// Time in which a kill by systemd must have had its effect.
+const KILL_EFFECT: Duration = Duration::from_secs(1);
 
 /// Stops a unit, and waits until nothing of it and its parts is left.
 pub(crate) async fn stop(systemd: &Systemd, name: &str) -> Result<(), Failure> {
@@ -107,7 +109,7 @@ pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
                 && !unit.outcome().await?.is_oneshot
                 && !unit.state().await?.has_lost_its_file()
             {
-                kill_one(&systemd, &name).await?;
+                kill_before_cleanup(&systemd, &name).await?;
             }
         }
         Ok::<_, Failure>(())
@@ -139,4 +141,27 @@ async fn kill_one(systemd: &Systemd, name: &str) -> Result<(), Failure> {
         cgroup::kill(&state.id);
         sleep(ROUND).await;
     }
+}
+
+/// Kills the processes of a unit, and lets its `ExecStopPost=` finish. systemd cannot start that while it sends the signals itself.
+async fn kill_before_cleanup(systemd: &Systemd, name: &str) -> Result<(), Failure> {
+    let (unit, mut killed_at) = (systemd.load(name).await?, None::<Instant>);
+    loop {
+        let state = unit.state().await?;
+        if state.is_down() {
+            break;
+        } else if state.sub == "stop-post" {
+            killed_at = Some(Instant::now());
+        } else if let Some(time) = killed_at {
+            if time.elapsed() > KILL_EFFECT {
+                break;
+            }
+        } else {
+            unit.stop().await?;
+            unit.kill().await;
+            killed_at = Some(Instant::now());
+        }
+        sleep(ROUND).await;
+    }
+    kill_one(systemd, name).await
 }

@@ -108,6 +108,16 @@ pub fn mount_point(service: &Service) -> Option<PathBuf> {
     service.resource.probe_target.and_then(|_| storage::mount_point(&message(service)).map(PathBuf::from))
 }
 
+/// Returns the device of a `Filesystem` or a mount unit that two nodes must not use at once. Blocks.
+#[must_use]
+pub fn mounted_device(service: &Service) -> Option<String> {
+    let from = Some(message(service)).filter(|_| service.is_single() && !service.resource.storage.is_empty())?;
+    match &from.kind {
+        Some(Kind::Ocf(agent)) if ocf::is_file_system(agent) => agent.parameters.get("device").cloned(),
+        _ => quorate_systemd::mounts(&[storage::mount_unit(&from)?.clone()]).pop_first().map(|(_, mount)| mount.device),
+    }
+}
+
 /// Returns the features that a definition needs.
 #[must_use]
 pub fn features(from: &v1::Service) -> Features {

@@ -53,8 +53,8 @@ impl BlockDevice {
         Path::new("/dev").join(&self.name)
     }
 
-    /// Returns a text about a user of its file system.
-    pub fn user(&self) -> Option<String> {
+    /// Returns a text about a user of its file system. Without `has_kernel`, only the mounts and processes that this process sees count.
+    pub fn user(&self, has_kernel: bool) -> Option<String> {
         if let Some(path) = self.own_mount_points().first() {
             return Some(format!("mounted on {path}"));
         }
@@ -66,10 +66,14 @@ impl BlockDevice {
                 return Some(format!("mounted on {path} in the namespace of {name}"));
             }
         }
-        self.has_superblock().then(|| match processes().find(|(process, _)| self.is_open_in(process)) {
-            Some((_, name)) => format!("used by {name}"),
-            None => "used by the kernel, such as for an overlay, a loop device or a detached mount".to_owned(),
-        })
+        if !self.has_superblock() {
+            return None;
+        }
+        match processes().find(|(process, _)| self.is_open_in(process)) {
+            Some((_, name)) => Some(format!("used by {name}")),
+            None => has_kernel
+                .then(|| "used by the kernel, such as for an overlay, a loop device or a detached mount".to_owned()),
+        }
     }
 
     /// Returns whether the kernel has an exclusive user of it, as each file system is.

@@ -3,6 +3,8 @@
 use std::{
     fs,
     hash::{DefaultHasher, Hash, Hasher},
+    path::PathBuf,
+    sync::Arc,
     time::Duration,
 };
 
@@ -16,6 +18,7 @@ use super::{
     installation::{NOT_INSTALLED, exit_reason},
     launch::{Start, prepare, prepare_without_secrets},
     unit::{LOOK_AGAIN, Unit},
+    unmount,
 };
 use crate::definition::{self, circumstances::Circumstances, program, secrets};
 
@@ -87,6 +90,13 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
             (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
         }
     }
+}
+
+/// Returns whether this node has the file system of a resource in a place where its probe does not look.
+pub(super) async fn is_in_use(service: Arc<Service>, root: PathBuf) -> bool {
+    let name = service.name.clone();
+    let user = spawn_blocking(move || unmount::hidden_user(&service, &root)).await.ok().flatten();
+    user.inspect(|why| tracing::warn!(service = %name, why, "the probe has failed")).is_some()
 }
 
 /// Waits until a secret of a service that was readable is so no longer. A failover would be the first to notice that otherwise.

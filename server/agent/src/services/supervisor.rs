@@ -422,12 +422,16 @@ impl Supervisor {
         self.watch_secrets(slot.clone(), service.clone());
         let about = Circumstances { requires_fencing, ..self.circumstances(&slot, Epoch(0), None) };
         let (probes, users, facts) = (self.probes.clone(), self.place.users.clone(), self.facts.clone());
+        let root = self.place.root.clone();
         tokio::spawn(async move {
             if is_retry {
                 tokio::time::sleep(strays::PROBE_PAUSE).await;
             }
             let turn = probes.acquire().await;
-            let result = strays::probe(&service, &about, users.as_deref()).await;
+            let mut result = strays::probe(&service, &about, users.as_deref()).await;
+            if result == Some(false) && requires_fencing && strays::is_in_use(service, root).await {
+                result = None;
+            }
             drop(turn);
             let kind = result.map_or(ProcessFactKind::ProbeFailed, ProcessFactKind::Probe);
             facts.send(ProcessFact { slot: about.slot, run: 0, kind }).await

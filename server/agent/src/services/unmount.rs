@@ -6,6 +6,7 @@
 use std::{
     collections::BTreeSet,
     env, fs,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     process::{Command, ExitCode},
     thread::sleep,
@@ -27,6 +28,8 @@ use crate::definition;
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two searches for users.
 const PAUSE: Duration = Duration::from_millis(100);
+/// Inode of the kernel's initial PID namespace: `PID_NS_INIT_INO`.
+const INITIAL_PID_NAMESPACE: u64 = 0xEFFF_FFFC;
 /// Name of the file with the [`Mounts`] of an instance.
 const FILE: &str = "mounts.json";
 
@@ -88,12 +91,6 @@ impl InstanceMounts {
         let mounts = fs::read(self.folder.join(FILE)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         mounts.filter(|mounts: &Mounts| mounts.run == self.run).unwrap_or_default().devices
     }
-
-    /// Returns the mount points of the other instances of this node.
-    fn other_mount_points(&self) -> BTreeSet<String> {
-        let folders = self.folder.parent().into_iter().flat_map(entries).filter(|folder| *folder != self.folder);
-        folders.filter_map(|folder| definition::mount_point(&service_in(&folder)?)).map(|path| escape(&path)).collect()
-    }
 }
 
 impl MountCheck for InstanceMounts {
@@ -108,15 +105,16 @@ impl MountCheck for InstanceMounts {
     }
 
     fn check_unmounted(&self, device: &str, mount_point: &Path) -> Result<(), String> {
-        let (recorded, mut others) = (self.devices(), self.other_mount_points());
-        others.remove(&escape(mount_point));
+        let (recorded, others) =
+            (self.devices(), self.folder.parent().map(|root| other_mount_points(root, mount_point)));
+        let others = others.unwrap_or_default();
         // The node may use a device for itself that this instance has never mounted.
         let named = BlockDevice::find(device).filter(|_| self.requires_fencing);
         let user = |device: &BlockDevice| {
             // Several services may mount one file system. The last stop makes the check.
             let is_shared = device.own_mount_points().iter().any(|path| others.contains(path));
             let is_busy = || (recorded.contains(device) && device.is_busy()).then(|| "used by the kernel".to_owned());
-            let user = (!is_shared).then(|| device.user().or_else(is_busy))??;
+            let user = (!is_shared).then(|| device.user(true).or_else(is_busy))??;
             Some(format!("{} is still {user}", device.path().display()))
         };
         let deadline = Instant::now() + RELEASE_TIMEOUT;
@@ -128,6 +126,24 @@ impl MountCheck for InstanceMounts {
             }
         }
     }
+}
+
+/// Returns a text if this node uses the device of a resource that its probe calls stopped. `root` has the folders of the instances. Blocks.
+pub(super) fn hidden_user(service: &Service, root: &Path) -> Option<String> {
+    let device = BlockDevice::find(&definition::mounted_device(service)?)?;
+    let others = other_mount_points(root, &definition::mount_point(service)?);
+    if device.own_mount_points().iter().any(|path| others.contains(path)) {
+        return None;
+    }
+    // In a container, the kernel may have the file system for the node that rightly runs the service.
+    let has_kernel = fs::metadata("/proc/self/ns/pid").is_ok_and(|file| file.ino() == INITIAL_PID_NAMESPACE);
+    Some(format!("{} is {}", device.path().display(), device.user(has_kernel)?))
+}
+
+/// Returns the mount points of the instances in the folder `root`, without one.
+fn other_mount_points(root: &Path, own: &Path) -> BTreeSet<String> {
+    let (paths, own) = (entries(root).filter_map(|folder| definition::mount_point(&service_in(&folder)?)), escape(own));
+    paths.map(|path| escape(&path)).filter(|path| *path != own).collect()
 }
 
 /// Returns the definition with which the instance in a folder was started.

@@ -9,12 +9,11 @@ use super::{
     machine::Machine,
     signals::kill,
     state::{Ending, Phase, Role, Stage},
-    writer::{flush, write_later},
+    writer::write_later,
 };
 use crate::{
     end::{End, StopOutcome, Why, time_now},
     event::Event,
-    folder::Folder,
     moment::Moment,
     program::Kind,
 };
@@ -31,6 +30,8 @@ const AGAIN: Duration = Duration::from_secs(1);
 const RESERVE: Duration = Duration::from_millis(100);
 /// How long the log may take to be complete.
 const LOG: Duration = Duration::from_secs(2);
+/// Longest delay of the report of an end by a disk that hangs.
+const END_FILE: Duration = Duration::from_secs(5);
 
 impl Machine {
     /// Ends the instance; when it is being ended already, sooner if that is what this means. The first reason stays.
@@ -282,11 +283,16 @@ impl Machine {
     fn on_gone(&mut self, why: Why, stop: Option<StopOutcome>) {
         let lines_dropped = self.log.take().map_or(0, |log| log.close(LOG));
         let end = End { run: self.launch.run, why, exit: self.exit, stop, time: time_now(), lines_dropped };
-        flush();
-        self.own_folder().map(Folder::take_confirmation);
-        if let Some(Err(why)) = self.own_folder().map(|folder| folder.write_end(&end)) {
-            complain(format_args!("the end cannot be written: {why}"));
-        }
+        let (folder, record) = (self.spawner.folder().clone(), end.clone());
+        let written = write_later(move || {
+            if folder.is_working_folder() {
+                folder.take_confirmation();
+                if let Err(why) = folder.write_end(&record) {
+                    complain(format_args!("the end cannot be written: {why}"));
+                }
+            }
+        });
+        let _ = written.recv_timeout(END_FILE);
         // Without the file, only the name of this process tells that nothing is left.
         let _ = std::fs::write("/proc/self/comm", "quorate-ended");
         self.report_end(&end);
