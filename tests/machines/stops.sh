@@ -132,6 +132,17 @@ test_systemd_shuts_a_machine_down_in_order() {
   await says '^inactive' on n2 systemctl is-active quorated
 }
 
+test_systemd_unmounts_a_resource_only_after_its_dependent() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  await has_members 3
+  apply <<<"groups.g = ['fs', 'db']
+    services.fs = { ocf = { agent = 'heartbeat:Filesystem', parameters = { device = 'none', directory = '$R/my-data', fstype = 'tmpfs' } }, $ON_N3 }
+    services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; mountpoint $R/my-data >>$R/trace']"
+  on n3 systemctl start --no-block --job-mode=replace-irreversibly down.target umount.target
+  await traced mountpoint
+  traced 'is a mountpoint'
+}
+
 # failed_stop_command_is_no_proof SERVICE: moves a service of the definitions on standard input.
 failed_stop_command_is_no_proof() {
   local definitions

@@ -215,7 +215,8 @@ test_file_system_waits_for_a_node_that_has_it_on_another_folder() {
   make_disk
   start_cluster
   on n2 mount --mkdir "$loop" /run/elsewhere
-  q service apply - --yes <<<"services.fs = { $(file_system "$R/mnt"), fencing = 'required', $ON_N3 }"
+  ln -s "$loop" "$R/link"
+  q service apply - --yes <<<"services.fs = { $(loop=$R/link file_system "$R/mnt"), fencing = 'required', $ON_N3 }"
   await says 'its probe fails on n2' q service why fs
   says "$loop is mounted on /run/elsewhere" cat "$R/n2.log"
   on n2 umount /run/elsewhere

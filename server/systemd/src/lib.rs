@@ -23,7 +23,7 @@ mod verb;
 use std::{env, io, path::Path};
 
 pub use failure::Failure;
-pub use mounts::{MountCheck, mounts};
+pub use mounts::{MountCheck, mounts, order_mount_before_agent};
 pub use name::check_name;
 pub use state::Mount;
 use tokio::runtime::Builder;

@@ -1,11 +1,11 @@
 //! The devices of mount units.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, fmt::Write, os::unix::ffi::OsStrExt, path::Path};
 
 use tokio::{runtime::Builder, time::timeout};
 
 use crate::{
-    failure::Failure,
+    failure::{Failure, is_booted},
     state::Mount,
     systemd::{ANSWER, Systemd},
 };
@@ -27,6 +27,31 @@ pub fn mounts(units: &[String]) -> BTreeMap<String, Mount> {
     let runtime = (!units.is_empty()).then(|| Builder::new_current_thread().enable_all().build().ok()).flatten();
     runtime.and_then(|runtime| runtime.block_on(async { timeout(ANSWER, read).await.ok() }));
     mounts
+}
+
+/// Makes a shutdown stop the agent before systemd unmounts a folder that another program has mounted (U7). Blocks for up to 5 s.
+pub fn order_mount_before_agent(mount_point: &Path) {
+    let Some(path) = mount_point.canonicalize().ok().filter(|_| is_booted()) else { return };
+    let name = unit_name(&path);
+    let order = async { Systemd::connect().await?.load(&name).await?.order_before_agent().await };
+    if let Ok(runtime) = Builder::new_current_thread().enable_all().build() {
+        // This fails if an earlier start has done it, or if the agent has no unit.
+        let _ = runtime.block_on(async { timeout(ANSWER, order).await });
+    }
+}
+
+/// Returns the name of the mount unit of a canonical path, as systemd.unit(5) escapes it.
+fn unit_name(path: &Path) -> String {
+    let mut name = String::new();
+    for byte in path.as_os_str().as_bytes().iter().skip(1) {
+        match *byte {
+            b'/' => name.push('-'),
+            b'.' if !name.is_empty() => name.push('.'),
+            b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' | b':' | b'_' => name.push(char::from(*byte)),
+            _ => drop(write!(name, "\\x{byte:02x}")),
+        }
+    }
+    name + ".mount"
 }
 
 /// The check that the stop of a mount has released its file system.

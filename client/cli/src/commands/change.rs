@@ -16,10 +16,12 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     let name = clean(&node);
     let loss = lost_quorum(&app, &node, Departure::Leaves).await?;
     let mut question = format!("{name} will leave the cluster, and its agent will stop.");
-    // A node without quorum has no such status, and may leave all the same.
-    let fencing = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default().fencing;
-    if fencing.iter().any(|one| one.node_name == node && !one.instances.is_empty() && !one.levels.is_empty()) {
-        question += " If a service with fencing fails to stop, a device will switch the node off.";
+    if !args.yes {
+        // A node without quorum has no such status, and may leave all the same.
+        let fencing = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default().fencing;
+        if fencing.iter().any(|one| one.node_name == node && !one.instances.is_empty() && !one.levels.is_empty()) {
+            question += " If a service with fencing fails to stop, a device will switch the node off.";
+        }
     }
     let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;
     let has_restarted = async || {

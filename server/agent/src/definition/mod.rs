@@ -113,7 +113,9 @@ pub fn mount_point(service: &Service) -> Option<PathBuf> {
 pub fn mounted_device(service: &Service) -> Option<String> {
     let from = Some(message(service)).filter(|_| service.is_single() && !service.resource.storage.is_empty())?;
     match &from.kind {
-        Some(Kind::Ocf(agent)) if ocf::is_file_system(agent) => agent.parameters.get("device").cloned(),
+        Some(Kind::Ocf(agent)) if ocf::is_file_system(agent) => {
+            agent.parameters.get("device").map(|name| storage::resolve_links(&device_path(name)))
+        }
         _ => quorate_systemd::mounts(&[storage::mount_unit(&from)?.clone()]).pop_first().map(|(_, mount)| mount.device),
     }
 }

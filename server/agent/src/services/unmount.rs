@@ -51,6 +51,9 @@ pub fn main() -> ExitCode {
         (Ok(_), Some(check)) if is_stop => check.check_unmounted(&parameter("device"), &mount_point),
         (Ok(_), check) => {
             check.inspect(|check| check.record(&mount_point));
+            if !is_stop {
+                quorate_systemd::order_mount_before_agent(&mount_point);
+            }
             Ok(())
         }
     };
