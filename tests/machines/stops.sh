@@ -133,12 +133,15 @@ test_systemd_shuts_a_machine_down_in_order() {
 }
 
 test_systemd_unmounts_a_resource_only_after_its_dependent() {
+  mkdir "$R/n3.units"
+  printf '%s\n' '[Unit]' DefaultDependencies=no {Requires,After}={shutdown,umount}.target >"$R/n3.units/off.target"
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   apply <<<"groups.g = ['fs', 'db']
     services.fs = { ocf = { agent = 'heartbeat:Filesystem', parameters = { device = 'none', directory = '$R/my-data', fstype = 'tmpfs' } }, $ON_N3 }
     services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; mountpoint $R/my-data >>$R/trace']"
-  on n3 systemctl start --no-block --job-mode=replace-irreversibly down.target umount.target
+  await says quorate-order on n3 systemctl show -p Before "$R/my-data"
+  on n3 systemctl start --no-block --job-mode=replace-irreversibly off.target
   await traced mountpoint
   traced 'is a mountpoint'
 }
