@@ -192,6 +192,23 @@ start_database() {
     services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; echo db had \$(ls /run/x) >>$R/trace']"
 }
 
+test_refusals_and_forecasts_name_the_group() {
+  start_database
+  says 'db names fs, which this change removes .SERVICE' q service remove fs --dry-run
+  exits 5 'move fs, and the other members follow' q service move db n1
+  q maintenance on --service db --reason test
+  says 'fs and its group would stay on n3' q recovery what-if --drain n3
+}
+
+test_why_names_the_lost_node_of_stopped_storage() {
+  start_database
+  power n3 off
+  await stage_is n3 blocked
+  q service stop fs
+  await says 'fs may still run on n3' q service why fs
+  not says 'service start' q service why fs
+}
+
 test_restart_at_the_end_of_maintenance_stops_later_members_first() {
   start_database
   q maintenance on --reason test

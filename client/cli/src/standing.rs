@@ -243,6 +243,11 @@ fn explain<'a>(
                 ..cause("running", text)
             });
         }
+        for node in &standing.unfenced {
+            let text = format!("{name} may still run on {}, which is lost: {}", node.node_name, node.reason);
+            why.causes.push(Cause { node_name: Some(node.node_name.clone()), ..cause("unfenced", text) });
+            why.advice.push("quorate fence list".to_owned());
+        }
     }
     match standing.defined.intent() {
         ServiceIntent::Disabled => {
@@ -254,7 +259,9 @@ fn explain<'a>(
         }
         ServiceIntent::Stopped => {
             why.causes.push(cause("stopped", format!("{name} was stopped")));
-            why.advice.push(format!("quorate service start {name}"));
+            if standing.failed_stops.is_empty() && standing.unfenced.is_empty() {
+                why.advice.push(format!("quorate service start {name}"));
+            }
             return;
         }
         _ if standing.is_standby => {

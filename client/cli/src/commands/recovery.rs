@@ -39,8 +39,16 @@ pub async fn run(mut app: App, args: RecoveryArgs) -> Result<(), Failure> {
 }
 
 async fn what_if(mut app: App, args: WhatIfArgs) -> Result<(), Failure> {
-    let request = v1::ExplainRecoveryRequest { failed_nodes: args.fail, drained_nodes: args.drain };
+    let request = v1::ExplainRecoveryRequest { failed_nodes: args.fail, drained_nodes: args.drain.clone() };
     let answer = app.client.explain_recovery(request).await?;
+    if !args.drain.is_empty() {
+        let instances = app.client.recovery().await?.recovery.unwrap_or_default().instances;
+        for one in instances.iter().filter(|one| one.unattended && args.drain.contains(&one.node_name)) {
+            let (service, node) = (&one.service, &one.node_name);
+            let text = format!("{service} and its group would stay on {node} until `quorate maintenance off`");
+            app.out.warn("maintenance", &clean(&text));
+        }
+    }
     let all = [answer.shifts.as_slice(), &answer.restarts].concat();
     Ok(app.out.show(&json::Shifts::from(&answer), |paint| text::shifts(&all, paint))?)
 }

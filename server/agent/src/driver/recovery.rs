@@ -323,6 +323,9 @@ fn refusal(why: &NotDirected) -> Option<Kind> {
         NotDirected::WouldReturn => {
             (R::CannotMove, "the instance would move back at once: its definition places it on another node".to_owned())
         }
+        NotDirected::Follows(first) => {
+            (R::CannotMove, format!("the instance runs with its group: move {first}, and the other members follow"))
+        }
         NotDirected::HasFailed => {
             let text = "the service has failed on that node, and would move back at once: `quorate service restart` clears its failures";
             (R::CannotMove, text.to_owned())

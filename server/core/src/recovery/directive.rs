@@ -39,6 +39,8 @@ pub enum NotDirected {
     Obstacle(Obstacle),
     /// It would go back at once, for it does not stay where it is and suits another node better.
     WouldReturn,
+    /// It stays with this first member of its group.
+    Follows(ServiceName),
     /// It would go back at once, for the service has failed there, which is not forgotten yet.
     HasFailed,
 }

@@ -353,7 +353,11 @@ impl Lead {
             return Err(NotDirected::Unfenced(lost.clone()));
         }
         let has_failed = facts.failed.contains_key(&(slot.service.clone(), node.clone()));
-        let would_return = if has_failed { NotDirected::HasFailed } else { NotDirected::WouldReturn };
+        let would_return = match self.catalog.first_member(service) {
+            _ if has_failed => NotDirected::HasFailed,
+            Some(first) if first.name != service.name => NotDirected::Follows(first.name.clone()),
+            _ => NotDirected::WouldReturn,
+        };
         if !goal.units.contains(&at) {
             // The obstacles on that node, if there were no other choice.
             facts.sites.iter_mut().filter(|site| site.name != *node).for_each(|site| site.leaving = true);

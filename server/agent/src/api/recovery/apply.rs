@@ -202,7 +202,14 @@ fn check(catalog: &Catalog, edits: &[Edit], most: Duration) -> Result<Catalog, A
         Edit::Put(service) | Edit::Refine(service) => definition::vain_checks(service),
         _ => Vec::new(),
     });
-    let mut faults: Vec<String> = changed.faults_within(most).iter().map(Fault::to_string).collect();
+    let text = |fault: &Fault| match fault {
+        Fault::Unknown { service, other } if catalog.services.contains_key(other) => {
+            format!("service {service} names {other}, which this change removes")
+        }
+        fault => fault.to_string(),
+    };
+    let mut faults: Vec<String> = changed.faults_within(most).iter().map(text).collect();
+    faults.dedup();
     faults.extend(shared_units(&changed));
     if faults.is_empty() {
         let (known, all) = (catalog.separated_members(), changed.separated_members());
