@@ -71,6 +71,7 @@ test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
   on n3 rm /run/resource /run/ill
   touch "$R/n3/services/r.0/stopped"
   await traced 'n3 vg ended.*resource starts'
+  await says 'r/0 counts as ended on n3' q history
 }
 
 test_end_of_maintenance_probes_all_nodes() {

@@ -166,6 +166,38 @@ test_file_system_stays_with_the_mount_namespace_of_a_container() {
   stays_until 'mounted on .* in the namespace of process' pkill -fx 'sleep 7007'
 }
 
+test_confirmation_does_not_overrule_the_kernel() {
+  local file=$R/n3/services/fs.0/stopped
+  start_file_system
+  on n3 unshare -m sh -c 'touch /run/started; exec sleep 7007' &
+  await on n3 test -e /run/started
+  q service move fs n1
+  await says 'in the namespace of process' q service why fs
+  not says /stopped q service why fs
+  for _ in 1 2; do
+    touch "$file"
+    await not test -e "$file"
+  done
+  says 'does not count' q service logs fs --node n3
+  not on n1 findmnt "$loop"
+}
+
+test_stop_that_hangs_in_the_kernel_is_not_repeated() {
+  make_disk
+  start_cluster
+  stuck_resource
+  on n3 mount "$loop" "$R/mnt"
+  on n3 ln -s "$R/mnt/log" /run/stop.log
+  on n3 rm /run/busy
+  trap 'on n3 fsfreeze -u "$R/mnt" || true' EXIT
+  on n3 fsfreeze -f "$R/mnt"
+  q service move r n1
+  await says 'is still there although it was killed' q service why r
+  (($(on n3 pgrep -cr D Resource) <= 2))
+  on n3 fsfreeze -u "$R/mnt"
+  await runs_on r n1
+}
+
 test_file_system_stays_with_its_user_after_a_lazy_unmount() {
   start_file_system
   q maintenance on --reason test

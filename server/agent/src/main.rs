@@ -71,7 +71,8 @@ fn unit() -> ExitCode {
         Err(why) if why.kind() != std::io::ErrorKind::NotFound => Err(why),
         _ => Ok(()),
     };
-    match quorate_systemd::main(std::env::args().skip(2), begun, unmount::InstanceMounts::of_this_process()) {
+    let mounts = unmount::InstanceMounts::of_this_process().inspect(unmount::InstanceMounts::reject_false_confirmation);
+    match quorate_systemd::main(std::env::args().skip(2), begun, mounts) {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             eprintln!("{why}");

@@ -50,6 +50,8 @@ pub enum Why {
 pub enum StopOutcome {
     /// With 0, or what it left was ended by the kill command.
     Done,
+    /// With a failure, after an operator had confirmed the end.
+    Confirmed,
     /// With something else, too late or not at all: what it should have undone may still be there. In words.
     Failed(String),
 }

@@ -127,9 +127,10 @@ impl Remains {
         let launch = self.facts.launch.as_deref().filter(|_| self.facts.are_of_this_boot());
         let Some(launch) = launch else { return Ok(None) };
         let Kind::Commands { stop, kill, timeout: limit, .. } = &launch.program.kind else { return Ok(None) };
+        let was_confirmed = self.folder.has_confirmation();
         let outcome = match self.execute(launch, kill.as_ref().unwrap_or(stop), *limit).await {
             Ok(()) => StopOutcome::Done,
-            Err(_) if self.folder.take_confirmation() => StopOutcome::Done,
+            Err(_) if was_confirmed && self.folder.take_confirmation() => StopOutcome::Confirmed,
             Err(why) if kill.is_some() => return Err(RemainsError::NotKilled(why)),
             Err(why) => StopOutcome::Failed(why),
         };

@@ -153,8 +153,7 @@ async fn u4_a_restarted_agent_says_why_an_earlier_run_does_not_end() {
     fs::write(folder.join("busy"), "").unwrap();
     cluster.agent_mut("n1").kill_dash_nine();
     cluster.agent_mut("n1").restart();
-    let expected =
-        "an earlier run of it has not ended: it cannot be stopped: device busy; after a stop by hand, create ";
+    let expected = "an earlier run of it has not ended: it cannot be stopped: device busy; if you are sure that it has ended, create ";
     wait_until("the reason is told", async || {
         let now = recovery(cluster.agent("n2")).await.unwrap_or_default();
         now.instances.iter().any(|one| one.node_name == "n1" && one.reason.starts_with(expected))

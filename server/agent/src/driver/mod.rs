@@ -432,8 +432,8 @@ impl<T: Connections> Driver<T> {
                 if let Publication::Quorum { granted, lack } = &publication {
                     self.quorum.send_replace(QuorumNews { granted: granted.clone(), lack: lack.clone() });
                 }
-                if let Publication::Recovery(quorate_core::recovery::News::Failure(unit)) = &publication {
-                    self.recovery.note_failure(unit);
+                if let Publication::Recovery(quorate_core::recovery::News::Failure(kind, unit)) = &publication {
+                    self.recovery.note_failure(*kind, unit);
                 }
                 if let Publication::Coordination(update) = &publication {
                     self.audience.publish(update);

@@ -3,7 +3,7 @@
 
 use quorate_core::{
     Note, Publication,
-    recovery::News,
+    recovery::{FailureKind, News},
     types::{Duration, Voter},
     wire::{Refusal, UnitReport, UnitState},
 };
@@ -148,16 +148,13 @@ fn write_recovery(news: &News) {
             warn!(%slot, why, tries, "service failed, and is started again");
         }
         News::Unit(UnitReport { slot, state, why, .. }) => info!(%slot, ?state, why, "service"),
-        News::Failure(UnitReport { slot, why, safety, .. }) if safety.is_stuck => {
-            warn!(%slot, why, "service fails to stop")
-        }
-        News::Failure(UnitReport { slot, state: UnitState::Stopping, safety, .. }) if safety.is_from_probe => {
-            warn!(%slot, "a probe found a service that must not run here")
-        }
-        News::Failure(UnitReport { slot, state: UnitState::Stopping, .. }) => {
-            warn!(%slot, "service did not stop in time, and was killed")
-        }
-        News::Failure(_) => {}
+        News::Failure(kind, UnitReport { slot, why, .. }) => match kind {
+            FailureKind::Stop => warn!(%slot, why, "service fails to stop"),
+            FailureKind::ConfirmedStop => warn!(%slot, "an operator has confirmed the end of a service"),
+            FailureKind::Stray => warn!(%slot, "a probe found a service that must not run here"),
+            FailureKind::Kill => warn!(%slot, "service did not stop in time, and was killed"),
+            FailureKind::Run => {}
+        },
         News::Over(slot) => info!(%slot, "service ended"),
         News::Stage { epoch, stage } => info!(%epoch, ?stage, "recovery"),
     }

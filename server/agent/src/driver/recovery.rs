@@ -6,7 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::{
     Command, Event,
-    recovery::{Call, Directive, MAX_PARTICIPANTS, NotDirected, ProcessOrder, Question, TicketRight},
+    recovery::{Call, Directive, FailureKind, MAX_PARTICIPANTS, NotDirected, ProcessOrder, Question, TicketRight},
     types::{Instant, NodeName, Slot},
     wire::UnitReport,
 };
@@ -53,7 +53,7 @@ pub(super) struct Desk {
     reading: Arc<Semaphore>,
     /// Before this, those who wait are not answered again.
     quiet_until: Instant,
-    failures: mpsc::Sender<UnitReport>,
+    failures: mpsc::Sender<(FailureKind, UnitReport)>,
 }
 
 impl Desk {
@@ -82,8 +82,8 @@ impl Desk {
     }
 
     /// Passes a failure on to the history, if there is room.
-    pub fn note_failure(&self, unit: &UnitReport) {
-        let _ = self.failures.try_send(unit.clone());
+    pub fn note_failure(&self, kind: FailureKind, unit: &UnitReport) {
+        let _ = self.failures.try_send((kind, unit.clone()));
     }
 
     /// One more program takes part.
@@ -111,7 +111,7 @@ impl Desk {
 
 impl<T: Connections> Driver<T> {
     /// Returns the failures of instances from now on.
-    pub fn failures(&mut self) -> mpsc::Receiver<UnitReport> {
+    pub fn failures(&mut self) -> mpsc::Receiver<(FailureKind, UnitReport)> {
         let failures;
         (self.recovery.failures, failures) = mpsc::channel(WAITING);
         failures

@@ -118,6 +118,7 @@ impl Unit {
                 event = events.recv() => match event.unwrap_or(Event::Lost) {
                     Event::Gone(end) => {
                         let _ = instance.bye();
+                        self.note_confirmation(&end).await;
                         if was_killed(&end, &message) {
                             self.tell(ProcessFactKind::Killed).await;
                         }
@@ -196,7 +197,7 @@ impl Unit {
             }
             Event::Notify(Notice::Extend(more)) => self.tell(ProcessFactKind::Extended(more)).await,
             event => {
-                if let Some(why) = stop_failure(&event, &self.folder) {
+                if let Some(why) = stop_failure(&event, &self.service, &self.folder) {
                     self.tell(ProcessFactKind::Stuck(why)).await;
                 }
             }

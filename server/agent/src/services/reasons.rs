@@ -2,11 +2,14 @@
 
 use std::path::Path;
 
-use quorate_core::recovery::{MAX_WHY, ProcessFactKind};
+use quorate_core::{
+    recovery::{MAX_WHY, ProcessFactKind},
+    types::service::Service,
+};
 use quorate_processes::{CONFIRMATION_FILE, End, Event, Exit, StopOutcome, UNAVAILABLE, Why};
 use quorate_proto::v1::{self, service::Kind};
 
-use crate::definition::ocf;
+use crate::definition::{self, ocf};
 
 /// Reason of an instance whose runner has died.
 pub(super) const RUNNER_KILLED: &str = "its runner was killed";
@@ -14,8 +17,12 @@ pub(super) const RUNNER_KILLED: &str = "its runner was killed";
 pub(super) const EARLIER: &str = "an earlier run of it has not ended";
 
 /// Returns the reason why an instance does not end, if the event gives one.
-pub(super) fn stop_failure(event: &Event, folder: &Path) -> Option<String> {
+pub(super) fn stop_failure(event: &Event, service: &Service, folder: &Path) -> Option<String> {
     match event {
+        // The stop of a file system succeeds when its last user is gone.
+        Event::NotKilled(why) if definition::mount_point(service).is_some() => {
+            Some(format!("it cannot be stopped: {why}"))
+        }
         Event::NotKilled(why) => Some(with_hint(format!("it cannot be stopped: {why}"), folder)),
         Event::Stuck { pid } => Some(format!("process {pid} is still there although it was killed")),
         _ => None,
@@ -24,7 +31,8 @@ pub(super) fn stop_failure(event: &Event, folder: &Path) -> Option<String> {
 
 /// Adds the remedy to the text of a failed stop, if a report has room for all of it.
 pub(super) fn with_hint(text: String, folder: &Path) -> String {
-    let long = format!("{text}; after a stop by hand, create {} there", folder.join(CONFIRMATION_FILE).display());
+    let long =
+        format!("{text}; if you are sure that it has ended, create {} there", folder.join(CONFIRMATION_FILE).display());
     if EARLIER.len() + ": ".len() + long.len() <= MAX_WHY { long } else { text }
 }
 

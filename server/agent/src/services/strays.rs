@@ -57,10 +57,23 @@ async fn prepare_anyway(
     }
 }
 
-/// Returns whether the resource of a service is on this node.
+/// Returns whether the resource of a service is on this node, if that is known. `root` has the folders of the instances.
+pub(super) async fn probe(
+    service: Arc<Service>,
+    about: &Circumstances,
+    users: Option<&[String]>,
+    root: PathBuf,
+) -> Option<bool> {
+    match ask_resource(&service, about, users).await {
+        Some(false) if about.requires_fencing && is_in_use(service, root).await => None,
+        result => result,
+    }
+}
+
+/// Returns whether the resource agent or systemd finds a resource on this node.
 ///
-/// In doubt, storage and resources with fencing are. Their probe has no result after an error that `stop` would meet as well.
-pub(super) async fn probe(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<bool> {
+/// In doubt, storage and resources with fencing are there. Their probe has no result after an error that `stop` would meet as well.
+async fn ask_resource(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<bool> {
     let message = definition::message(service);
     let Ok((program, secret_error)) = prepare_anyway(service, about, users).await else { return Some(false) };
     let is_careful = service.is_storage() || about.requires_fencing;
@@ -93,7 +106,7 @@ pub(super) async fn probe(service: &Service, about: &Circumstances, users: Optio
 }
 
 /// Returns whether this node has the file system of a resource in a place where its probe does not look.
-pub(super) async fn is_in_use(service: Arc<Service>, root: PathBuf) -> bool {
+async fn is_in_use(service: Arc<Service>, root: PathBuf) -> bool {
     let name = service.name.clone();
     let user = spawn_blocking(move || unmount::hidden_user(&service, &root)).await.ok().flatten();
     user.inspect(|why| tracing::warn!(service = %name, why, "the probe has failed")).is_some()

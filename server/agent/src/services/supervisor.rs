@@ -428,10 +428,7 @@ impl Supervisor {
                 tokio::time::sleep(strays::PROBE_PAUSE).await;
             }
             let turn = probes.acquire().await;
-            let mut result = strays::probe(&service, &about, users.as_deref()).await;
-            if result == Some(false) && requires_fencing && strays::is_in_use(service, root).await {
-                result = None;
-            }
+            let result = strays::probe(service, &about, users.as_deref(), root).await;
             drop(turn);
             let kind = result.map_or(ProcessFactKind::ProbeFailed, ProcessFactKind::Probe);
             facts.send(ProcessFact { slot: about.slot, run: 0, kind }).await

@@ -6,7 +6,7 @@ use quorate_core::{
     recovery::{ProcessFact, ProcessFactKind},
     types::{Slot, service::Service},
 };
-use quorate_processes::{AdoptError, Event, Found, Instance, Kind as RunKind, Program, Right, adopt};
+use quorate_processes::{AdoptError, End, Event, Found, Instance, Kind as RunKind, Program, Right, StopOutcome, adopt};
 use quorate_proto::v1::service::Kind;
 use tokio::{
     sync::{mpsc, watch},
@@ -91,7 +91,10 @@ impl Unit {
                 Ok(Found::Gone(end)) => return Err(end_fact(&end)),
                 Ok(Found::Nothing) => return Err(ProcessFactKind::Gone("its runtime folder is gone".to_owned())),
                 Ok(Found::Remains(remains)) => match remains.clean(CLEAN).await {
-                    Ok(end) => return Err(end_fact(&end)),
+                    Ok(end) => {
+                        self.note_confirmation(&end).await;
+                        return Err(end_fact(&end));
+                    }
                     Err(why) => self.tell(ProcessFactKind::Stuck(why.to_string())).await,
                 },
                 Err(why) if why.terminate_unreachable() => {
@@ -111,14 +114,24 @@ impl Unit {
         while let Ok((instance, mut events)) = self.find(false).await {
             let _ = instance.stop(None);
             while let Some(event) = events.recv().await {
+                if let Event::Gone(end) = &event {
+                    self.note_confirmation(end).await;
+                }
                 if matches!(event, Event::Gone(_) | Event::Lost) {
                     break;
                 }
-                if let Some(why) = stop_failure(&event, &self.folder) {
+                if let Some(why) = stop_failure(&event, &self.service, &self.folder) {
                     self.tell(ProcessFactKind::Stuck(format!("{EARLIER}: {why}"))).await;
                 }
             }
             let _ = instance.bye();
+        }
+    }
+
+    /// Tells the core if only the word of an operator has ended the instance.
+    pub(super) async fn note_confirmation(&self, end: &End) {
+        if end.stop == Some(StopOutcome::Confirmed) {
+            self.tell(ProcessFactKind::Confirmed).await;
         }
     }
 

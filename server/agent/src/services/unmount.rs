@@ -14,7 +14,7 @@ use std::{
 };
 
 use quorate_core::types::service::Service;
-use quorate_processes::write_whole;
+use quorate_processes::{CONFIRMATION_FILE, RUN_VARIABLE, write_whole};
 use quorate_systemd::MountCheck;
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +41,7 @@ pub fn main() -> ExitCode {
     let is_stop = env::args_os().next_back().is_some_and(|word| word == "stop");
     if let Some(check) = check.as_ref().filter(|_| is_stop) {
         check.record(&mount_point);
+        check.reject_false_confirmation();
     }
     let mut words = env::args_os().skip(2);
     let result = match (Command::new(words.next().unwrap_or_default()).args(words).status(), check) {
@@ -81,12 +82,32 @@ impl InstanceMounts {
     pub fn of_this_process() -> Option<Self> {
         let fencing_file = PathBuf::from(env::var_os(quorate_systemd::FENCING_FILE)?);
         let (folder, requires_fencing) = (fencing_file.parent()?.to_owned(), fencing_file.exists());
-        let is_storage = |service: Service| service.is_single() && !service.resource.storage.is_empty();
-        let run = env::var("QUORATE_RUN").ok()?;
-        (requires_fencing || service_in(&folder).is_some_and(is_storage)).then_some(Self {
-            folder,
-            run,
-            requires_fencing,
+        let run = env::var(RUN_VARIABLE).ok()?;
+        (requires_fencing || service_in(&folder).is_some_and(|service| service.is_exclusive_storage()))
+            .then_some(Self { folder, run, requires_fencing })
+    }
+
+    /// Removes an operator's confirmation of the end while this node uses a device that the instance has mounted.
+    ///
+    /// The runner accepts a confirmation only if that outlasts a whole stop command, so each one calls this first.
+    pub fn reject_false_confirmation(&self) {
+        let file = self.folder.join(CONFIRMATION_FILE);
+        let mount_point = || service_in(&self.folder).as_ref().and_then(definition::mount_point).unwrap_or_default();
+        if file.exists()
+            && let Some(why) = self.user(None, Path::new(&mount_point()))
+        {
+            eprintln!("{} does not count, and is removed: {why}", file.display());
+            let _ = fs::remove_file(file);
+        }
+    }
+
+    /// Returns a text about a user of a recorded device, or of another one.
+    fn user(&self, named: Option<&BlockDevice>, mount_point: &Path) -> Option<String> {
+        let recorded = self.devices();
+        let others = self.folder.parent().map(|root| other_mount_points(root, mount_point)).unwrap_or_default();
+        recorded.iter().chain(named).filter(|device| !is_shared(device, &others)).find_map(|device| {
+            let is_busy = || (recorded.contains(device) && device.is_busy()).then(|| "used by the kernel".to_owned());
+            Some(format!("{} is still {}", device.path().display(), device.user(true).or_else(is_busy)?))
         })
     }
 
@@ -108,21 +129,11 @@ impl MountCheck for InstanceMounts {
     }
 
     fn check_unmounted(&self, device: &str, mount_point: &Path) -> Result<(), String> {
-        let (recorded, others) =
-            (self.devices(), self.folder.parent().map(|root| other_mount_points(root, mount_point)));
-        let others = others.unwrap_or_default();
         // The node may use a device for itself that this instance has never mounted.
         let named = BlockDevice::find(device).filter(|_| self.requires_fencing);
-        let user = |device: &BlockDevice| {
-            // Several services may mount one file system. The last stop makes the check.
-            let is_shared = device.own_mount_points().iter().any(|path| others.contains(path));
-            let is_busy = || (recorded.contains(device) && device.is_busy()).then(|| "used by the kernel".to_owned());
-            let user = (!is_shared).then(|| device.user(true).or_else(is_busy))??;
-            Some(format!("{} is still {user}", device.path().display()))
-        };
         let deadline = Instant::now() + RELEASE_TIMEOUT;
         loop {
-            match recorded.iter().chain(&named).find_map(user) {
+            match self.user(named.as_ref(), mount_point) {
                 None => return Ok(()),
                 Some(why) if Instant::now() > deadline => return Err(why),
                 Some(_) => sleep(PAUSE),
@@ -135,12 +146,17 @@ impl MountCheck for InstanceMounts {
 pub(super) fn hidden_user(service: &Service, root: &Path) -> Option<String> {
     let device = BlockDevice::find(&definition::mounted_device(service)?)?;
     let others = other_mount_points(root, &definition::mount_point(service)?);
-    if device.own_mount_points().iter().any(|path| others.contains(path)) {
+    if is_shared(&device, &others) {
         return None;
     }
     // In a container, the kernel may have the file system for the node that rightly runs the service.
     let has_kernel = fs::metadata("/proc/self/ns/pid").is_ok_and(|file| file.ino() == INITIAL_PID_NAMESPACE);
     Some(format!("{} is {}", device.path().display(), device.user(has_kernel)?))
+}
+
+/// Returns whether another instance mounts a device. The last of their stops makes the check.
+fn is_shared(device: &BlockDevice, other_mount_points: &BTreeSet<String>) -> bool {
+    device.own_mount_points().iter().any(|path| other_mount_points.contains(path))
 }
 
 /// Returns the mount points of the instances in the folder `root`, without one.

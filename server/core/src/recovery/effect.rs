@@ -185,6 +185,8 @@ pub enum ProcessFactKind {
     Lapsed,
     /// The main process has not ended in its time to stop, and was killed. Its end follows.
     Killed,
+    /// Its stop has failed, and an operator has confirmed that nothing is left. Its end follows.
+    Confirmed,
     /// The instance cannot be killed; the reason as text.
     Stuck(String),
     /// Its runner has the last [`ProcessOrder::Keep`]: whether it runs on without its agent.
@@ -252,13 +254,28 @@ pub enum Call {
     },
 }
 
+/// The kind of a failure of an instance.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FailureKind {
+    /// Its start or its run has failed.
+    Run,
+    /// Its stop has failed.
+    Stop,
+    /// Its stop has failed, and counts as a success since an operator has confirmed the end.
+    ConfirmedStop,
+    /// Its stop took too long, and it was killed.
+    Kill,
+    /// A probe has found a copy that must not run, and that copy is stopped.
+    Stray,
+}
+
 /// An update for watchers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum News {
     /// An instance of this node changed.
     Unit(UnitReport),
-    /// An instance of this node has failed, has failed to stop, was killed in its stop, or is a stray copy that is stopped.
-    Failure(UnitReport),
+    /// An instance of this node has had a failure.
+    Failure(FailureKind, UnitReport),
     /// An instance of this node is gone.
     Over(Slot),
     /// Recovery has come to another stage, as this node was told.

@@ -236,6 +236,12 @@ impl Service {
         matches!(self.placement.count, Count::Exactly(_))
     }
 
+    /// Returns whether its only instance opens storage that is made for one node.
+    #[must_use]
+    pub fn is_exclusive_storage(&self) -> bool {
+        self.is_single() && !self.resource.storage.is_empty()
+    }
+
     /// Returns whether it has exactly one instance.
     #[must_use]
     pub fn is_single(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Ending an instance: asked, then killed, until nothing is left.
 
-use std::{collections::BTreeSet, sync::mpsc::channel, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
@@ -52,9 +52,7 @@ impl Machine {
         }
         // A confirmation from before the stop says nothing about its result.
         let folder = self.spawner.folder().clone();
-        write_later(move || {
-            folder.take_confirmation();
-        });
+        write_later(move || folder.take_confirmation());
         let doomed = self.frozen.is_some() && self.right.is_over(Moment::now());
         self.phase = Phase::Ending(Ending {
             why: why.clone(),
@@ -64,6 +62,8 @@ impl Machine {
             stage: Stage::Asked,
             stop: None,
             not_killed: String::new(),
+            was_confirmed: false,
+            late: Vec::new(),
         });
         (self.look_at, self.silent_at, self.frozen, self.agent.missed_at) = (None, None, None, None);
         self.tell(Event::Stopping(why));
@@ -167,9 +167,13 @@ impl Machine {
     }
 
     pub(super) fn on_kill_ended(&mut self, outcome: StopOutcome) {
+        let was_confirmed = matches!(&self.phase, Phase::Ending(ending) if ending.was_confirmed);
         match outcome {
-            StopOutcome::Done => self.on_ended_by_command(outcome),
-            StopOutcome::Failed(_) if self.is_confirmed() => self.on_ended_by_command(StopOutcome::Done),
+            StopOutcome::Done | StopOutcome::Confirmed => self.on_ended_by_command(outcome),
+            // A command that knows better removes the confirmation, so that has to outlast a whole command.
+            StopOutcome::Failed(_) if was_confirmed && self.is_confirmed() => {
+                self.on_ended_by_command(StopOutcome::Confirmed);
+            }
             StopOutcome::Failed(why) => {
                 self.set_stage(Stage::Again { at: Moment::now().after(AGAIN) });
                 self.report_failed_stop(why);
@@ -177,13 +181,25 @@ impl Machine {
         }
     }
 
-    /// Returns whether an operator has confirmed the end since the stop began. It does not wait long for the disk.
+    /// Returns whether an operator has confirmed the end since the stop began. Waits up to 1 s for the disk.
     fn is_confirmed(&self) -> bool {
-        let (folder, (answer, result)) = (self.spawner.folder().clone(), channel());
-        write_later(move || {
-            let _ = answer.send(folder.has_confirmation());
-        });
-        result.recv_timeout(AGAIN).unwrap_or(false)
+        let folder = self.spawner.folder().clone();
+        write_later(move || folder.has_confirmation()).recv_timeout(AGAIN).unwrap_or(false)
+    }
+
+    /// Repeats the kill command, unless the kernel still holds a process of the last one. Each attempt would add another.
+    fn repeat_kill_command(&mut self, kill: &[String], limit: Duration) {
+        let was_confirmed = self.is_confirmed();
+        let Phase::Ending(ending) = &mut self.phase else { return };
+        ending.was_confirmed = was_confirmed;
+        match ending.late.iter().find(|process| process.is_alive()).map(|process| process.pid) {
+            None => self.kill_by_command(kill, limit),
+            Some(pid) => {
+                ending.stage = Stage::Again { at: Moment::now().after(AGAIN) };
+                ending.not_killed.clear();
+                self.tell(Event::Stuck { pid });
+            }
+        }
     }
 
     fn on_ended_by_command(&mut self, outcome: StopOutcome) {
@@ -243,7 +259,7 @@ impl Machine {
         if let Phase::Ending(Ending { stage: Stage::Again { .. }, .. }) = &self.phase
             && let Kind::Commands { kill: Some(kill), timeout, .. } = self.launch.program.kind.clone()
         {
-            return self.kill_by_command(&kill, timeout);
+            return self.repeat_kill_command(&kill, timeout);
         }
         self.send_group(Signal::KILL);
         let left = self.processes();

@@ -136,7 +136,10 @@ impl Machine {
     /// A job has taken too long.
     pub(super) fn on_late_job(&mut self) {
         let Some(job) = self.job.take() else { return };
-        self.kill_job(job.pid);
+        let killed = self.kill_job(job.pid);
+        if let Phase::Ending(ending) = &mut self.phase {
+            ending.late = killed;
+        }
         let ExitReasons { first, last } = self.exit_reasons();
         let why = |subject: &str| last.unwrap_or_else(|| format!("{subject} took too long"));
         match job.role {

@@ -17,7 +17,8 @@
 //! ```
 //!
 //! The loop waits for nothing but its inputs: neither for an agent, nor for the disk that the log is on, nor for a
-//! process. Only before the first process is started and after the last has ended does it write files itself.
+//! process. Only before the first process is started and after the last has ended does it write files itself. After a failed
+//! stop, it waits up to 1 s for the file of a confirmation.
 //!
 //! It keeps nothing of the agent open, and passes nothing on (descriptors.rs).
 

@@ -39,10 +39,12 @@ impl Machine {
         }
     }
 
-    /// Kills a job with all that it has started.
-    pub(super) fn kill_job(&self, pid: i32) {
+    /// Kills a job with all that it has started, and returns those processes.
+    pub(super) fn kill_job(&self, pid: i32) -> Vec<ProcessId> {
         let mine = self.processes().into_iter().filter(|stat| stat.pid == pid || stat.group == pid);
-        kill(&mine.chain(below(pid).unwrap_or_default()).collect::<Vec<_>>());
+        let all: Vec<_> = mine.chain(below(pid).unwrap_or_default()).collect();
+        kill(&all);
+        all.iter().map(Stat::id).collect()
     }
 
     /// Kills what a job has left in its process group.

@@ -6,6 +6,7 @@ use super::connection::Connection;
 use crate::{
     end::{End, StopOutcome, Why},
     moment::Moment,
+    process::ProcessId,
 };
 
 /// How long whoever launched a runner may take to connect.
@@ -99,6 +100,10 @@ pub(super) struct Ending {
     pub stop: Option<StopOutcome>,
     /// Why the kill command failed last.
     pub not_killed: String,
+    /// Whether an operator had confirmed the end when the kill command began.
+    pub was_confirmed: bool,
+    /// The processes of the last command that took too long. They were killed.
+    pub late: Vec<ProcessId>,
 }
 
 /// The stop command or the kill command runs (for commands), the latter has failed, all are asked, all are killed.

@@ -15,13 +15,10 @@ static QUEUE: LazyLock<Option<Sender<Work>>> = LazyLock::new(|| {
     thread("writer", move || all.into_iter().for_each(|work| work())).ok().map(|()| queue)
 });
 
-/// Does some work after all earlier work. The receiver gets a message when it is done.
-pub(super) fn write_later(work: impl FnOnce() + Send + 'static) -> Receiver<()> {
+/// Does some work after all earlier work. The receiver gets its result.
+pub(super) fn write_later<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Receiver<T> {
     let (done, receiver) = channel();
-    let work = move || {
-        work();
-        let _ = done.send(());
-    };
+    let work = move || drop(done.send(work()));
     match &*QUEUE {
         Some(queue) => drop(queue.send(Box::new(work))),
         None => work(),

@@ -5,11 +5,11 @@ use alloc::vec::Vec;
 use super::{Member, stops::STOP_SLACK};
 use crate::{
     recovery::{
-        effect::{Effect, News, Out, ProcessFact, ProcessFactKind, ProcessOrder},
+        effect::{Effect, FailureKind, News, Out, ProcessFact, ProcessFactKind, ProcessOrder},
         unit::{State, Unit, Want},
     },
     types::{Duration, Instant, Slot, service::WithoutQuorum},
-    wire::{Stage, UnitReport, UnitSafety, UnitState},
+    wire::Stage,
 };
 
 /// For how long it is remembered that an instance has failed here, while it runs elsewhere: only then may it come back
@@ -130,7 +130,7 @@ impl Member {
                 // The first reason may only be a timeout, and a later one name the cause.
                 if unit.safety.is_stuck && unit.why != before && unit.later_reasons < MAX_LATER_REASONS {
                     unit.later_reasons += 1;
-                    out.push(Effect::Publish(News::Failure(unit.report(&slot, None))));
+                    out.push(Effect::Publish(News::Failure(FailureKind::Stop, unit.report(&slot, None))));
                 }
                 unit.retry_end = unit
                     .retry_end
@@ -140,9 +140,10 @@ impl Member {
                 unit.stop_deadline = Some(now);
             }
             ProcessFactKind::Killed => {
-                let report = unit.report(&slot, None);
-                let safety = UnitSafety { is_stuck: false, ..report.safety };
-                out.push(Effect::Publish(News::Failure(UnitReport { state: UnitState::Stopping, safety, ..report })));
+                out.push(Effect::Publish(News::Failure(FailureKind::Kill, unit.report(&slot, None))));
+            }
+            ProcessFactKind::Confirmed => {
+                out.push(Effect::Publish(News::Failure(FailureKind::ConfirmedStop, unit.report(&slot, None))));
             }
             ProcessFactKind::HealthPending(is_pending) => unit.awaits_health = is_pending,
             ProcessFactKind::Kept(kept) => unit.unattended = kept,
@@ -171,7 +172,7 @@ impl Member {
         }
         let has_failed = |unit: &&Unit| was_live && matches!(unit.state, State::Backoff(_) | State::Failed(_));
         if let Some(unit) = self.units.get(&slot).filter(has_failed) {
-            out.push(Effect::Publish(News::Failure(unit.report(&slot, None))));
+            out.push(Effect::Publish(News::Failure(FailureKind::Run, unit.report(&slot, None))));
         }
         if needs_probe {
             self.probe_again(&slot.service, out);

@@ -6,14 +6,13 @@ use core::iter::successors;
 use super::Member;
 use crate::{
     recovery::{
-        effect::{Effect, News, Out, ProcessOrder},
+        effect::{Effect, FailureKind, News, Out, ProcessOrder},
         unit::{State, Unit, Want},
     },
     types::{
         Duration, Instant, ServiceName, Slot,
         service::{Service, WithoutQuorum, stop_time},
     },
-    wire::{UnitReport, UnitState},
 };
 
 /// Reason of an instance that stops without quorum. It holds until the next orders.
@@ -147,10 +146,7 @@ impl Member {
         let Some(unit) = self.units.get_mut(slot) else { return };
         let within = if is_lost(&unit.service, &self.lost) { unit.service.loss_timeout.min(within) } else { within };
         if unit.state == State::Stray && unit.safety.is_from_probe {
-            out.push(Effect::Publish(News::Failure(UnitReport {
-                state: UnitState::Stopping,
-                ..unit.report(slot, None)
-            })));
+            out.push(Effect::Publish(News::Failure(FailureKind::Stray, unit.report(slot, None))));
         }
         out.push(Effect::Order(if unit.state == State::Stray {
             self.runs += 1;
@@ -213,7 +209,7 @@ impl Member {
                 && !core::mem::replace(&mut unit.safety.is_stuck, true)
             {
                 self.unsaid = true;
-                out.push(Effect::Publish(News::Failure(unit.report(slot, None))));
+                out.push(Effect::Publish(News::Failure(FailureKind::Stop, unit.report(slot, None))));
             }
             if unit.retry_end.is_some_and(|end| end <= now) || pinned.contains(slot) {
                 self.unsaid |= !core::mem::replace(&mut unit.late, true);
