@@ -17,7 +17,7 @@ test_broken_version_halts_and_rolls_back() {
   says 'all instances stop at once' q service apply - --dry-run <<<"services.api = { $(daemon v1), placement.every_member = true }"
   : >"$R/trace"
   q service restart api --wait=60s
-  traced '^(n. v1 stops,n. v1 ended,n. v1 starts,?){3}$'
+  await traced '^(n. v1 stops,n. v1 ended,n. v1 starts,?){3}$'
 }
 
 test_failures_are_on_record_and_a_drain_reports_what_it_stops() {
@@ -69,7 +69,7 @@ test_new_requirement_rolls_and_the_plan_foresees_a_halt() {
   : >"$R/trace"
   apply <<<"services.api = { $(daemon api 1), placement.instances = 2, requires = ['cache'] }
     services.cache.command = ['sleep', '1d']"
-  traced '^(n. api stops,n. api ended,n. api starts,?){2}$'
+  await traced '^(n. api stops,n. api ended,n. api starts,?){2}$'
   says 'api/1 .*the change halts' q service apply - --dry-run <<<"services.api = { $(daemon api 1), placement = { instances = 2, selector.typo = 'x' } }"
 }
 
@@ -103,7 +103,7 @@ test_resource_runs_on_with_new_limits_for_its_monitor() {
   apply <<<"services.r = { $keys, health = { interval = '1h', timeout = '1h' }, secrets.key = '$R/daemon' }"
   says 'health.interval: "1h" -> "2h"' q service apply - --dry-run <<<"services.r = { $keys, health.interval = '2h' }"
   exits 0 'keeps running' apply <<<"services.r = { $keys, health = { interval = '200ms', timeout = '20s' }, secrets.key = '$R/daemon' }"
-  traced '^n3 resource starts$'
+  await traced '^n3 resource starts$'
   on n3 rm /run/resource
   await traced 'starts,n3 resource starts'
   grep -rq OCF_RESKEY_key "$R/n3/services"
@@ -165,7 +165,7 @@ test_change_waits_for_the_first_report_of_health() {
   start_cluster
   apply <<<"services.web = { command = ['sh', '-c', 'while systemd-notify WATCHDOG=1; do sleep .2; done'], $keys }"
   exits 10 'halted' apply <<<"services.web = { $(daemon web), $keys }"
-  says 'has sent no WATCHDOG=1' q history
+  await says 'has sent no WATCHDOG=1' q history
   is '.recovery.rollouts[0].queued_nodes | length == 2' recovery
 }
 

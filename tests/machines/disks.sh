@@ -150,7 +150,7 @@ test_start_of_storage_waits_for_an_absent_node_in_maintenance() {
   await says 'n2: lost' q service why fs
   start_agent n2
   await says 'a probe found it' q service why fs
-  traced '^n3 x starts$'
+  await traced '^n3 x starts$'
 }
 
 test_manual_failover_waits_for_probes_in_a_cluster_with_a_device() {
@@ -221,7 +221,7 @@ test_probe_waits_for_the_ordered_stop_of_the_former_service() {
   start_database
   apply <<<"services.fs = { $(disk y), fencing = 'required' }
     services.new = { $(disk x), fencing = 'required', placement = { preferred = ['n2'], only_preferred = true } }"
-  traced 'db had /run/x,.*n2 x starts'
+  await traced 'db had /run/x,.*n2 x starts'
 }
 
 test_storage_waits_for_absent_nodes_however_its_maintenance_ends() {

@@ -40,7 +40,7 @@ test_operator_confirms_and_duty_outlasts_a_power_failure() {
   power n3 off
   q fence confirm n3 --yes
   await runs_on r 'n[12]'
-  says 'n3: confirmed by an operator' q history
+  await says 'n3: confirmed by an operator' q history
 }
 
 test_list_shows_no_earlier_proof_while_a_node_lacks_one() {
@@ -95,7 +95,7 @@ test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
   has_not_moved
   on n3 rm /run/busy
   await runs_on r n
-  says 'r/0 fails to stop on n3' q history
+  await says 'r/0 fails to stop on n3' q history
 }
 
 test_runner_of_a_killed_agent_gives_the_proof() {
@@ -103,7 +103,7 @@ test_runner_of_a_killed_agent_gives_the_proof() {
   apply <<<"services.r = { $(daemon r), fencing = 'required', grace = '3s', placement.preferred = ['n3'] }"
   signal_agent n3 KILL
   await runs_on r 'n[12]'
-  says 'n3: the node reports' q history
+  await says 'n3: the node reports' q history
 }
 
 test_runner_gives_the_proof_after_its_lock_has_expired() {
@@ -116,7 +116,7 @@ test_runner_gives_the_proof_after_its_lock_has_expired() {
   signal_agent n3 KILL
   on n3 rm /run/busy
   await runs_on r 'n[12]'
-  says 'n3: the node reports' q history
+  await says 'n3: the node reports' q history
 }
 
 test_fencing_that_comes_after_the_loss_holds_the_failover() {
@@ -296,7 +296,7 @@ test_watchdog_resets_only_a_node_with_something_left() {
   signal_agent n3 KILL
   await traced 'n[12] resource starts'
   not is_on n3
-  says 'n3: the time of its watchdog' q history
+  await says 'n3: the time of its watchdog' q history
   signal_agent n2 TERM
   await test -e "$R/n2.disarmed"
 }
@@ -352,7 +352,7 @@ test_instance_on_a_lost_node_has_not_stopped_and_is_not_renamed() {
   exits 10 'db/0 may still run on n3' q drain n3 --reason test --wait=60s
   q service apply - --yes --prune <<<"services.new = { $(daemon db) }"
   await says 'the removed service db may still run' q service why new
-  traced '^n3 db starts$'
+  await traced '^n3 db starts$'
 }
 
 test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {

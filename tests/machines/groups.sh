@@ -126,7 +126,7 @@ test_storage_waits_for_a_voter_that_is_absent_when_maintenance_ends() {
   on n2 touch /run/resource
   exits 0 'r/0 may run on n2' q maintenance off
   await says 'n2: lost' q service why r
-  traced '^n3 resource starts$'
+  await traced '^n3 resource starts$'
   start_agent n2
   await runs_on r n
   not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'

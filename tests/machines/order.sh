@@ -16,7 +16,7 @@ test_moves_and_fencing_keep_the_order_of_starts() {
   power n3 on
   await has_members 3
   q service move r n3 --wait=60s
-  traced 'n3 resource starts,n3 with starts'
+  await traced 'n3 resource starts,n3 with starts'
 }
 
 test_move_outlasts_the_loss_of_another_node() {
@@ -52,7 +52,7 @@ test_service_waits_for_the_end_of_one_that_runs_apart() {
     services.b = { $(daemon b), placement = { apart = ['a'], preferred = ['n2'] } }"
   q service move a n1
   q service move b n3 --wait=60s
-  traced 'n3 a ended.*n3 b starts'
+  await traced 'n3 a ended.*n3 b starts'
   q maintenance on --service a --reason test
   exits 5 'in maintenance' q service move a n2
 }
@@ -122,7 +122,7 @@ test_node_that_has_left_in_maintenance_is_not_fenced_after_it() {
   await test -e "$R/n3.exit"
   start_agent n3
   await runs_on r n3
-  traced '^n3 resource starts$'
+  await traced '^n3 resource starts$'
 }
 
 test_failed_stop_of_a_removed_service_fences() {
@@ -207,7 +207,7 @@ waits_for_the_loss_of_a_prober() {
   q service start r
   await says 'n2: lost' q service why r
   await runs_on sentinel n1
-  traced '^n3 resource starts$'
+  await traced '^n3 resource starts$'
   q fence confirm n2 --yes
   await runs_on r n1
 }
@@ -307,7 +307,7 @@ test_status_reports_a_standby_that_has_lost_a_secret() {
   await says 'the probe of r fails there' q status
   on n2 cp "$R/daemon" /run/password
   await not says 'the probe of r fails' q status
-  traced '^n3 resource starts$'
+  await traced '^n3 resource starts$'
 }
 
 test_stop_has_failed_after_one_attempt_with_the_time_of_the_metadata() {

@@ -28,7 +28,7 @@ test_runner_is_found_without_its_facts() {
   await has_members 3
   await q maintenance off --wait=60s
   await runs_on db n3
-  traced '^n3 db starts$'
+  await traced '^n3 db starts$'
 }
 
 # restarts_after_maintenance COMMAND...: the command damages the data folder of n3, whose agent is stopped.
@@ -41,7 +41,7 @@ restarts_after_maintenance() {
   (cd "$R" && "$@")
   start_agent n3
   await says 'lost or damaged' q -o json recovery
-  traced '^n3 db starts$'
+  await traced '^n3 db starts$'
   await q maintenance off
   await traced '^n3 db starts,n3 db stops,n3 db ended,n. db starts$'
 }

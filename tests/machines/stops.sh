@@ -15,7 +15,7 @@ stops_in_order_after() {
   start_chain 5s
   "$@"
   await runs_on web 'n[12]'
-  traced "$IN_ORDER.*n[12] fs starts"
+  await traced "$IN_ORDER.*n[12] fs starts"
 }
 test_stops_are_ordered_without_quorum() { stops_in_order_after cable n3 down; }
 test_stops_are_ordered_beside_a_frozen_agent() { stops_in_order_after signal_agent n3 STOP; }
@@ -64,7 +64,7 @@ test_service_with_a_long_grace_outlasts_the_switch() {
   for node in n1 n2 n3; do await says "members=\\[\"$node\"\\] causes=.*was lost" cat "$R/$node.log"; done
   ip link set switch up
   await runs_on db n3
-  traced '^n3 db starts$'
+  await traced '^n3 db starts$'
 }
 
 test_group_stops_in_order_when_its_node_returns_within_its_grace() {
@@ -126,7 +126,7 @@ test_systemd_shuts_a_machine_down_in_order() {
     services.db = { $(daemon db 2) }"
   on n3 systemctl start --no-block --job-mode=replace-irreversibly down.target
   await runs_on db n2
-  traced 'n3 db ended,n3 data stops,n3 data ended,n2 data starts'
+  await traced 'n3 db ended,n3 data stops,n3 data ended,n2 data starts'
   await has_members 2
   q shutdown --yes
   await says '^inactive' on n2 systemctl is-active quorated

@@ -114,7 +114,7 @@ test_database_is_never_mounted_twice() {
   keep_busy n3
   cable n3 down
   survives 'n[12]'
-  says 'n3: switched off by ipmi' q history
+  await says 'n3: switched off by ipmi' q history
   await is_on n3
   cable n3 up
 
@@ -122,7 +122,7 @@ test_database_is_never_mounted_twice() {
   back_to n2
   signal_all n2 STOP
   survives 'n[13]'
-  says 'n2: switched off by redfish' q history
+  await says 'n2: switched off by redfish' q history
 
   echo 'The agent and its runners are killed.'
   back_to n3
@@ -178,7 +178,7 @@ test_confirmation_does_not_overrule_the_kernel() {
     touch "$file"
     await not test -e "$file"
   done
-  says 'does not count' q service logs fs --node n3
+  await says 'does not count' q service logs fs --node n3
   not on n1 findmnt "$loop"
 }
 
