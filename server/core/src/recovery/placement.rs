@@ -158,7 +158,7 @@ impl fmt::Display for Obstacle {
 /// that suit, one is taken by what comes first here: where an operator wants it; where nothing runs from which it is to
 /// be apart, or else only services of the lowest rank (U1); where nothing is down that it requires there, directly or by way of others (U2); where it has not
 /// failed, or, when it has everywhere, where it was not tried again, or else where that was longest ago; where most
-/// of its group can run (U2, U6); where those have not failed; where it runs, if it stays; the preferred ones in
+/// of its group can run (U2, U6); where those have not failed, or longest ago; where it runs, if it stays; the preferred ones in
 /// their order; where the label to spread over has the fewest instances; where it runs, whatever else runs there (U1);
 /// where the fewest instances run; and then by a hash of service and node (rendezvous hashing, Thaler and Ravishankar
 /// 1998), so that a node that comes or goes moves little.
@@ -194,8 +194,14 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Fac
 /// Whether a node suits an instance in one way.
 type Suits<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
 
+/// A failure as in [`Facts::failed`]. The default stands for none.
+type Failure = (bool, u64);
+
+/// How badly a node suits the later members of a group: the number that can run there, their latest failure, and the number with one.
+type GroupCost = (Reverse<usize>, Failure, usize);
+
 /// How badly a node suits an instance.
-type Cost = (bool, Option<usize>, bool, (bool, u64), (Reverse<usize>, usize), bool, usize, usize, bool, usize, u64);
+type Cost = (bool, Option<usize>, bool, Failure, GroupCost, bool, usize, usize, bool, usize, u64);
 
 struct Places<'a> {
     catalog: &'a Catalog,
@@ -250,19 +256,15 @@ impl<'a> Places<'a> {
         let mut obstacles = Vec::new();
         for _ in 0..slots.len() {
             obstacles.clear();
-            let mut best = None;
+            let mut candidates = Vec::new();
             for site in &self.facts.sites {
                 match self.obstacle(service, &slots, site) {
                     Some(obstacle) => obstacles.push((site.name.clone(), obstacle)),
-                    None => {
-                        let cost = self.cost(service, count, site);
-                        if best.as_ref().is_none_or(|(least, _)| cost < *least) {
-                            best = Some((cost, site));
-                        }
-                    }
+                    None => candidates.push((self.cost(service, count, site), site)),
                 }
             }
-            let Some((_, site)) = best else { break };
+            rank_by_latest_failure(&mut candidates);
+            let Some((_, site)) = candidates.into_iter().min_by_key(|(cost, _)| *cost) else { break };
             self.occupy(service, site);
             chosen.push(&site.name);
         }
@@ -530,7 +532,7 @@ impl<'a> Places<'a> {
     /// Counts the services that can follow this one to a node, directly or in a chain (U6), and those of them that have failed there.
     /// Failures may pass, so they do not drive a group to a node where it can never run (U2). Where this service runs, `apart`
     /// counts only for a member that it keeps down, or the group would move whenever other services come and go (U1).
-    fn group_cost(&self, service: &ServiceName, site: &Site) -> (Reverse<usize>, usize) {
+    fn group_cost(&self, service: &ServiceName, site: &Site) -> GroupCost {
         let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
         let can_run = |other: &&Service| {
             let has_rival =
@@ -539,13 +541,13 @@ impl<'a> Places<'a> {
             !is_excluded && other.placement.allows(&site.name) && self.unmet_need(other, site).is_none()
         };
         let followers = |name: &ServiceName| self.followers.get(name).into_iter().flatten().copied().filter(can_run);
-        let (mut open, mut members, mut failures) = (Vec::from_iter(followers(service)), 0, 0);
+        let (mut open, mut members, mut failures) = (Vec::from_iter(followers(service)), 0, Vec::new());
         while let Some(member) = open.pop() {
             members += 1;
-            failures += usize::from(self.facts.failed.contains_key(&(member.name.clone(), site.name.clone())));
+            failures.extend(self.facts.failed.get(&(member.name.clone(), site.name.clone())).copied());
             open.extend(followers(&member.name).filter(|next| next.name != *service));
         }
-        (Reverse(members), failures)
+        (Reverse(members), failures.iter().copied().max().unwrap_or_default(), failures.len())
     }
 
     /// Returns whether a member that requires the one before it runs nowhere, and a rival of higher rank has this node.
@@ -567,6 +569,16 @@ impl<'a> Places<'a> {
         let hosts = self.hosts.get(&service.name);
         let sites = self.facts.sites.iter().filter(|site| hosts.is_some_and(|hosts| hosts.contains(&site.name)));
         sites.filter(|site| value(site) == own).count()
+    }
+}
+
+/// Makes a group that has failed on all its nodes try them in turn, whichever member has failed there (U3).
+fn rank_by_latest_failure(candidates: &mut [(Cost, &Site)]) {
+    let latest = |(_, _, _, own, (_, members, _), ..): &Cost| *own.max(members);
+    if candidates.iter().all(|(cost, _)| latest(cost) != Failure::default()) {
+        for (cost, _) in candidates {
+            cost.3 = latest(cost);
+        }
     }
 }
 

@@ -262,6 +262,20 @@ fn with_and_apart_hold_in_both_directions() {
 }
 
 #[test]
+fn u3_group_that_has_failed_everywhere_tries_each_node_in_turn() {
+    let mut db = service("db", &["fs"]);
+    db.placement.with = Some(name("fs"));
+    let catalog = catalog(vec![service("fs", &[]), db]);
+    let running = BTreeSet::from(["fs", "db"].map(|text| (Slot { service: name(text), index: 0 }, node("n3"))));
+    for oldest in ["fs", "db"] {
+        let failed = [(oldest, "n1", 1), ("db", "n2", 2), ("db", "n3", 3)];
+        let failed = failed.map(|(text, on, number)| ((name(text), node(on)), (true, number))).into();
+        let goal = placed(&catalog, &Facts { running: running.clone(), failed, ..facts() });
+        assert_eq!(hosts(&goal, "db"), ["n1"], "{oldest}");
+    }
+}
+
+#[test]
 fn what_failed_takes_along_what_it_is_with() {
     let mut web = service("web", &["vip"]);
     web.placement.with = Some(name("vip"));
