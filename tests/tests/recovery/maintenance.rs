@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate::v1::{self, control_service_request::Action};
 use quorate_tests::{
     Cluster, Plan,
-    services::{PATIENT, Stage, apply, control, ready},
+    services::{PATIENT, Stage, apply, control, ready, recovery_of},
     wait_until,
 };
 
@@ -103,4 +103,18 @@ async fn what_may_still_run_on_a_node_that_is_away_is_started_nowhere_else() {
     assert_eq!(starts(&stage)["db"], 2);
     let refused = control(other, Action::ConfirmStopped(others[1].to_owned())).await.unwrap_err();
     assert!(refused.message().contains("its agent knows"), "{refused}");
+}
+
+#[tokio::test]
+async fn the_status_includes_each_confirmed_decision() {
+    let cluster = Plan::new(1).quorate().flags(&PATIENT).form().await;
+    cluster.quorum_all().await;
+    let mut stub = recovery_of(cluster.agent("n1")).await;
+    let actions = [Action::Maintain(v1::Maintenance::default()), Action::EndMaintenance(v1::Maintenance::default())];
+    for action in actions.into_iter().cycle().take(200) {
+        let request = v1::ControlServiceRequest { action: Some(action) };
+        let revision = stub.control_service(request).await.unwrap().into_inner().revision;
+        let status = stub.get_recovery(v1::GetRecoveryRequest {}).await.unwrap().into_inner();
+        assert_eq!(status.recovery.unwrap().revision, revision);
+    }
 }

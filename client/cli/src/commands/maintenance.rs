@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate::v1::{FenceStage, Maintenance};
 
-use super::recovered::{Goal, Up, at_revision, check, follow};
+use super::recovered::{Goal, Up, check, follow};
 use crate::app::App;
 use crate::args::{FollowArgs, MaintenanceAction, ScopeArgs};
 use crate::confirm::confirm;
@@ -37,7 +37,7 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
 
 async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs) -> Result<(), Failure> {
     let answer = app.client.end_maintenance(message(&scope)).await?;
-    warn_of_absent_nodes(&app, answer.revision).await;
+    warn_of_absent_nodes(&app).await;
     let recovery = follow(&app, wait, Goal::after(answer.revision, Up::All).up(Up::All)).await?;
     if let Some(recovery) = &recovery {
         check(&app, &Up::All, recovery).await?;
@@ -51,8 +51,8 @@ async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs) -> Result<(), Fai
 }
 
 /// Names the instances that wait for absent nodes. The maintenance has ended, so a failure to ask is no error.
-async fn warn_of_absent_nodes(app: &App, revision: u64) {
-    let recovery = at_revision(app, revision).await.unwrap_or_default();
+async fn warn_of_absent_nodes(app: &App) {
+    let recovery = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
     for node in recovery.fencing.iter().filter(|node| node.stage() == FenceStage::Blocked && !node.instances.is_empty())
     {
         let (name, instances) = (&node.node_name, node.instances.join(", "));

@@ -21,9 +21,6 @@ const STEADY: Duration = Duration::from_secs(1);
 /// From one line to the next while nothing changes.
 const REMINDER: Duration = Duration::from_secs(10);
 
-/// Longest wait for recovery to learn of a decision.
-const CATCH_UP: Duration = Duration::from_secs(10);
-
 /// What is said while nobody leads.
 pub const NOBODY: &str = "recovery has no leader: there is no quorum, or the cluster is changing";
 
@@ -314,21 +311,6 @@ async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option
             Err(_) => Err(Failure::NotRecovered(late(limit, &goal, last.as_ref()))),
         },
     }
-}
-
-/// Returns the first state of recovery that includes a revision, unless there is none within [`CATCH_UP`].
-pub async fn at_revision(app: &App, revision: u64) -> Option<v1::Recovery> {
-    let mut watch = app.client.watch_recovery();
-    let first = async {
-        loop {
-            if let Some(Message::Recovery(recovery)) = watch.next().await?.ok()?.message
-                && recovery.revision >= revision
-            {
-                return Some(recovery);
-            }
-        }
-    };
-    timeout(CATCH_UP, first).await.ok()?
 }
 
 /// Returns the earlier members of a service's group, and the others that require fencing.

@@ -279,7 +279,7 @@ impl Council {
                     Happened::Nothing
                 }
             },
-            Ok(()) = self.rules.changed() => self.new_rules(),
+            Ok(()) = self.rules.changed() => Happened::Fact(self.new_rules()),
             Some(fact) = self.outcomes.recv() => self.after_rules(fact),
             Some(served) = self.served.1.recv() => Happened::Served(served),
             else => std::future::pending().await,
@@ -288,16 +288,19 @@ impl Council {
 
     /// Delivers changed rules before a fact, so that a new primary knows all duties and decisions before its grant.
     fn after_rules(&mut self, fact: Fact) -> Happened {
-        if !self.rules.has_changed().unwrap_or(false) {
-            return Happened::Fact(fact);
-        }
+        let Some(rules) = self.changed_rules() else { return Happened::Fact(fact) };
         self.held_back = Some(fact);
-        self.new_rules()
+        Happened::Fact(rules)
+    }
+
+    /// Returns the rules if they have changed since the core got them.
+    pub fn changed_rules(&mut self) -> Option<Fact> {
+        self.rules.has_changed().unwrap_or(false).then(|| self.new_rules())
     }
 
     /// Not read from the database itself, which may be waiting for the disk: the driver must not wait for that.
-    fn new_rules(&mut self) -> Happened {
-        Happened::Fact(Fact::Rules(self.rules.borrow_and_update().clone()))
+    fn new_rules(&mut self) -> Fact {
+        Fact::Rules(self.rules.borrow_and_update().clone())
     }
 
     /// Ends it: what was acknowledged is on the disk.

@@ -183,6 +183,10 @@ impl<T: Connections> Driver<T> {
 
     /// Answers what recovery is asked.
     pub(super) fn serve_recovery(&mut self, request: Request, asker: Asker) {
+        // The reply to a change does not pass the core, so the next request of its caller may come before the new catalog.
+        if let Some(rules) = self.council.changed_rules() {
+            self.handle(Event::Consensus(rules));
+        }
         let now = self.clock.now().at;
         match request {
             Request::StatusAfter(after) => {
