@@ -16,6 +16,18 @@ test_restore_keeps_devices_and_maintenance() {
   not traced 'db stops'
 }
 
+test_restore_of_equal_definitions_restarts_nothing() {
+  local keys
+  keys=$(printf "environment.%s = 'x', " {A..H})
+  start_cluster
+  apply <<<"services.db = { $keys $(daemon db) }"
+  q backup "$R/backup"
+  q restore "$R/backup" --yes
+  apply <<<"services.next.command = ['sleep', '1d']"
+  for node in n1 n2 n3; do AT=$node await is '.service.version == 1 and .service.state == "ready"' service show db; done
+  not traced stops
+}
+
 test_runner_is_found_without_its_facts() {
   start_cluster
   apply <<<"services.db = { $(daemon db), fencing = 'required', placement.preferred = ['n3'] }"

@@ -2,6 +2,7 @@
 
 pub(crate) mod circumstances;
 pub(crate) mod device;
+mod encoding;
 mod fault;
 pub(crate) mod ocf;
 pub(crate) mod program;
@@ -181,7 +182,7 @@ fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
         start_timeout: span("start_timeout", from.start_timeout.as_ref(), program::start_timeout_of(from))?,
         stop_timeout: span("stop_timeout", from.stop_timeout.as_ref(), program::stop_timeout_of(from))?,
         restart: restart(from.restart.as_ref())?,
-        body: Arc::from(from.encode_to_vec()),
+        body: Arc::from(encoding::encode(from)),
     })
 }
 
