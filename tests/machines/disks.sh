@@ -192,6 +192,19 @@ start_database() {
     services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; echo db had \$(ls /run/x) >>$R/trace']"
 }
 
+test_short_maintenance_counts_for_a_node_that_cannot_answer() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), $ON_N3 }"
+  # n3 still receives, but its replies go to nobody.
+  for peer in 1 2; do ip -n n3 neighbour replace 10.0.0.$peer lladdr 02:00:00:00:00:00 dev eth0 nud permanent; done
+  q maintenance on --reason test &
+  await says test q -o json service list
+  q maintenance off
+  await has_members 2
+  # On a busy machine, n3 may be lost before the maintenance begins.
+  await eval "says 'absent since maintenance' q service why db || traced 'n3 db ended'"
+}
+
 test_refusals_and_forecasts_name_the_group() {
   start_database
   says 'db names fs, which this change removes .SERVICE' q service remove fs --dry-run

@@ -2523,6 +2523,9 @@ pub struct NodeSafety {
     /// True from the start of its agent until its first probes have ended.
     #[prost(bool, tag = "11")]
     pub is_new: bool,
+    /// The maintenance_revision of its last orders.
+    #[prost(uint64, tag = "12")]
+    pub maintenance_revision: u64,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";
@@ -2607,6 +2610,9 @@ pub struct NodeOrders {
     /// The resources that require fencing, among those that the member probes or runs.
     #[prost(string, repeated, tag = "8")]
     pub fenced_resources: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Revision of the catalog while that says that an instance may run in maintenance on the member; otherwise 0.
+    #[prost(uint64, tag = "9")]
+    pub maintenance_revision: u64,
 }
 impl ::prost::Name for NodeOrders {
     const NAME: &'static str = "NodeOrders";

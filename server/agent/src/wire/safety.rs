@@ -120,6 +120,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
         watchdog_is_weak: armed.is_some_and(|watchdog| watchdog.is_weak),
         watchdog_failure: from.watchdog.clone().and_then(Result::err).as_deref().map(clip),
         shuts_down: from.shuts_down,
+        maintenance_revision: from.maintenance_revision,
     }
 }
 
@@ -145,6 +146,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
             .map(|one| Ok(Watchdog { term: term(one), is_weak: from.watchdog_is_weak }))
             .or(failure.map(Err)),
         shuts_down: from.shuts_down,
+        maintenance_revision: from.maintenance_revision,
     })
 }
 
@@ -169,6 +171,7 @@ pub(super) fn orders_out(from: &NodeOrders) -> pb::NodeOrders {
         watchdog: from.watchdog.as_ref().map(device_out),
         stop_nanos: nanos(from.stop_time),
         shuts_down: from.shuts_down,
+        maintenance_revision: from.maintenance_revision,
         fenced_resources: from.fenced_resources.iter().map(ToString::to_string).collect(),
         stop_timeout_nanos: from.stop_timeouts.iter().map(|(name, time)| (name.to_string(), nanos(*time))).collect(),
     }
@@ -205,5 +208,6 @@ pub(super) fn orders(from: pb::NodeOrders) -> Result<NodeOrders, WireError> {
         watchdog: from.watchdog.map(device).transpose()?,
         stop_time: Duration::from_nanos(from.stop_nanos),
         shuts_down: from.shuts_down,
+        maintenance_revision: from.maintenance_revision,
     })
 }

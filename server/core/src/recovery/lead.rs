@@ -526,8 +526,19 @@ impl Lead {
         let mut running =
             units.filter(|(slot, node)| runs_on(slot, node)).map(|(slot, node)| (slot.clone(), node.clone()));
         let begun = running.find(|unit| !self.catalog.kept.contains(unit));
+        // An earlier report may have crossed the order to run on. The member would then outlast its right and its watchdog (F7).
+        let knows_catalog = |post: &Post| {
+            post.reported
+                && post.safety.as_ref().is_none_or(|safety| safety.maintenance_revision == self.catalog.revision)
+        };
+        let may_get_ready = |slot: &Slot, node: &NodeName| {
+            self.catalog.is_maintained(&slot.service, node)
+                && self
+                    .unit(slot, node)
+                    .is_some_and(|unit| matches!(unit.state, UnitState::Starting | UnitState::Frozen))
+        };
         let is_over = |(slot, node): &&(Slot, NodeName)| {
-            self.posts.get(node).is_some_and(|post| post.reported) && !runs_on(slot, node)
+            self.posts.get(node).is_some_and(knows_catalog) && !runs_on(slot, node) && !may_get_ready(slot, node)
         };
         let over = || self.catalog.kept.iter().find(is_over).map(|unit| (unit.clone(), false));
         begun.map(|unit| (unit, true)).or_else(over)

@@ -121,6 +121,7 @@ impl Member {
                 results: BTreeMap::new(),
                 watchdog: None,
                 shuts_down: false,
+                maintenance_revision: 0,
             },
             orders: NodeOrders::default(),
             probing: BTreeMap::new(),
@@ -366,6 +367,7 @@ impl Member {
             self.leaving = true;
         }
         self.safety.shuts_down = orders.shuts_down && !orders.stop_time.is_zero();
+        self.safety.maintenance_revision = orders.maintenance_revision;
         self.orders = orders;
     }
 

@@ -57,6 +57,8 @@ struct Cluster {
     lingers: BTreeSet<String>,
     /// The resources that probes find.
     strays: BTreeSet<(NodeName, Slot)>,
+    /// The nodes that receive messages, and whose own get lost.
+    mute: BTreeSet<NodeName>,
     log: Vec<String>,
     /// What is to be carried out, in order.
     queue: VecDeque<(NodeName, Effect)>,
@@ -99,6 +101,7 @@ impl Cluster {
             fails: BTreeSet::new(),
             lingers: BTreeSet::new(),
             strays: BTreeSet::new(),
+            mute: BTreeSet::new(),
             log: Vec::new(),
             queue: VecDeque::new(),
             busy: false,
@@ -210,7 +213,7 @@ impl Cluster {
 
     fn carry_out(&mut self, at: &NodeName, effect: Effect) {
         match effect {
-            Effect::Say { peer, talk } if self.up.contains(&peer) => {
+            Effect::Say { peer, talk } if self.up.contains(&peer) && !self.mute.contains(at) => {
                 self.act(&peer, |recovery, now, out| recovery.on_talk(now, at, talk, out));
             }
             Effect::Ask { ticket, request, .. } => self.ask(at, ticket, request),

@@ -73,6 +73,8 @@ pub struct NodeSafety {
     pub watchdog: Option<Result<Watchdog, String>>,
     /// Whether it takes part in a shutdown of the cluster that is still under way.
     pub shuts_down: bool,
+    /// The [`NodeOrders::maintenance_revision`] of its last orders.
+    pub maintenance_revision: u64,
 }
 
 impl NodeSafety {
@@ -111,6 +113,8 @@ pub struct NodeOrders {
     pub stop_timeouts: BTreeMap<ServiceName, Duration>,
     /// The resources that require fencing, among those that the member probes or runs. Their definitions need not say so.
     pub fenced_resources: BTreeSet<ServiceName>,
+    /// The revision of the catalog while that says that an instance may run in maintenance on the member; otherwise 0.
+    pub maintenance_revision: u64,
 }
 
 /// One call of a fence agent.

@@ -303,6 +303,11 @@ impl Lead {
             watchdog: self.catalog.fencing.config.watchdog(node).cloned(),
             stop_time: if post.may_go { Duration::ZERO } else { stop_time },
             shuts_down: self.shuts_down,
+            maintenance_revision: if self.catalog.kept.iter().any(|(_, at)| at == node) {
+                self.catalog.revision
+            } else {
+                0
+            },
         });
         Orders { epoch: self.epoch, stage: self.stage, units, forget, participants, lost, node }
     }

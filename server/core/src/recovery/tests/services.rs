@@ -247,6 +247,23 @@ fn in_maintenance_nothing_is_started_or_stopped() {
 }
 
 #[test]
+fn s1_record_of_maintenance_lasts_until_the_member_has_seen_its_end() {
+    let mut db = service("db", &[]);
+    db.placement.preferred = vec![node("n2")];
+    let mut cluster = Cluster::of(&["n1", "n2"], vec![db]);
+    cluster.mute.insert(node("n2"));
+    for reason in [Some(String::from("short")), None] {
+        cluster.edit(vec![Edit::Maintain(Scope::Cluster, reason)]);
+        remember(&mut cluster);
+    }
+    assert!(cluster.catalog.kept.contains(&(slot("db"), node("n2"))));
+    cluster.mute.clear();
+    cluster.form();
+    remember(&mut cluster);
+    assert!(cluster.catalog.kept.is_empty());
+}
+
+#[test]
 fn in_maintenance_a_task_that_has_done_its_work_counts() {
     let task = Service { task: true, ..service("task", &[]) };
     let mut cluster = Cluster::of(&["n1", "n2"], vec![task, service("web", &["task"])]);
