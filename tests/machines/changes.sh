@@ -63,6 +63,24 @@ test_rollback_warns_when_it_ends_fencing() {
   exits 0 'lacks fencing' q service rollback db
 }
 
+test_rollback_warns_when_it_ends_a_group() {
+  start_cluster
+  apply <<<"services = { fs = { $(daemon fs) }, db = { $(daemon db) } }"
+  apply <<<"services.db = { $(daemon db), placement.with = 'fs' }"
+  exits 0 'db leaves the group of fs' q service rollback db
+}
+
+test_group_returns_to_a_repaired_node() {
+  start_cluster
+  touch "$R/broken-db-n3"
+  q service apply - --yes <<<"groups.g = ['fs', 'db']
+    services = { fs = { $(daemon fs), placement.preferred = ['n3', 'n2'] }, db = { $(daemon db) } }"
+  await runs_on db n2
+  rm "$R/broken-db-n3"
+  q service move fs n3 --wait=60s
+  runs_on db n3
+}
+
 test_new_requirement_rolls_and_the_plan_foresees_a_halt() {
   start_cluster
   apply <<<"services.api = { $(daemon api 1), placement.instances = 2 }"

@@ -41,6 +41,8 @@ pub struct Goal<'a> {
     uncovered: Vec<String>,
     /// The services that the maintenance of a service covers.
     group: Vec<String>,
+    /// The services that ran before the decision. Recovery does not wait for the start of one that has failed earlier.
+    ran: Option<&'a BTreeSet<String>>,
     /// What has to stay up.
     up: Up<'a>,
 }
@@ -83,6 +85,11 @@ impl<'a> Goal<'a> {
         Self { there: Some((service, instance, node)), ..self }
     }
 
+    /// The same, and none of these services is about to start.
+    pub fn restarted(self, services: &'a BTreeSet<String>) -> Self {
+        Self { ran: Some(services), ..self }
+    }
+
     /// What is in maintenance by a decision runs on without its agents.
     pub fn unattended(revision: u64, scope: &'a ScopeArgs) -> Self {
         Self { revision, unattended: Some(scope), ..Self::default() }
@@ -119,11 +126,16 @@ impl<'a> Goal<'a> {
         is_about && !one.wanted || self.empty == Some(one.node_name.as_str())
     }
 
-    /// Whether the state of an instance keeps the goal from being reached: the instance has to end, or still needs its agent.
+    /// Whether the state of an instance keeps the goal from being reached: the instance has to start or to end, or still needs its agent.
     fn is_kept_by(&self, one: &v1::ServiceInstance) -> bool {
         let needs_agent =
             one.state() == InstanceState::Ready && !one.unattended && !self.uncovered.contains(&one.service);
-        self.must_end(one) && !has_failed(one)
+        let restarts = one.wanted
+            && matches!(one.state(), InstanceState::Claiming | InstanceState::Starting)
+            && one.tries > 0
+            && self.ran.is_some_and(|all| all.contains(&one.service));
+        restarts
+            || self.must_end(one) && !has_failed(one)
             || needs_agent && self.unattended.is_some_and(|scope| scope.has(one) || self.group.contains(&one.service))
     }
 

@@ -147,7 +147,7 @@ fn aged(recovery: &v1::Recovery, by: Duration) -> v1::Recovery {
 pub async fn drain(mut app: App, args: DrainArgs) -> Result<(), Failure> {
     let before = running(&app, args.follow).await?;
     let answer = app.client.drain_node(&args.node, &args.reason).await?;
-    let goal = Goal::after(answer.revision, Up::Nothing).empty(&args.node);
+    let goal = Goal::after(answer.revision, Up::Nothing).empty(&args.node).restarted(&before);
     let recovery = follow(&app, args.follow, goal).await?;
     let name = clean(&args.node);
     let outcome = check_still_running(&before, recovery.as_ref());

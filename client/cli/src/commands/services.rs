@@ -297,17 +297,23 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
     Ok(app.client.restart_instance(&service, index, node.unwrap_or_default()).await?)
 }
 
-/// Returns services to their previous definitions in one step, and warns of those that lack fencing.
+/// Returns services to their previous definitions in one step, and warns of those that lose their fencing or their group.
 async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResponse, Failure> {
-    let requires_fencing = |all: &v1::ListServicesResponse, name: &str| {
-        let mut services = all.services.iter().filter_map(|one| one.service.as_ref());
-        services.any(|one| one.name == name && one.fencing() == v1::Fencing::Required)
+    let find = |all: &v1::ListServicesResponse, name: &str| {
+        all.services.iter().filter_map(|one| one.service.clone()).find(|one| one.name == name).unwrap_or_default()
     };
     let (names, before) = (Vec::from_iter(names.iter().map(String::as_str)), app.client.services().await?);
     let answer = app.client.roll_back_services(&names, before.revision).await?;
     let Ok(after) = app.client.services().await else { return Ok(answer) };
-    for name in names.iter().filter(|name| requires_fencing(&before, name) && !requires_fencing(&after, name)) {
-        app.out.warn("fencing", &clean(&format!("the previous definition of {name} lacks fencing = \"required\"")));
+    for name in names {
+        let (old, new) = (find(&before, name), find(&after, name));
+        if old.fencing() == v1::Fencing::Required && new.fencing() != v1::Fencing::Required {
+            app.out.warn("fencing", &clean(&format!("the previous definition of {name} lacks fencing = \"required\"")));
+        }
+        let [old, new] = [old, new].map(|one| one.placement.unwrap_or_default().with);
+        if !old.is_empty() && new.is_empty() {
+            app.out.warn("group", &clean(&format!("{name} leaves the group of {old}, and may run without it")));
+        }
     }
     Ok(answer)
 }
@@ -332,7 +338,8 @@ async fn relocate(mut app: App, args: MoveArgs) -> Result<(), Failure> {
     };
     let before = running(&app, args.follow).await?;
     let answer = app.client.move_service(&service, index, &args.node).await?;
-    let goal = Goal::after(answer.revision, Up::These(vec![&service])).there(&service, index, &args.node);
+    let goal =
+        Goal::after(answer.revision, Up::These(vec![&service])).there(&service, index, &args.node).restarted(&before);
     let recovery = follow(&app, args.follow, goal).await?;
     let text = format!("{}/{index} moves to {}{}", clean(&service), clean(&args.node), hint(recovery.is_some()));
     let (service, instance, node_name) = (Some(service), Some(index), Some(args.node));

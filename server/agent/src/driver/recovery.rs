@@ -330,10 +330,6 @@ fn refusal(why: &NotDirected) -> Option<Kind> {
         NotDirected::Follows(first) => {
             (R::CannotMove, format!("the instance runs with its group: move {first}, and the other members follow"))
         }
-        NotDirected::HasFailed => {
-            let text = "the service has failed on that node, and would move back at once: `quorate service restart` clears its failures";
-            (R::CannotMove, text.to_owned())
-        }
     };
     Some(Kind::Refused(pb::RecoveryRefusal { kind: kind.into(), text }))
 }

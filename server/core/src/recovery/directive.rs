@@ -41,6 +41,4 @@ pub enum NotDirected {
     WouldReturn,
     /// It stays with this first member of its group.
     Follows(ServiceName),
-    /// It would go back at once, for the service has failed there, which is not forgotten yet.
-    HasFailed,
 }

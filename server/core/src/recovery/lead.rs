@@ -362,8 +362,18 @@ impl Lead {
 
     /// An operator wants an instance on a node.
     pub fn relocate(&mut self, now: Instant, slot: Slot, node: NodeName) -> Say {
+        let units = self.posts.get(&node).into_iter().flat_map(|post| post.units.values());
+        let failed =
+            units.filter(|unit| unit.state == UnitState::Failed && self.moves_with(&unit.slot.service, &slot.service));
+        let failed: Vec<_> = failed.map(|unit| (unit.slot.clone(), node.clone())).collect();
+        self.restarts.extend(failed);
         self.moves.insert(slot, node);
         self.review(now)
+    }
+
+    /// Returns whether a service is this one, or a later member of its group. A move clears the failures of both on its target.
+    pub(super) fn moves_with(&self, name: &ServiceName, moved: &ServiceName) -> bool {
+        self.catalog.services.get(name).is_some_and(|one| self.catalog.group_chain(one).any(|one| one.name == *moved))
     }
 
     /// Whether a report belongs to the present definition.
@@ -403,7 +413,8 @@ impl Lead {
                 let stays = service.is_some_and(|service| service.failover == Failover::Manual);
                 if unit.state == UnitState::Failed && !stays {
                     let at = (unit.slot.service.clone(), name.clone());
-                    let known = self.failures.get(&at).filter(|_| self.is_current(unit));
+                    let is_cleared = self.restarts.contains(&(unit.slot.clone(), name.clone()));
+                    let known = self.failures.get(&at).filter(|_| self.is_current(unit) && !is_cleared);
                     let allowed =
                         self.catalog.services.get(&unit.slot.service).map_or(0, |service| service.restart.tries);
                     // Counted no further: the reason may be gone where it has failed most (U3).

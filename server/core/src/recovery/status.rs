@@ -341,6 +341,7 @@ impl Lead {
         }
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
         facts.immobile.clear();
+        facts.failed.retain(|(other, at), _| at != node || !self.moves_with(other, &slot.service));
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
         if let Some([(lost, Obstacle::Unfenced | Obstacle::Kept)]) = goal.unplaced.get(slot).map(AsRef::as_ref) {
@@ -352,9 +353,7 @@ impl Lead {
         if let Some(lost) = doubtful.next().filter(|_| self.catalog.proof_slots().any(|one| one == *slot)) {
             return Err(NotDirected::Unfenced(lost.clone()));
         }
-        let has_failed = facts.failed.contains_key(&(slot.service.clone(), node.clone()));
         let would_return = match self.catalog.first_member(service) {
-            _ if has_failed => NotDirected::HasFailed,
             Some(first) if first.name != service.name => NotDirected::Follows(first.name.clone()),
             _ => NotDirected::WouldReturn,
         };

@@ -49,7 +49,7 @@ fn u3_failures_count_although_something_that_requires_it_ends_first() {
 }
 
 #[test]
-fn an_operator_is_told_that_an_instance_cannot_move_back_to_where_it_failed() {
+fn a_move_clears_the_failures_on_its_target() {
     let mut cluster = Cluster::of(&["n1", "n2"], vec![service("db", &[])]);
     let first = cluster.host("db").unwrap();
     cluster.fails.insert((node(&first), String::from("db")));
@@ -57,11 +57,9 @@ fn an_operator_is_told_that_an_instance_cannot_move_back_to_where_it_failed() {
     cluster.pass(3000);
     cluster.fails.clear();
     assert_ne!(cluster.host("db"), Some(first.clone()));
-    let back = Directive::Move(slot("db"), node(&first));
-    assert_eq!(cluster.direct(back.clone()), Err(NotDirected::HasFailed));
-    assert_eq!(cluster.direct(Directive::Restart(name("db"))), Ok(()));
+    assert_eq!(cluster.direct(Directive::Move(slot("db"), node(&first))), Ok(()));
     cluster.pass(1000);
-    assert_eq!(cluster.direct(back), Ok(()));
+    assert_eq!(cluster.host("db"), Some(first));
 }
 
 #[test]
