@@ -255,6 +255,15 @@ test_file_system_waits_for_a_node_that_has_it_on_another_folder() {
   await runs_on fs n3
 }
 
+test_two_links_to_a_disk_are_refused_by_a_node_without_them() {
+  make_disk
+  start_cluster
+  for link in a b; do on n2 ln -s "$loop" /run/$link; done
+  exits 2 "both use the device $loop on n2" q service apply - --yes <<<"[services]
+    a = { $(loop=/run/a file_system /run/first), fencing = 'required' }
+    b = { $(loop=/run/b file_system /run/second), fencing = 'required' }"
+}
+
 test_file_system_with_two_mount_points_moves() {
   start_file_system
   apply <<<"services.second = { $(file_system /run/second), placement.with = 'fs' }"

@@ -1503,7 +1503,7 @@ impl ::prost::Name for ProgramRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RecoveryRequest {
     /// The request.
-    #[prost(oneof = "recovery_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "recovery_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub kind: ::core::option::Option<recovery_request::Kind>,
 }
 /// Nested message and enum types in `RecoveryRequest`.
@@ -1540,6 +1540,9 @@ pub mod recovery_request {
         /// Shuts the cluster down.
         #[prost(bool, tag = "9")]
         ShutDown(bool),
+        /// Returns the storage of services by the links and the mount units of a member, which need not be the primary.
+        #[prost(message, tag = "10")]
+        Storage(super::StorageRequest),
     }
 }
 impl ::prost::Name for RecoveryRequest {
@@ -1550,6 +1553,66 @@ impl ::prost::Name for RecoveryRequest {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.RecoveryRequest".into()
+    }
+}
+/// A request for the storage that services open on a member.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StorageRequest {
+    /// Name of the member to which the receiver passes the request on; empty for the receiver itself.
+    #[prost(string, tag = "1")]
+    pub for_node: ::prost::alloc::string::String,
+    /// The services: each a quorate.v1.Service.
+    #[prost(bytes = "vec", repeated, tag = "2")]
+    pub definitions: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+impl ::prost::Name for StorageRequest {
+    const NAME: &'static str = "StorageRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.StorageRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.StorageRequest".into()
+    }
+}
+/// The storage that services open on a member.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StorageList {
+    /// One entry for each service and storage.
+    #[prost(message, repeated, tag = "1")]
+    pub uses: ::prost::alloc::vec::Vec<StorageUse>,
+}
+impl ::prost::Name for StorageList {
+    const NAME: &'static str = "StorageList";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.StorageList".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.StorageList".into()
+    }
+}
+/// Storage that a service must not share between nodes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StorageUse {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Kind and name of the storage, such as "the device /dev/sdb".
+    #[prost(string, tag = "2")]
+    pub storage: ::prost::alloc::string::String,
+    /// True if the service uses only a part of it.
+    #[prost(bool, tag = "3")]
+    pub is_part: bool,
+}
+impl ::prost::Name for StorageUse {
+    const NAME: &'static str = "StorageUse";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.StorageUse".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.StorageUse".into()
     }
 }
 /// Position up to which the output of instances was read: the `next` of a quorate.v1.ReadServiceOutputResponse.
@@ -1622,16 +1685,16 @@ impl ::prost::Name for MoveUnit {
     }
 }
 /// The response to a request about recovery.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RecoveryAnswer {
     /// The response.
-    #[prost(oneof = "recovery_answer::Kind", tags = "1, 2, 3, 4, 5")]
+    #[prost(oneof = "recovery_answer::Kind", tags = "1, 2, 3, 4, 5, 6")]
     pub kind: ::core::option::Option<recovery_answer::Kind>,
 }
 /// Nested message and enum types in `RecoveryAnswer`.
 pub mod recovery_answer {
     /// The response.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Kind {
         /// Status of recovery.
         #[prost(message, tag = "1")]
@@ -1648,6 +1711,9 @@ pub mod recovery_answer {
         /// Output of a service on that node: a quorate.v1.ReadServiceOutputResponse.
         #[prost(bytes, tag = "5")]
         Output(::prost::alloc::vec::Vec<u8>),
+        /// Storage of services on that node.
+        #[prost(message, tag = "6")]
+        Storage(super::StorageList),
     }
 }
 impl ::prost::Name for RecoveryAnswer {

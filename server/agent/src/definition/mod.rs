@@ -15,11 +15,13 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::types::{
     Features, Network, NodeName, ServiceName,
-    resource::Storage,
     service::{Count, Failover, Fencing, InTransition, Placement, Restart, Safeguards, Service, WithoutQuorum},
 };
 use quorate_processes::check::url_fault;
-use quorate_proto::v1::{self, check, placement, readiness, service::Kind};
+use quorate_proto::{
+    store::v1::{StorageList, StorageUse},
+    v1::{self, check, placement, readiness, service::Kind},
+};
 
 use self::fault::{Fault, span};
 pub use self::{
@@ -80,21 +82,20 @@ pub fn goes_on(known: &Service, new: &Service) -> bool {
     known.may_become(new) && run(known) == run(new)
 }
 
-/// Returns the storage that each service must not share between nodes, by the links and the mount units of this node. Blocks.
-pub fn exclusive_storage<'a>(services: impl Iterator<Item = &'a Service>) -> Vec<(&'a Service, Storage)> {
-    let services: Vec<_> =
-        services.filter(|one| !one.resource.storage.is_empty()).map(|one| (one, message(one))).collect();
-    let units: Vec<_> = services.iter().filter_map(|(_, from)| storage::mount_unit(from).cloned()).collect();
+/// Returns the storage that each definition must not share between nodes, by the links and the mount units of this node. Blocks.
+#[must_use]
+pub fn storage_list(definitions: &[Vec<u8>]) -> StorageList {
+    let services: Vec<_> = definitions.iter().filter_map(|bytes| v1::Service::decode(bytes.as_slice()).ok()).collect();
+    let units: Vec<_> = services.iter().filter_map(|from| storage::mount_unit(from).cloned()).collect();
     let mounts = quorate_systemd::mounts(&units);
-    let mut all = Vec::new();
-    for (service, from) in &services {
+    let mut uses = Vec::new();
+    for from in &services {
         let devices =
             storage::mount_unit(from).and_then(|unit| mounts.get(unit)).into_iter().flat_map(storage::mounted_by);
-        all.extend(
-            storage::exclusive(from, storage::resolve_links).into_iter().chain(devices).map(|one| (*service, one)),
-        );
+        let all = storage::exclusive(from, storage::resolve_links).into_iter().chain(devices);
+        uses.extend(all.map(|one| StorageUse { service: from.name.clone(), storage: one.name, is_part: one.is_part }));
     }
-    all
+    StorageList { uses }
 }
 
 /// Returns whether secrets hide the name of a service's storage.

@@ -13,14 +13,14 @@ use quorate_core::{
 use quorate_processes::Moment;
 use quorate_proto::store::v1::{self as pb, recovery_answer::Kind, recovery_request::Kind as Request};
 use tokio::{
-    sync::{Semaphore, mpsc},
+    sync::{Semaphore, mpsc, oneshot},
     task::spawn_blocking,
 };
 
 use super::{Driver, HeldTicket, requests::Asker};
 use crate::{
-    recovery_status,
-    requests::{Obstacle, RequestError, Response},
+    definition, recovery_status,
+    requests::{self, Obstacle, RequestError, Response},
     services::{TimedWork, Ways, Work, output, right},
     transport::Connections,
     wire::parts,
@@ -35,7 +35,7 @@ const FEW: usize = 40;
 /// Most who wait for that (L1).
 const WAITING: usize = 256;
 
-/// Logs of services that are read at once (L1).
+/// Logs and links of services that are read at once (L1).
 const READING: usize = 4;
 
 /// Who waits, and what is under way.
@@ -225,6 +225,7 @@ impl<T: Connections> Driver<T> {
                 self.tell_shifts(asker, recovery_status::question(&bytes));
             }
             Request::Output(bytes) => self.tell_output(asker, bytes),
+            Request::Storage(request) => self.tell_storage(asker, request),
             Request::Plan(change) => {
                 let catalog = self.node.recovers().catalog();
                 self.tell_shifts(asker, recovery_status::plan(catalog, change));
@@ -287,6 +288,21 @@ impl<T: Connections> Driver<T> {
             Ok(Response::Recovery(Kind::Output(read.encode_to_vec())))
         };
         self.reply_later(asker, answer);
+    }
+
+    /// Answers which storage services open here, or passes the request on to the member that it names.
+    fn tell_storage(&mut self, asker: Asker, mut request: pb::StorageRequest) {
+        if let Ok(member) = NodeName::new(&std::mem::take(&mut request.for_node)) {
+            let (sender, reply) = oneshot::channel();
+            self.send_request(Some(member), requests::Request::Recovery(Request::Storage(request)), sender);
+            return self.reply_later(asker, async { reply.await.unwrap_or(Err(RequestError::OutcomeUnknown)) });
+        }
+        let reading = self.recovery.reading.clone();
+        self.reply_later(asker, async move {
+            let _turn = reading.acquire().await;
+            let list = spawn_blocking(move || definition::storage_list(&request.definitions)).await;
+            list.map(|list| Response::Recovery(Kind::Storage(list))).map_err(|_| RequestError::OutcomeUnknown)
+        });
     }
 
     fn tell_status(&mut self, asker: Asker) {

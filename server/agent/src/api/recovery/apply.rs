@@ -24,7 +24,6 @@ use quorate_proto::{
 use super::{
     ApiError, Recoveries, TRIES, rights,
     safeguards::{fence_wait_warnings, fencing_warning, group_warning, rolling_warning, shrink_warning},
-    storage::check_shared_storage,
 };
 use crate::{consensus, definition, services::metadata};
 
@@ -66,9 +65,7 @@ impl Recoveries {
             for warning in [rolling_warning, group_warning] {
                 response.warnings.extend(services.values().filter_map(|service| warning(catalog, &changed, service)));
             }
-            let (next, new) = (changed.clone(), edits.clone());
-            let shared = tokio::task::spawn_blocking(move || check_shared_storage(&next, &new)).await;
-            response.warnings.extend(shared.map_err(|_| ApiError::Internal("the check of shared storage failed"))??);
+            response.warnings.extend(self.check_storage(&changed, &edits).await?);
             self.0.check_open_probes(catalog, &changed)?;
             response.warnings.extend(self.check_absences(&database, &changed).await?);
             if has_duties {

@@ -1,33 +1,96 @@
 //! Checks of new definitions for disks and mount points that several services use.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use quorate_core::{
-    database::catalog::{Catalog, Edit},
+    database::{
+        catalog::{Catalog, Edit},
+        fencing::listed,
+    },
     types::{resource::Storage, service::Service},
 };
-use quorate_proto::v1::service::Kind;
+use quorate_proto::{
+    store::v1::{StorageRequest, StorageUse, recovery_answer::Kind as Answered, recovery_request::Kind as Asked},
+    v1::service::Kind,
+};
+use tokio::task::spawn_blocking;
 
-use super::ApiError;
-use crate::definition;
+use super::{ApiError, Recoveries};
+use crate::{definition, members::ask_members};
 
-/// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances. Blocks.
-///
-/// # Errors
-/// [`ApiError::ServiceInvalid`] if two groups or instances that require fencing share storage.
-pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
+/// Longest wait for the storage of a member.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+impl Recoveries {
+    /// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances.
+    ///
+    /// # Errors
+    /// [`ApiError::ServiceInvalid`] if two groups or instances that require fencing share storage.
+    pub(super) async fn check_storage(&self, catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
+        let changed: BTreeSet<_> = edits
+            .iter()
+            .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
+            .collect();
+        // The change of an earlier member can divide a group.
+        let is_changed = |service: &Service| catalog.group_chain(service).any(|member| changed.contains(&member.name));
+        let users: Vec<_> = catalog.services.values().filter(|one| !one.resource.storage.is_empty()).collect();
+        let (mut uses, mut warnings) = (Vec::new(), Vec::new());
+        if users.iter().any(|one| is_changed(one)) {
+            let silent;
+            (uses, silent) = self.storage_on_members(users.iter().map(|one| one.body.to_vec()).collect()).await?;
+            if !silent.is_empty() && users.iter().any(|one| catalog.requires_fencing(one)) {
+                warnings.push(format!("{silent} did not say whether two services name one disk there"));
+            }
+        }
+        warnings.extend(check_shared_storage(catalog, uses, is_changed)?);
+        Ok(warnings)
+    }
+
+    /// Returns the storage of definitions on all members, and those without an answer. A witness may lack the disks, and so their links.
+    async fn storage_on_members(&self, definitions: Vec<Vec<u8>>) -> Result<(Vec<StorageUse>, String), ApiError> {
+        let request = |for_node| Asked::Storage(StorageRequest { for_node, definitions: definitions.clone() });
+        let answers = ask_members(&self.0.handle, request, PATIENCE).await;
+        let own = spawn_blocking(move || definition::storage_list(&definitions)).await;
+        let own = own.map_err(|_| ApiError::Internal("the check of shared storage failed"))?.uses;
+        let (mut others, mut silent) = (Vec::new(), Vec::new());
+        for (node, answer) in answers {
+            match answer {
+                Some(Answered::Storage(list)) if list.uses == own => {}
+                // The kernels may have other names for one disk, and one name for two.
+                Some(Answered::Storage(list)) => others.extend(
+                    list.uses
+                        .into_iter()
+                        .filter(|one| !is_unit(&one.storage))
+                        .map(|one| StorageUse { storage: format!("{} on {node}", one.storage), ..one }),
+                ),
+                _ => silent.push(node),
+            }
+        }
+        Ok(([own, others].concat(), listed(&silent)))
+    }
+}
+
+/// Returns whether the name of storage is only that of its mount unit, which each node may define in its own way.
+fn is_unit(storage: &str) -> bool {
+    storage.ends_with(".mount")
+}
+
+/// Returns the warnings for these uses of storage.
+fn check_shared_storage(
+    catalog: &Catalog,
+    uses: Vec<StorageUse>,
+    is_changed: impl Fn(&Service) -> bool + Copy,
+) -> Result<Vec<String>, ApiError> {
     let mut all: BTreeMap<String, Vec<(&Service, Storage)>> = BTreeMap::new();
-    for (service, storage) in definition::exclusive_storage(catalog.services.values().map(AsRef::as_ref)) {
-        all.entry(storage.name.clone()).or_default().push((service, storage));
+    for StorageUse { service, storage: name, is_part } in uses {
+        let service = catalog.services.get(service.as_str());
+        all.entry(name.clone()).or_default().extend(service.map(|one| (one.as_ref(), Storage { name, is_part })));
     }
     let follows = |one: &Service, other: &Service| catalog.group_chain(one).any(|member| member.name == other.name);
     let are_tied = |one, other| catalog.share_a_node(one, other) || follows(one, other) || follows(other, one);
-    let changed: BTreeSet<_> = edits
-        .iter()
-        .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
-        .collect();
-    // The change of an earlier member can divide a group.
-    let is_changed = |service: &Service| catalog.group_chain(service).any(|member| changed.contains(&member.name));
     let mut warnings = BTreeMap::new();
     for (storage, users) in &all {
         for (service, own) in users.iter().filter(|(service, _)| is_changed(service)) {
@@ -45,7 +108,7 @@ pub(super) fn check_shared_storage(catalog: &Catalog, edits: &[Edit]) -> Result<
                 warnings.insert(name, text);
             } else if service.rolls() {
                 let text = format!("service {name}: several nodes use {storage} at once, so each needs its own");
-                if catalog.requires_fencing(service) && !own.name.ends_with(".mount") {
+                if catalog.requires_fencing(service) && !is_unit(&own.name) {
                     return Err(ApiError::ServiceInvalid(format!("{text}: set fencing = \"none\" if each has")));
                 }
                 warnings.entry(name).or_insert(text);
