@@ -66,6 +66,9 @@ use crate::{
 /// Most rounds of placement before the members receive orders. Two or three are usually enough.
 const MOST_DECISIONS: usize = 8;
 
+/// Pause before a group returns to a node where a later member has failed: at first, and at most. It doubles with each failure there.
+const RETURN_PAUSE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
+
 /// The part of recovery that the primary has.
 #[derive(Clone, Hash, Debug)]
 pub struct Lead {
@@ -86,8 +89,8 @@ pub struct Lead {
     failbacks: Units,
     /// The facts from which the goal was computed, with the present catalog.
     found_by: Option<Facts>,
-    /// Where services have failed too often: after how many tries, and which failure of all that was.
-    failures: BTreeMap<(ServiceName, NodeName), (u32, u64)>,
+    /// Where services have failed too often.
+    failures: BTreeMap<(ServiceName, NodeName), Failure>,
     /// Whether all participants have stopped using shared resources in this grant.
     prepared: bool,
     /// Services that may start, as they are defined now: all that comes first has, in this grant.
@@ -130,6 +133,17 @@ pub struct Lead {
     busy: BTreeSet<NodeName>,
     /// Whether the whole cluster shuts down.
     pub(super) shuts_down: bool,
+}
+
+/// The last failure of a service on a node.
+#[derive(Clone, Copy, Hash, Debug, Default)]
+struct Failure {
+    /// The failed attempts there.
+    tries: u32,
+    /// Its place among all failures.
+    number: u64,
+    /// The end of the pause before its group returns there; none when that is over.
+    pause_end: Option<Instant>,
 }
 
 /// The tickets of a cluster in the cluster above.
@@ -293,30 +307,36 @@ impl Lead {
             let generation = self.generations.entry(unit.slot.service.clone()).or_default();
             *generation = unit.generation.max(*generation);
         }
-        self.note_failures(from);
+        self.note_failures(now, from);
         self.review(now)
     }
 
     /// The node of the latest failure is tried last. If several instances of a service failed on a node one after the
     /// other, all their attempts count, and none while another attempt is under way or succeeds there.
-    fn note_failures(&mut self, node: &NodeName) {
+    fn note_failures(&mut self, now: Instant, node: &NodeName) {
         let Some(post) = self.posts.get(node) else { return };
-        let mut now: BTreeMap<&ServiceName, u32> = BTreeMap::new();
+        let mut all: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         for unit in post.units.values() {
-            let tries = now.entry(&unit.slot.service).or_default();
+            let tries = all.entry(&unit.slot.service).or_default();
             *tries = tries.saturating_add(unit.tries);
         }
         for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
-            now.remove(&unit.slot.service);
+            all.remove(&unit.slot.service);
         }
-        self.failures.retain(|(service, at), _| at != node || now.contains_key(service));
-        let mut last = self.failures.values().map(|(_, number)| *number).max().unwrap_or_default();
-        for (service, tries) in now {
+        self.failures.retain(|(service, at), _| at != node || all.contains_key(service));
+        let mut number = self.failures.values().map(|failure| failure.number).max().unwrap_or_default();
+        for (service, tries) in all {
             let known = self.failures.entry((service.clone(), node.clone())).or_default();
-            if known.0 != tries {
-                last += 1;
-                *known = (tries, last);
+            if known.tries != tries {
+                number += 1;
+                let allowed = self.catalog.services.get(service).map_or(0, |service| service.restart.tries);
+                let pause = RETURN_PAUSE.0.saturating_mul(1 << tries.saturating_sub(allowed + 1).min(8));
+                *known = Failure { tries, number, pause_end: Some(now + pause.min(RETURN_PAUSE.1)) };
             }
+        }
+        // A failing instance reports each attempt, so the pauses need no timer.
+        for failure in self.failures.values_mut() {
+            failure.pause_end.take_if(|end| *end <= now);
         }
     }
 
@@ -419,7 +439,8 @@ impl Lead {
                         self.catalog.services.get(&unit.slot.service).map_or(0, |service| service.restart.tries);
                     // Counted no further: the reason may be gone where it has failed most (U3).
                     let often = |tries: u32| tries > allowed + 1;
-                    facts.failed.extend(known.map(|(tries, number)| (at, (often(*tries), *number))));
+                    facts.recent_failures.extend(known.and_then(|failure| failure.pause_end).map(|_| at.clone()));
+                    facts.failed.extend(known.map(|failure| (at, (often(failure.tries), failure.number))));
                 } else if runs(&unit) || !settled.contains(&unit.slot) {
                     facts.running.insert((unit.slot.clone(), name.clone()));
                 }

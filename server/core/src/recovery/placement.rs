@@ -55,6 +55,8 @@ pub struct Facts {
     /// Where services have failed too often: whether they did again after that, and a number that is higher the later it
     /// was.
     pub failed: BTreeMap<(ServiceName, NodeName), (bool, u64)>,
+    /// Those of them that are so recent that a group does not leave a node with the same failure for them.
+    pub recent_failures: BTreeSet<(ServiceName, NodeName)>,
     /// Instances that have failed too often where they are and were not ready since, also while they are tried again.
     pub down: Units,
     /// Instances that have failed to stop.
@@ -263,6 +265,7 @@ impl<'a> Places<'a> {
                     None => candidates.push((self.cost(service, count, site), site)),
                 }
             }
+            self.drop_vain_moves(service, &mut candidates);
             rank_by_latest_failure(&mut candidates);
             let Some((_, site)) = candidates.into_iter().min_by_key(|(cost, _)| *cost) else { break };
             self.occupy(service, site);
@@ -272,6 +275,26 @@ impl<'a> Places<'a> {
         for slot in self.assign(slots, chosen) {
             self.goal.unplaced.insert(slot, obstacles.clone());
         }
+    }
+
+    /// Removes the nodes on which a group would only repeat the failures of its later members. A move restarts the working ones (U1).
+    fn drop_vain_moves(&self, service: &Service, candidates: &mut Vec<(Cost, &Site)>) {
+        let Facts { running, failed, recent_failures, .. } = self.facts;
+        let runs = |site: &Site| of_service(running, &service.name).any(|(_, node)| *node == site.name);
+        let is_member = |name: &&ServiceName| {
+            let member = self.catalog.services.get(*name);
+            member.is_some_and(|member| self.catalog.group_chain(member).any(|one| one.name == service.name))
+        };
+        let has_failed = |(_, _, _, own, (_, _, failures), ..): &Cost| *own == Failure::default() && *failures > 0;
+        let Some(&(cost, home)) = candidates.iter().find(|(cost, site)| has_failed(cost) && runs(site)) else { return };
+        let names = failed.keys().filter(|(_, node)| *node == home.name).map(|(name, _)| name);
+        let names: Vec<_> = names.filter(is_member).collect();
+        candidates.retain(|(other, site)| {
+            let has_more_members = other.4.0 < cost.4.0;
+            runs(site)
+                || has_more_members
+                || names.iter().any(|name| !recent_failures.contains(&((*name).clone(), site.name.clone())))
+        });
     }
 
     /// Whether an instance stays on a node, whatever else there is: it runs there in maintenance, or may.

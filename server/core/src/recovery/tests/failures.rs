@@ -34,6 +34,24 @@ fn u3_what_keeps_failing_is_tried_everywhere_for_ever() {
 }
 
 #[test]
+fn u3_group_tries_other_nodes_for_a_later_member_with_growing_pauses() {
+    let mut web = service("web", &["db"]);
+    web.placement.with = Some(name("db"));
+    let mut cluster = Cluster::of(&["n1", "n2", "n3"], vec![service("db", &[]), web]);
+    cluster.fails.extend(["n1", "n2", "n3"].map(|at| (node(at), String::from("web"))));
+    cluster.end(&node(&cluster.host("web").unwrap()), &slot("web"), "killed");
+    cluster.pass(600_000);
+    cluster.take_log();
+    cluster.pass(1_200_000);
+    let moves = cluster.take_log().iter().filter(|line| line.ends_with("start db")).count();
+    assert!((2..12).contains(&moves), "{moves} moves");
+    let host = node(&cluster.host("db").unwrap());
+    cluster.fails.retain(|(at, _)| *at == host);
+    cluster.pass(660_000);
+    assert!(cluster.host("web").is_some());
+}
+
+#[test]
 fn u3_failures_count_although_something_that_requires_it_ends_first() {
     let mut cluster = Cluster::of(&["n1"], chain());
     for _ in 0..4 {
