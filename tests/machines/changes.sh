@@ -171,6 +171,15 @@ test_history_has_a_kill_after_the_stop_timeout() {
   await says 'db/0 did not stop in time on n., and was killed' q history
 }
 
+test_history_has_a_kill_of_a_resource_without_quorum() {
+  start_cluster
+  apply <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.stop_delay = '2' }, $ON_N3 }"
+  cable n3 down
+  await not on n3 test -e /run/resource
+  cable n3 up
+  await says 'r/0 did not stop in time on n3, and was killed' q history
+}
+
 test_unknown_network_halts_a_change() {
   start_cluster
   apply <<<"services.web = { $(daemon web), placement.instances = 2 }"

@@ -234,7 +234,7 @@ test_probe_of_a_unit_needs_the_bus() {
 test_failed_stop_command_of_a_daemon_is_no_proof_unless_it_has_crashed() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
-  apply <<<"services.store = { systemd = 'store.service', fencing = 'required', placement.preferred = ['n3'] }"
+  exits 0 'kills its unit after 10 s' apply <<<"services.store = { systemd = 'store.service', fencing = 'required', placement.preferred = ['n3'] }"
   on n3 systemctl kill --signal KILL store
   await says 'store/0 failed on n3, and restarts' q history
   await runs_on store n3

@@ -48,8 +48,10 @@ pub enum Why {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StopOutcome {
-    /// With 0, or what it left was ended by the kill command.
+    /// With 0, or what its failure left was ended by the kill command.
     Done,
+    /// Too late, and what it left was ended by the kill command.
+    Killed,
     /// With a failure, after an operator had confirmed the end.
     Confirmed,
     /// With something else, too late or not at all: what it should have undone may still be there. In words.

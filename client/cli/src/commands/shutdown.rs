@@ -49,14 +49,14 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
     loop {
         match timeout_at(heard + SILENCE, watch.next()).await.ok()??.ok()?.message {
             Some(Message::Recovery(now)) => {
-                if !app.out.is_json() {
+                let has_all_reports = now.waits.iter().all(|wait| !wait.what.is_empty());
+                if has_all_reports && !app.out.is_json() {
                     let lines =
                         changes(Some(&last), &v1::Recovery { instances: now.instances.clone(), ..last.clone() });
                     lines.iter().for_each(|line| eprintln!("{}", timed(line)));
                 }
                 let has_ended =
                     |one: &v1::ServiceInstance| one.state() == InstanceState::Failed || now.failed_stops.contains(one);
-                let has_all_reports = now.waits.iter().all(|wait| !wait.what.is_empty());
                 if now.shutting_down
                     && has_all_reports
                     && now.instances.iter().all(has_ended)
@@ -68,7 +68,10 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
                 if !now.shutting_down && now.stage() != v1::RecoveryStage::Prepare {
                     let _ = app.client.shut_down_cluster().await;
                 }
-                (is_under_way, last) = (now.shutting_down, now);
+                is_under_way = now.shutting_down;
+                if has_all_reports {
+                    last = now;
+                }
             }
             Some(Message::NoRecovery(_)) => is_under_way = false,
             Some(Message::Bookmark(_)) | None => {}

@@ -9,13 +9,14 @@ use crate::words::{clean, count};
 /// Most services that are named one by one.
 const NAMED: usize = 5;
 
-/// Those that fail, suit no node, or wait for an operator. What merely starts, or requires one of these, is none of them.
+/// Those that fail, suit no node, or wait for an operator. A first start, or a service that requires one of these, is none.
 pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
     let all = defined.iter().map(|one| Standing::new(one, recovery));
     let down: Vec<_> = all
         .filter(|one| {
             matches!(one.state(), "failed" | "degraded" | "unplaced")
                 || one.instances.iter().copied().any(awaits_operator)
+                || one.state() == "starting" && one.instances.iter().any(|one| one.wanted && one.tries > 0)
         })
         .collect();
     let mut found: Vec<Problem> =

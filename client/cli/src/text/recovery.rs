@@ -149,7 +149,9 @@ pub fn changes(before: Option<&v1::Recovery>, now: &v1::Recovery) -> Vec<String>
             told.push(instance_line(one, was.copied()));
         }
     }
-    let gone = states.keys().filter(|key| !present.contains_key(*key));
+    // A new primary knows no instances of a member until that has reported.
+    let is_silent = |node: &str| now.waits.iter().any(|wait| wait.what.is_empty() && wait.node_name == node);
+    let gone = states.keys().filter(|key| !present.contains_key(*key) && !is_silent(key.2));
     told.extend(gone.map(gone_line));
     let nowhere = |recovery: &v1::Recovery| -> BTreeSet<(String, u32)> {
         recovery.unplaced.iter().map(|one| (one.service.clone(), one.instance)).collect()

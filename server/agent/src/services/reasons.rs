@@ -46,13 +46,14 @@ pub(super) fn end_fact(end: &End) -> ProcessFactKind {
     }
 }
 
-/// Returns whether the runner has killed a program that it had asked to stop.
+/// Returns whether the runner has killed an instance that it had asked to stop.
 pub(super) fn was_killed(end: &End, service: &v1::Service) -> bool {
     const SIGKILL: i32 = 9;
-    matches!(service.kind, Some(Kind::Program(_)))
-        && matches!(end.why, Why::Stopped | Why::Lapsed)
-        && end.exit == Some(Exit::Signal(SIGKILL))
-        && !service.stop_signal.ends_with("KILL")
+    end.stop == Some(StopOutcome::Killed)
+        || matches!(service.kind, Some(Kind::Program(_)))
+            && matches!(end.why, Why::Stopped | Why::Lapsed)
+            && end.exit == Some(Exit::Signal(SIGKILL))
+            && !service.stop_signal.ends_with("KILL")
 }
 
 /// How an instance ended.

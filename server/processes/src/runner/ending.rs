@@ -168,8 +168,10 @@ impl Machine {
 
     pub(super) fn on_kill_ended(&mut self, outcome: StopOutcome) {
         let was_confirmed = matches!(&self.phase, Phase::Ending(ending) if ending.was_confirmed);
+        let was_late = matches!(&self.phase, Phase::Ending(ending) if !ending.late.is_empty());
         match outcome {
-            StopOutcome::Done | StopOutcome::Confirmed => self.on_ended_by_command(outcome),
+            StopOutcome::Done if was_late => self.on_ended_by_command(StopOutcome::Killed),
+            StopOutcome::Done | StopOutcome::Killed | StopOutcome::Confirmed => self.on_ended_by_command(outcome),
             // A command that knows better removes the confirmation, so that has to outlast a whole command.
             StopOutcome::Failed(_) if was_confirmed && self.is_confirmed() => {
                 self.on_ended_by_command(StopOutcome::Confirmed);

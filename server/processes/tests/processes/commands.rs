@@ -171,7 +171,7 @@ async fn the_kill_command_runs_until_it_succeeds() {
     live.event(Event::NotKilled("it does not go".into())).await;
     fs::write(place.file("may-go"), "").unwrap();
     let end = live.gone().await;
-    assert_eq!((end.why, end.stop), (Why::Stopped, Some(StopOutcome::Done)));
+    assert_eq!((end.why, end.stop), (Why::Stopped, Some(StopOutcome::Killed)));
     assert_eq!(place.number("asked").await, 1);
     assert!(fs::read_to_string(place.file("kills")).unwrap().lines().count() >= 2);
 

@@ -15,6 +15,8 @@ use quorate_core::{
     },
 };
 
+use quorate_proto::v1::service::Kind;
+
 use super::{ApiError, Recoveries, TRIES};
 use crate::definition;
 
@@ -125,6 +127,19 @@ pub(super) fn fence_wait_warnings(before: &Catalog, after: &Catalog) -> impl Ite
         format!(
             "service {name}: its lost node is fenced only after {} s, which it and its dependents have to stop; all services with fencing on that node wait as long",
             wait.as_secs()
+        )
+    })
+}
+
+/// Returns a warning about a unit with fencing that has the default time to stop. Such a unit is often a database.
+pub(super) fn stop_timeout_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let message = definition::message(service);
+    let is_daemon = matches!(&message.kind, Some(Kind::Systemd(systemd)) if systemd.unit.ends_with(".service"));
+    (is_daemon && message.stop_timeout.is_none() && after.requires_fencing(service)).then(|| {
+        format!(
+            "service {}: a stop kills its unit after {} s, whatever its TimeoutStopSec is: set stop_timeout",
+            service.name,
+            service.stop_timeout.as_secs()
         )
     })
 }
