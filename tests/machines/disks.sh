@@ -192,6 +192,42 @@ start_database() {
     services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; echo db had \$(ls /run/x) >>$R/trace']"
 }
 
+test_storage_stays_with_a_node_that_reboots_in_its_maintenance() {
+  start_database
+  q maintenance on --node n3 --reason test
+  power n3 off
+  power n3 on
+  await says 'fs/0 can run nowhere: n3: in maintenance' q service why fs
+  exits 5 'in maintenance' q service move fs n1
+  sentinel n1
+  not traced 'n[12] x'
+  q maintenance off --node n3
+  await runs_on db n3
+}
+
+test_end_of_maintenance_asks_about_a_command_that_has_ended() {
+  local scope
+  start_cluster
+  apply <<<"services.db = { command = ['sleep', '7007'], fencing = 'required', $ON_N3 }"
+  for scope in --node=n3 --service=db; do
+    q maintenance on $scope --reason test
+    on n3 pkill -fx 'sleep 7007'
+    await says 'can run nowhere.*in maintenance' q service why db
+    exits 2 'db .* by hand.*--yes' q maintenance off $scope </dev/null
+    not pgrep -fx 'sleep 7007'
+    q maintenance off $scope --yes --wait=60s
+  done
+}
+
+test_status_reports_a_start_after_a_failure() {
+  start_cluster
+  apply <<<"services.db = { command = ['sleep', '7007'], readiness.command = ['test', '!', '-e', '/run/ill'], start_timeout = '5m', $ON_N3 }"
+  on n3 touch /run/ill
+  on n3 pkill -fx 'sleep 7007'
+  await is '.service.state == "starting"' service show db
+  exits 11 'db/0 on n3 is starting' q status --check
+}
+
 test_short_maintenance_counts_for_a_node_that_cannot_answer() {
   start_cluster
   apply <<<"services.db = { $(daemon db), $ON_N3 }"

@@ -398,6 +398,9 @@ pub enum MaintenanceAction {
         /// Whether to wait.
         #[command(flatten)]
         follow: FollowArgs,
+        /// Do not ask before a command with fencing starts, which may run already if you have started it by hand
+        #[arg(short, long)]
+        yes: bool,
     },
     /// Confirm that nothing runs on an absent node any more: its services start elsewhere, and run twice if that is wrong
     ConfirmStopped {

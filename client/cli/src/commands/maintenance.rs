@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate::v1::{FenceStage, Maintenance};
+use quorate::v1::{self, FenceStage, Fencing, Maintenance, service::Kind};
 
 use super::recovered::{Goal, Up, check, follow};
 use crate::app::App;
@@ -19,7 +19,7 @@ const LONGEST: Duration = Duration::from_secs(30);
 pub async fn run(app: App, action: MaintenanceAction) -> Result<(), Failure> {
     match action {
         MaintenanceAction::On { scope, reason } => begin(app, scope, reason).await,
-        MaintenanceAction::Off { scope, follow } => end(app, scope, follow).await,
+        MaintenanceAction::Off { scope, follow, yes } => end(app, scope, follow, yes).await,
         MaintenanceAction::ConfirmStopped { node, yes } => confirm_stopped(app, node, yes).await,
     }
 }
@@ -35,7 +35,10 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
     app.report(&decision("maintenance-on", scope).answered(&answer, recovery.as_ref()), &said)
 }
 
-async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs) -> Result<(), Failure> {
+async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs, yes: bool) -> Result<(), Failure> {
+    if !yes {
+        confirm_starts(&app, &scope).await?;
+    }
     let answer = app.client.end_maintenance(message(&scope)).await?;
     warn_of_absent_nodes(&app).await;
     let recovery = follow(&app, wait, Goal::after(answer.revision, Up::All).up(Up::All)).await?;
@@ -48,6 +51,39 @@ async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs) -> Result<(), Fai
     let more = if left.is_empty() { String::new() } else { format!("; still in maintenance: {}", left.join(", ")) };
     let said = format!("maintenance of {} has ended{more}", text::scope(&scope.node, &scope.service));
     app.report(&decision("maintenance-off", scope).answered(&answer, recovery.as_ref()), &said)
+}
+
+/// Asks before commands with fencing start. No probe finds a copy that an operator has started by hand (F1).
+async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
+    // An account may end a maintenance without the right to list services.
+    let listed = app.client.services().await.unwrap_or_default();
+    let is_scope = |one: &Maintenance| one.node_name == message(scope).node_name && one.service == scope.service;
+    let is_command =
+        |one: &&v1::Service| one.fencing() == Fencing::Required && matches!(one.kind, Some(Kind::Program(_)));
+    let commands: Vec<_> = listed.services.iter().filter_map(|one| one.service.as_ref()).filter(is_command).collect();
+    if commands.is_empty() || !listed.maintenance.iter().any(is_scope) {
+        return Ok(());
+    }
+    let recovery = app.client.recovery().await?.recovery.unwrap_or_default();
+    let is_held = |at: &v1::PlacementObstacle| {
+        at.reason.starts_with("in maintenance") && (scope.node.is_empty() || at.node_name == scope.node)
+    };
+    let waits = |name: &&str| {
+        recovery.unplaced.iter().any(|one| one.service == *name && one.obstacles.iter().any(is_held))
+            || recovery.blocked.iter().any(|one| one.service == *name)
+    };
+    let names = Vec::from_iter(commands.iter().map(|one| one.name.as_str()).filter(waits));
+    if names.is_empty() {
+        return Ok(());
+    }
+    let text = clean(&format!(
+        "{} may start now. Quorate cannot find a copy that was started by hand: stop that first, or it runs twice.",
+        names.join(", ")
+    ));
+    confirm(&text, false).map_err(|failure| match failure {
+        Failure::Usage(_) => Failure::Usage(format!("{text} Then add --yes")),
+        failure => failure,
+    })
 }
 
 /// Names the instances that wait for absent nodes. The maintenance has ended, so a failure to ask is no error.

@@ -240,7 +240,15 @@ impl FenceState {
     }
 
     /// Applies a change, and returns its line for the history. A proof also holds for instances in maintenance (`kept`).
-    pub fn apply(&mut self, now: WallTime, change: FenceChange, kept: &mut Units) -> Option<String> {
+    ///
+    /// The word of a node in maintenance does not, since its operator may start them again.
+    pub fn apply(
+        &mut self,
+        now: WallTime,
+        change: FenceChange,
+        kept: &mut Units,
+        is_maintained: impl Fn(&NodeName) -> bool,
+    ) -> Option<String> {
         match change {
             FenceChange::Begin(slot, duty) => {
                 self.unprobed.remove(&slot.service);
@@ -257,7 +265,7 @@ impl FenceState {
                 });
                 for (slot, _) in &slots {
                     self.duties.remove(slot);
-                    if proof.is_some() {
+                    if proof.as_ref().is_some_and(|proof| *proof != Proof::Node || !is_maintained(&holder.name)) {
                         kept.remove(&(slot.clone(), holder.name.clone()));
                     }
                 }

@@ -17,7 +17,7 @@ pub use record::{History, MAX_HISTORY_BYTES, MAX_NAMES, MAX_RECORDS, MAX_REFUSAL
 use crate::{
     access::{AccessState, Author},
     integration::Evictions,
-    types::{Duration, Epoch, Features, Grant, ViewRecord, VoterPolicy, WallTime},
+    types::{Duration, Epoch, Features, Grant, NodeName, ViewRecord, VoterPolicy, WallTime},
     wire::Eviction,
 };
 
@@ -161,8 +161,9 @@ impl Database {
             }
             ChangeKind::Fencing { changes, .. } => {
                 for change in changes {
-                    let Catalog { fencing, kept, .. } = Arc::make_mut(&mut self.rules.catalog);
-                    if let Some(line) = fencing.apply(wall, change, kept) {
+                    let Catalog { fencing, kept, maintained, .. } = Arc::make_mut(&mut self.rules.catalog);
+                    let is_maintained = |node: &NodeName| maintained.contains_key(&catalog::Scope::Node(node.clone()));
+                    if let Some(line) = fencing.apply(wall, change, kept, is_maintained) {
                         self.note_by(wall, RecordKind::Action(format!("fencing: {line}")), author.clone());
                     }
                 }

@@ -53,7 +53,7 @@ use super::{
 use crate::{
     database::{
         ChangeKind,
-        catalog::{Catalog, Finished},
+        catalog::{Catalog, Finished, Scope},
         fencing::FenceChange,
     },
     types::{
@@ -569,8 +569,17 @@ impl Lead {
                     .unit(slot, node)
                     .is_some_and(|unit| matches!(unit.state, UnitState::Starting | UnitState::Frozen))
         };
+        // The operator of a node in maintenance may mount its storage again by hand (F1).
+        let is_reserved = |slot: &Slot, node: &NodeName| {
+            let service = self.catalog.services.get(&slot.service).filter(|one| one.is_single());
+            self.catalog.maintained.contains_key(&Scope::Node(node.clone()))
+                && service.is_some_and(|one| one.is_storage() || self.catalog.requires_fencing(one))
+        };
         let is_over = |(slot, node): &&(Slot, NodeName)| {
-            self.posts.get(node).is_some_and(knows_catalog) && !runs_on(slot, node) && !may_get_ready(slot, node)
+            self.posts.get(node).is_some_and(knows_catalog)
+                && !is_reserved(slot, node)
+                && !runs_on(slot, node)
+                && !may_get_ready(slot, node)
         };
         let over = || self.catalog.kept.iter().find(is_over).map(|unit| (unit.clone(), false));
         begun.map(|unit| (unit, true)).or_else(over)

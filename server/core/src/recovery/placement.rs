@@ -304,8 +304,8 @@ impl<'a> Places<'a> {
         self.catalog.kept.contains(&at) || is_maintained && self.facts.running.contains(&at)
     }
 
-    /// Keeps instances in maintenance on their nodes, and returns them. An instance whose node is absent runs nowhere
-    /// else.
+    /// Keeps instances in maintenance on their nodes, and returns them. An instance whose node is absent, or that has ended
+    /// there, runs nowhere else.
     fn hold(&mut self, service: &'a Service, count: u32) -> BTreeSet<Slot> {
         let facts = self.facts;
         let kept = of_service(&self.catalog.kept, &service.name);
@@ -316,7 +316,10 @@ impl<'a> Places<'a> {
             if !slots.insert(slot.clone()) {
                 continue;
             }
+            let has_ended = self.catalog.is_maintained(&slot.service, &node)
+                && !facts.running.contains(&(slot.clone(), node.clone()));
             match facts.sites.iter().find(|site| site.name == node) {
+                Some(_) if has_ended => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Maintenance)].into())),
                 Some(site) => self.take(service, &slot, site),
                 None => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Kept)].into())),
             }

@@ -345,8 +345,10 @@ impl Lead {
         facts.failed.retain(|(other, at), _| at != node || !self.moves_with(other, &slot.service));
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
-        if let Some([(lost, Obstacle::Unfenced | Obstacle::Kept)]) = goal.unplaced.get(slot).map(AsRef::as_ref) {
-            return Err(NotDirected::Unfenced(lost.clone()));
+        match goal.unplaced.get(slot).map(AsRef::as_ref) {
+            Some([(lost, Obstacle::Unfenced | Obstacle::Kept)]) => return Err(NotDirected::Unfenced(lost.clone())),
+            Some([(_, Obstacle::Maintenance)]) => return Err(NotDirected::Obstacle(Obstacle::Maintenance)),
+            _ => {}
         }
         // The instance would stop, and then wait for a proof (U9).
         let mut doubtful =
