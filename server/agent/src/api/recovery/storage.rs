@@ -13,7 +13,7 @@ use quorate_core::{
     types::{resource::Storage, service::Service},
 };
 use quorate_proto::{
-    store::v1::{StorageRequest, StorageUse, recovery_answer::Kind as Answered, recovery_request::Kind as Asked},
+    store::v1::{StorageRequest, StorageUse, recovery_answer::Kind as Response, recovery_request::Kind as Request},
     v1::service::Kind,
 };
 use tokio::task::spawn_blocking;
@@ -22,7 +22,7 @@ use super::{ApiError, Recoveries};
 use crate::{definition, members::ask_members};
 
 /// Longest wait for the storage of a member.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Recoveries {
     /// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances.
@@ -51,16 +51,16 @@ impl Recoveries {
 
     /// Returns the storage of definitions on all members, and those without an answer. A witness may lack the disks, and so their links.
     async fn storage_on_members(&self, definitions: Vec<Vec<u8>>) -> Result<(Vec<StorageUse>, String), ApiError> {
-        let request = |for_node| Asked::Storage(StorageRequest { for_node, definitions: definitions.clone() });
-        let answers = ask_members(&self.0.handle, request, PATIENCE).await;
+        let request = |for_node| Request::Storage(StorageRequest { for_node, definitions: definitions.clone() });
+        let answers = ask_members(&self.0.handle, request, TIMEOUT).await;
         let own = spawn_blocking(move || definition::storage_list(&definitions)).await;
         let own = own.map_err(|_| ApiError::Internal("the check of shared storage failed"))?.uses;
         let (mut others, mut silent) = (Vec::new(), Vec::new());
         for (node, answer) in answers {
             match answer {
-                Some(Answered::Storage(list)) if list.uses == own => {}
+                Some(Response::Storage(list)) if list.uses == own => {}
                 // The kernels may have other names for one disk, and one name for two.
-                Some(Answered::Storage(list)) => others.extend(
+                Some(Response::Storage(list)) => others.extend(
                     list.uses
                         .into_iter()
                         .filter(|one| !is_unit(&one.storage))
