@@ -241,6 +241,7 @@ async fn decisions_are_what_was_asked_for() {
         "ListServices",
         "Move db/0 n2",
         "Undrain n3",
+        "ListServices",
         "EndMaintenance /db",
         "GetRecovery",
         "ListServices",
