@@ -35,8 +35,8 @@ pub use self::coordination::{
     SessionsArgs, SessionsChange,
 };
 use self::examples::{
-    BACKUP_EXAMPLES, EVENTS_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, HISTORY_EXAMPLES, LEAVE_EXAMPLES, QUORUM_EXAMPLES,
-    RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
+    BACKUP_EXAMPLES, EVENTS_EXAMPLES, EVICT_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, HISTORY_EXAMPLES, LEAVE_EXAMPLES,
+    QUORUM_EXAMPLES, RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
 };
 use self::fencing::FENCE_EXAMPLES;
 pub use self::fencing::{FenceAction, FenceArgs};
@@ -282,7 +282,7 @@ pub enum Command {
     #[command(after_help = LEAVE_EXAMPLES)]
     Leave(LeaveArgs),
     /// Remove a node from the cluster, and refuse it until it is readmitted
-    #[command(after_help = "Examples:\n  quorate evict n3 --reason 'disk is failing'")]
+    #[command(after_help = EVICT_EXAMPLES)]
     Evict(EvictArgs),
     /// Lift an eviction
     #[command(after_help = "Examples:\n  quorate readmit n3")]

@@ -36,6 +36,14 @@ Examples:
   quorate status --check >/dev/null || echo 'look at the cluster'
   quorate status -o json | jq -r '.problems[].text'";
 
+pub(super) const EVICT_EXAMPLES: &str = "\
+An evicted node counts as lost: its services may be killed, and a fence device may switch it off.
+Drain a working node first.
+
+Examples:
+  quorate drain n3 --reason 'disk is failing' --wait
+  quorate evict n3 --reason 'disk is failing'";
+
 pub(super) const LEAVE_EXAMPLES: &str = "\
 This command acts on one agent, so give exactly one endpoint. It waits up to --timeout, 60s by
 default.

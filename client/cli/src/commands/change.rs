@@ -16,12 +16,8 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     let name = clean(&node);
     let loss = lost_quorum(&app, &node, Departure::Leaves).await?;
     let mut question = format!("{name} will leave the cluster, and its agent will stop.");
-    if !args.yes {
-        // A node without quorum has no such status, and may leave all the same.
-        let fencing = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default().fencing;
-        if fencing.iter().any(|one| one.node_name == node && !one.instances.is_empty() && !one.levels.is_empty()) {
-            question += " If a service with fencing fails to stop, a device will switch the node off.";
-        }
+    if !args.yes && may_be_fenced(&recovery(&app).await, &node) {
+        question += " If a service with fencing fails to stop, a device will switch the node off.";
     }
     let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;
     let has_restarted = async || {
@@ -51,7 +47,14 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
 pub async fn evict(mut app: App, args: EvictArgs) -> Result<(), Failure> {
     let name = clean(&args.node);
     let loss = lost_quorum(&app, &args.node, Departure::IsCutOff).await?;
-    let question = format!("{name} will be removed from the cluster and refused until it is readmitted.");
+    let mut question = format!("{name} will be removed from the cluster and refused until it is readmitted.");
+    let now = if args.yes { v1::Recovery::default() } else { recovery(&app).await };
+    if now.instances.iter().any(|one| one.node_name == args.node && one.wanted) {
+        let fencing = if may_be_fenced(&now, &args.node) { ", and a device will switch it off" } else { "" };
+        question += &format!(
+            " It counts as lost: its services may be killed{fencing}. `quorate drain {name}` moves them in order first."
+        );
+    }
     let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;
     let request = v1::EvictNodeRequest { node_name: args.node.clone(), reason: args.reason, end_quorum };
     let answer = app.client.evict_with(request).await.map_err(refusal)?;
@@ -67,6 +70,16 @@ pub async fn readmit(mut app: App, args: ReadmitArgs) -> Result<(), Failure> {
     let header = answer.header.as_ref().map(Header::from);
     let change = Change { action: "readmit", node_name: args.node, header, confirmed: None };
     report(&mut app, &change, &format!("{name} is readmitted; the node rejoins when its agent runs"))
+}
+
+/// Returns the status of services. A node without quorum has none, and may go all the same.
+async fn recovery(app: &App) -> v1::Recovery {
+    app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default()
+}
+
+/// Returns whether a node has a fence agent, and instances that need a proof.
+fn may_be_fenced(now: &v1::Recovery, node: &str) -> bool {
+    now.fencing.iter().any(|one| one.node_name == node && !one.instances.is_empty() && !one.levels.is_empty())
 }
 
 /// How a node goes.
