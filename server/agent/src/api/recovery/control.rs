@@ -6,7 +6,7 @@ use quorate_core::{
 };
 use quorate_proto::{
     store::v1::{MoveUnit, RecoveryRefusalKind, recovery_answer::Kind as Answered, recovery_request::Kind as Asked},
-    v1::{ControlServiceRequest, Maintenance, RestartInstance, control_service_request::Action},
+    v1::{ControlServiceRequest, InstanceState, Maintenance, RestartInstance, control_service_request::Action},
 };
 
 use super::{ApiError, Recoveries, rights};
@@ -105,7 +105,7 @@ impl Recoveries {
         }
         self.0.check_features(Features::FENCING).await?;
         let catalog = self.catalog().await?;
-        if !catalog.maintained.is_empty() {
+        if self.has_instances_in_maintenance(&catalog).await? {
             return Err(ApiError::ClusterState {
                 state: "maintenance",
                 text: "services in maintenance would not stop: end the maintenance first",
@@ -119,6 +119,17 @@ impl Recoveries {
         self.0.ask_leader(Asked::ShutDown(true)).await?;
         self.0.audit("shutdown of the cluster requested");
         Ok(catalog.revision)
+    }
+
+    /// Returns whether a maintenance covers more than nodes on which nothing runs.
+    async fn has_instances_in_maintenance(&self, catalog: &Catalog) -> Result<bool, ApiError> {
+        if catalog.maintained.is_empty() {
+            return Ok(false);
+        }
+        let instances = self.status().await?.instances;
+        let live = instances.iter().filter(|one| one.state() != InstanceState::Failed);
+        let is_empty_node = |scope: &Scope| matches!(scope, Scope::Node(node) if live.clone().all(|one| one.node_name != node.as_str()));
+        Ok(!catalog.kept.is_empty() || !catalog.maintained.keys().all(is_empty_node))
     }
 
     async fn intend(&self, field: &'static str, name: &str, wish: Wish) -> Result<u64, ApiError> {
