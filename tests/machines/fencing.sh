@@ -229,6 +229,26 @@ test_power_off_test_gives_up_at_a_failed_stop() {
   not test -s "$R/power-cuts"
 }
 
+test_power_off_test_gives_up_if_a_service_starts_nowhere_else() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', $ON_N3 }"
+  on n1 touch /run/broken
+  on n2 touch /run/broken
+  exits 10 'n3 was not fenced: r/0 fails on n[12]' q fence test n3 --power-off --yes
+  await runs_on r n3
+  not test -s "$R/power-cuts"
+}
+
+test_plan_and_eviction_say_whether_a_device_acts() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.db = { $(daemon db), fencing = 'required', $ON_N3 }
+    services.log = { $(daemon log), failover = 'manual', placement.preferred = ['n2'] }"
+  says 'no device would fence n2' q fence plan n2
+  says 'a device will switch it off' script -qec "quorate --endpoint unix:$R/n1/api.sock evict n3 --reason test" /dev/null <<<n
+}
+
 test_power_on_is_repeated_and_its_failure_fails_the_test() {
   start_cluster
   pdu a | q fence apply - --yes

@@ -188,11 +188,16 @@ async fn power_off(mut app: App, name: &str, level: Option<u32>, yes: bool) -> R
         }
         node.stage() != FenceStage::Pending && node.last_proof.as_ref().is_none_or(|proof| !proof.powering_on)
     };
-    await_status(&app, is_done).await?;
+    let end = await_status(&app, is_done).await?;
     let Some(proof) =
         node.last_proof.as_ref().filter(|proof| proof.time != earlier && proof.kind() == v1::FenceProofKind::Device)
     else {
-        let why = node.problems.iter().chain([&node.reason]).find(|why| !why.is_empty());
+        let failures = end.instances.iter().filter(|one| one.state() == v1::InstanceState::Failed);
+        let failure = failures
+            .filter(|one| shifts.iter().any(|shift| shift.service == one.service))
+            .map(|one| format!("{}/{} fails on {}: {}", one.service, one.instance, one.node_name, one.reason))
+            .next();
+        let why = node.problems.iter().chain([&node.reason]).chain(&failure).find(|why| !why.is_empty());
         return Err(Failure::Unsound(format!(
             "{shown} was not fenced: {}",
             why.map_or("see `quorate history`".into(), |why| clean(why))

@@ -51,16 +51,19 @@ pub fn plan(node: &v1::NodeFencing, manual: &[&str]) -> String {
         [] => format!("no instance on {name} needs a proof now, so its loss would not have it fenced"),
         instances => format!("instances that wait for a proof if {name} is lost: {}", instances.join(", ")),
     }];
-    steps.extend(
-        (!node.executor.is_empty())
-            .then(|| format!("devices: {}; called by {}, {delay} after the loss", levels(node), node.executor)),
-    );
-    steps.extend(node.watchdog.as_ref().map(|_| format!("watchdog: {}", watchdog(node))));
     let is_manual = |instance: &&String| instance.split('/').next().is_some_and(|name| manual.contains(&name));
     let (by_hand, others): (Vec<_>, Vec<_>) = node.instances.iter().partition(is_manual);
-    if steps.len() == 1 && (by_hand.is_empty() || !others.is_empty()) {
+    if others.is_empty() && !by_hand.is_empty() {
+        steps.push(format!("no device would fence {name}, since failover is manual"));
+    } else if node.executor.is_empty() && node.watchdog.is_none() {
         steps
             .push(format!("no device can fence it: only its return or `quorate fence confirm {name}` gives the proof"));
+    } else {
+        steps.extend(
+            (!node.executor.is_empty())
+                .then(|| format!("devices: {}; called by {}, {delay} after the loss", levels(node), node.executor)),
+        );
+        steps.extend(node.watchdog.as_ref().map(|_| format!("watchdog: {}", watchdog(node))));
     }
     steps.extend(by_hand.iter().map(|one| {
         format!(

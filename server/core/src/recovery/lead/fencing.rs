@@ -11,7 +11,7 @@ use crate::{
     },
     recovery::fencer::Input,
     types::{Duration, Identity, Instant, NodeName, ServiceName, Slot, service::LossTimes},
-    wire::{RecoveryTalk, UnitReport},
+    wire::{RecoveryTalk, UnitReport, UnitState},
 };
 
 /// Least time for a node that the primary has never met: after a power failure it may still be booting.
@@ -103,9 +103,23 @@ impl Lead {
         })
     }
 
-    /// Returns whether a failed stop keeps a test from switching a member off.
+    /// Returns whether a failed stop or start keeps a test from switching a member off.
     fn prevents_test(&self, post: &Post) -> bool {
-        post.units.values().any(|unit| unit.safety.is_stuck) && !self.asks_for_fencing(post)
+        let has_failed = |unit: Option<&UnitReport>| unit.is_some_and(|unit| unit.state == UnitState::Failed);
+        (post.units.values().any(|unit| unit.safety.is_stuck) || self.starts_before_test(post).any(has_failed))
+            && !self.asks_for_fencing(post)
+    }
+
+    /// Returns the instances with fencing that must be ready elsewhere before a test calls the device of a member.
+    fn starts_before_test(&self, post: &Post) -> impl Iterator<Item = Option<&UnitReport>> {
+        let has_called = self.catalog.fencing.outlets.iter().any(|(_, node)| *node == post.site.name);
+        let waits = !has_called && !self.asks_for_fencing(post);
+        let is_awaited = move |(slot, node): &&(Slot, NodeName)| {
+            waits
+                && self.catalog.services.get(&slot.service).is_some_and(|one| self.catalog.requires_fencing(one))
+                && !self.is_finished(slot, node)
+        };
+        self.goal.units.iter().filter(is_awaited).map(|(slot, node)| self.unit(slot, node))
     }
 
     /// Returns whether a device may switch a node off.
@@ -210,7 +224,9 @@ impl Lead {
             let pins = self.pins();
             let stays =
                 |unit: &UnitReport| unit.safety.is_stuck || pins.contains(&(&unit.slot.service, &post.site.name));
-            !self.prevents_test(post) && post.units.values().all(|unit| !unit.state.is_live() || stays(unit))
+            !self.prevents_test(post)
+                && self.starts_before_test(post).next().is_none()
+                && post.units.values().all(|unit| !unit.state.is_live() || stays(unit))
         };
         let members = self.conditions.expendable.iter().filter(|node| self.posts.get(*node).is_some_and(is_empty));
         absent.chain(members).cloned().collect()
