@@ -231,6 +231,7 @@ test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
   start_agent n2
   await says 'the probe of r fails there' q status
   says 'starts nowhere while the probe of r fails on n2' q recovery what-if --drain n3
+  says 'r/0 +n3 +nowhere' q recovery what-if --fail n3
   exits 5 'would stop and start nowhere' q service move r n1
   exits 5 'would stop and start nowhere' q service restart r
   runs_on r n3
@@ -274,4 +275,39 @@ test_plan_warns_of_a_member_without_its_list_and_not_of_a_check_level() {
   apply <<<"services.fs = { $(daemon fs), fencing = 'required', $ON_N3 }"
   says 'r leaves the group of fs' q service apply - --dry-run <<<"services.r.ocf.agent = 'lab:Resource'"
   not says 'no parameter' q service apply - --dry-run <<<"services.d.ocf = { agent = 'heartbeat:Dummy', parameters.OCF_CHECK_LEVEL = '10' }"
+}
+
+test_forecast_names_a_missing_program() {
+  start_cluster
+  on n1 touch /run/uninstalled
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n3', 'n1'] }"
+  says 'its probe misses a program on n1' q recovery what-if --drain n3
+  on n1 rm /run/uninstalled
+  await not says 'misses a program' q recovery what-if --drain n3
+}
+
+test_start_after_a_wait_finds_the_copy_on_a_node_in_maintenance() {
+  start_cluster
+  q maintenance on --node n2 --reason test
+  q service apply - --yes <<<"groups.g = ['san', 'r']
+    services.san = { $(daemon san), readiness.command = ['test', '-e', '/run/san'], start_timeout = '5m', $ON_N3 }
+    services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
+  await traced 'san starts'
+  on n2 touch /run/resource
+  await is 'any(.recovery.instances[]; .service == "r" and .node_name == "n2")' recovery
+  on n3 touch /run/san
+  await says 'must stop on n2|maintenance' q service why r
+  not traced 'resource starts'
+}
+
+test_shutdown_passes_an_empty_node_in_maintenance() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), $ON_N3 }"
+  q maintenance on --node n3 --reason test
+  exits 5 'end the maintenance first' q shutdown --yes
+  q maintenance off --node n3
+  q maintenance on --node n2 --reason test
+  await q shutdown --yes
+  traced 'db ended'
+  await test -e "$R/n2.exit"
 }

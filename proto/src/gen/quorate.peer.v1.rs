@@ -2526,6 +2526,9 @@ pub struct NodeSafety {
     /// The maintenance_revision of its last orders.
     #[prost(uint64, tag = "12")]
     pub maintenance_revision: u64,
+    /// Names of the services whose last probe missed a program that they need.
+    #[prost(string, repeated, tag = "13")]
+    pub not_installed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";
@@ -2613,6 +2616,9 @@ pub struct NodeOrders {
     /// Revision of the catalog while that says that an instance may run in maintenance on the member; otherwise 0.
     #[prost(uint64, tag = "9")]
     pub maintenance_revision: u64,
+    /// True if the member is in maintenance. It then repeats its probes of storage.
+    #[prost(bool, tag = "10")]
+    pub in_maintenance: bool,
 }
 impl ::prost::Name for NodeOrders {
     const NAME: &'static str = "NodeOrders";

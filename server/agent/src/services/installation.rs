@@ -31,3 +31,8 @@ pub(super) async fn check_installation(service: &Service, program: &Program) -> 
 pub(super) fn exit_reason(errors: &str) -> Option<&str> {
     errors.lines().rev().find_map(|line| line.strip_prefix("ocf-exit-reason:"))
 }
+
+/// Returns whether `check_binary` of the resource agents has failed. In a probe it reports the resource as stopped.
+pub(super) fn names_missing_program(errors: &str) -> bool {
+    exit_reason(errors).is_some_and(|why| why.starts_with("Setup problem: couldn't find command"))
+}

@@ -8,14 +8,17 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::{recovery::ProcessFactKind, types::service::Service};
+use quorate_core::{
+    recovery::{ProbeResult, ProcessFactKind},
+    types::service::Service,
+};
 use quorate_processes::{Instance, Kind, Launch, Program, Right, RunId, call};
 use quorate_proto::v1::service::Kind as ServiceKind;
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{
     fencing_file,
-    installation::{NOT_INSTALLED, exit_reason},
+    installation::{NOT_INSTALLED, exit_reason, names_missing_program},
     launch::{Start, prepare, prepare_without_secrets},
     unit::{LOOK_AGAIN, Unit},
     unmount,
@@ -63,35 +66,38 @@ pub(super) async fn probe(
     about: &Circumstances,
     users: Option<&[String]>,
     root: PathBuf,
-) -> Option<bool> {
-    match ask_resource(&service, about, users).await {
-        Some(false) if about.requires_fencing && is_in_use(service, root).await => None,
-        result => result,
-    }
+) -> Option<ProbeResult> {
+    let result = ask_resource(&service, about, users).await?;
+    let is_hidden = result != ProbeResult::Present && about.requires_fencing && is_in_use(service, root).await;
+    (!is_hidden).then_some(result)
 }
 
 /// Returns whether the resource agent or systemd finds a resource on this node.
 ///
 /// In doubt, storage and resources with fencing are there. Their probe has no result after an error that `stop` would meet as well.
-async fn ask_resource(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<bool> {
+async fn ask_resource(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<ProbeResult> {
     let message = definition::message(service);
-    let Ok((program, secret_error)) = prepare_anyway(service, about, users).await else { return Some(false) };
+    let Ok((program, secret_error)) = prepare_anyway(service, about, users).await else {
+        return Some(ProbeResult::Absent);
+    };
     let is_careful = service.is_storage() || about.requires_fencing;
-    let Some((argv, limit)) = program::probe(&message, &program, is_careful) else { return Some(false) };
+    let Some((argv, limit)) = program::probe(&message, &program, is_careful) else { return Some(ProbeResult::Absent) };
     let output = call(&argv, &program.environment.variables, "", limit, None).await.ok();
     let code = output.as_ref().and_then(|output| output.code);
     let is_unit = matches!(message.kind, Some(ServiceKind::Systemd(_)));
+    let lacks_program = output.as_ref().is_some_and(|output| names_missing_program(&output.stderr));
+    let absence = if lacks_program { ProbeResult::NotInstalled } else { ProbeResult::Absent };
     match code {
-        Some(code) if PRESENT.contains(&code) => Some(true),
-        Some(code) if NOT_INSTALLED.contains(&code) => Some(false),
+        Some(code) if PRESENT.contains(&code) => Some(ProbeResult::Present),
+        Some(code) if NOT_INSTALLED.contains(&code) => Some(ProbeResult::NotInstalled),
         // The secret of a later member may be on the storage of its group.
-        Some(STOPPED) if !service.is_storage() => Some(false),
+        Some(STOPPED) if !service.is_storage() => Some(absence),
         _ if secret_error.is_some() && is_careful => {
             tracing::warn!(service = %service.name, why = secret_error, "the probe has failed");
             None
         }
-        Some(code) if ABSENT.contains(&code) => Some(false),
-        Some(code) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Some(false),
+        Some(code) if ABSENT.contains(&code) => Some(absence),
+        Some(code) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Some(ProbeResult::Absent),
         code => {
             let values = message
                 .secrets
@@ -100,7 +106,8 @@ async fn ask_resource(service: &Service, about: &Circumstances, users: Option<&[
             let errors = output.map(|output| secrets::mask(&output.stderr, values)).unwrap_or_default();
             let why = exit_reason(&errors);
             tracing::warn!(service = %service.name, exit_code = code, why, "the probe has failed");
-            (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(is_careful)
+            let result = if is_careful { ProbeResult::Present } else { absence };
+            (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(result)
         }
     }
 }

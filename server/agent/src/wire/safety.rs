@@ -115,6 +115,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
             .collect(),
         is_new: from.is_new,
         failed_probes: from.failed_probes.iter().map(ToString::to_string).collect(),
+        not_installed: from.not_installed.iter().map(ToString::to_string).collect(),
         results: from.results.iter().map(result).collect(),
         watchdog: armed.map(|watchdog| term_out(watchdog.term)),
         watchdog_is_weak: armed.is_some_and(|watchdog| watchdog.is_weak),
@@ -139,6 +140,9 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         is_new: from.is_new,
         failed_probes: list("safety.failed_probes", from.failed_probes, |name| {
             service_name("safety.failed_probes", &name)
+        })?,
+        not_installed: list("safety.not_installed", from.not_installed, |name| {
+            service_name("safety.not_installed", &name)
         })?,
         results: list("safety.results", from.results, result)?.into_iter().collect(),
         watchdog: from
@@ -170,6 +174,7 @@ pub(super) fn orders_out(from: &NodeOrders) -> pb::NodeOrders {
         jobs: from.jobs.iter().map(job).collect(),
         watchdog: from.watchdog.as_ref().map(device_out),
         stop_nanos: nanos(from.stop_time),
+        in_maintenance: from.in_maintenance,
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
         fenced_resources: from.fenced_resources.iter().map(ToString::to_string).collect(),
@@ -207,6 +212,7 @@ pub(super) fn orders(from: pb::NodeOrders) -> Result<NodeOrders, WireError> {
         jobs: list("orders.jobs", from.jobs, job)?,
         watchdog: from.watchdog.map(device).transpose()?,
         stop_time: Duration::from_nanos(from.stop_nanos),
+        in_maintenance: from.in_maintenance,
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
     })

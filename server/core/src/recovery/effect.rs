@@ -165,6 +165,17 @@ pub struct ProcessFact {
     pub kind: ProcessFactKind,
 }
 
+/// The result of a probe.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum ProbeResult {
+    /// The resource is on this node.
+    Present,
+    /// It is not there.
+    Absent,
+    /// It is not there, and the node lacks a program that it needs.
+    NotInstalled,
+}
+
 /// The kind of the event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ProcessFactKind {
@@ -193,8 +204,8 @@ pub enum ProcessFactKind {
     Kept(bool),
     /// Whether its health check has yet to pass for the first time. A rolling change waits for that.
     HealthPending(bool),
-    /// A probe has ended, and has found the resource or not.
-    Probe(bool),
+    /// A probe has ended with a result.
+    Probe(ProbeResult),
     /// A probe has ended without an answer.
     ProbeFailed,
     /// The node has lost something that its last probe had, so the next one may fail.

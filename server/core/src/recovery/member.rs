@@ -62,6 +62,8 @@ pub struct Member {
     orders: NodeOrders,
     /// The probes under way.
     probing: BTreeMap<ServiceName, Arc<Service>>,
+    /// The time of the last result of each probe.
+    probe_times: BTreeMap<ServiceName, Instant>,
     /// The last serial number of an instance.
     serials: u64,
     /// In a shutdown of the cluster: the last time at which services were still stopping.
@@ -113,6 +115,7 @@ impl Member {
         Self {
             safety: NodeSafety {
                 failed_probes: Vec::new(),
+                not_installed: Vec::new(),
                 is_new: true,
                 identity: me.clone(),
                 machine: 0,
@@ -125,6 +128,7 @@ impl Member {
             },
             orders: NodeOrders::default(),
             probing: BTreeMap::new(),
+            probe_times: BTreeMap::new(),
             serials: 0,
             shutdown: None,
             view: None,
@@ -502,6 +506,7 @@ impl Member {
         self.unsaid |= self.participants.on_timer(now, out);
         self.check_rights(now, out);
         self.check_stops(now, out);
+        self.repeat_probes(now, out);
         let slots: Vec<Slot> = self.units.keys().cloned().collect();
         for slot in slots {
             if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.kept)

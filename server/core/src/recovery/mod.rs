@@ -36,7 +36,7 @@ use alloc::{
 };
 
 pub use directive::{Directive, NotDirected};
-pub use effect::{About, Call, Effect, FailureKind, News, ProcessFact, ProcessFactKind, ProcessOrder};
+pub use effect::{About, Call, Effect, FailureKind, News, ProbeResult, ProcessFact, ProcessFactKind, ProcessOrder};
 pub use participants::MAX_PARTICIPANTS;
 pub use placement::{Facts, Goal, Obstacle, Site, place};
 pub use status::{Post as PostStatus, Question, RecoveryStatus, Shift, UnitStatus, Wait};

@@ -9,7 +9,8 @@ use alloc::{
 };
 
 use super::{
-    About, Call, Directive, Effect, NotDirected, ProcessFact, ProcessFactKind, ProcessOrder, Question, Recovery, Site,
+    About, Call, Directive, Effect, NotDirected, ProbeResult, ProcessFact, ProcessFactKind, ProcessOrder, Question,
+    Recovery, Site,
 };
 use crate::{
     coordination::{End, Reply},
@@ -295,7 +296,11 @@ impl Cluster {
             }
             ProcessOrder::Probe { service, .. } => {
                 let slot = slot(service.name.as_str());
-                let kind = ProcessFactKind::Probe(self.strays.contains(&(at.clone(), slot.clone())));
+                if self.hangs.contains(&(at.clone(), alloc::format!("probe of {slot}"))) {
+                    return;
+                }
+                let is_present = self.strays.contains(&(at.clone(), slot.clone()));
+                let kind = ProcessFactKind::Probe(if is_present { ProbeResult::Present } else { ProbeResult::Absent });
                 self.act(at, |recovery, now, out| recovery.on_fact(now, ProcessFact { slot, run: 0, kind }, out));
             }
             ProcessOrder::Clean { slot, run, .. } => {

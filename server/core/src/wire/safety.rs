@@ -65,6 +65,8 @@ pub struct NodeSafety {
     pub probes: BTreeMap<ServiceName, u64>,
     /// The services whose last probe had no result.
     pub failed_probes: Vec<ServiceName>,
+    /// The services whose last probe missed a program that they need.
+    pub not_installed: Vec<ServiceName>,
     /// Whether its agent has yet to finish its first probes. Its machine may have mounted anything while it booted.
     pub is_new: bool,
     /// The results of its jobs, by id.
@@ -97,7 +99,7 @@ pub struct Watchdog {
 /// Orders for a member as a whole.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct NodeOrders {
-    /// The services to probe, once for each version.
+    /// The services to probe.
     pub probes: Vec<ServiceName>,
     /// The stray instances of the member that the primary knows.
     pub strays: Vec<Slot>,
@@ -115,6 +117,8 @@ pub struct NodeOrders {
     pub fenced_resources: BTreeSet<ServiceName>,
     /// The revision of the catalog while that says that an instance may run in maintenance on the member; otherwise 0.
     pub maintenance_revision: u64,
+    /// Whether the member is in maintenance. It then repeats its probes of storage.
+    pub in_maintenance: bool,
 }
 
 /// One call of a fence agent.

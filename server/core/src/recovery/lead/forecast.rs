@@ -85,14 +85,17 @@ impl Lead {
             }
         }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
-            if let Some(why) = then.restart_obstacle(&shift.slot.service) {
+            let name = &shift.slot.service;
+            let present_obstacle = || self.group_obstacle(name).filter(|_| question.catalog.is_none());
+            if let Some(why) = then.group_obstacle(name).or_else(present_obstacle) {
                 let stays =
                     shift.from.clone().is_some_and(|node| then.goal.units.contains(&(shift.slot.clone(), node)));
                 shift.why =
                     alloc::format!("it starts nowhere while {why}{}", if stays { ", so its group stays" } else { "" });
-            } else if let Some(why) = self.restart_obstacle(&shift.slot.service).filter(|_| question.catalog.is_none())
-            {
-                shift.why = alloc::format!("it starts nowhere while {why}");
+                shift.to.take_if(|_| question.catalog.is_none());
+            } else if let Some(node) = shift.to.as_ref().filter(|node| self.lacks_programs(name, node)) {
+                let separator = if shift.why.is_empty() { "" } else { "; " };
+                shift.why += &alloc::format!("{separator}it may fail: its probe misses a program on {node}");
             }
         }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {

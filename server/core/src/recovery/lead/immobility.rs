@@ -42,6 +42,11 @@ impl Lead {
         })
     }
 
+    /// Returns the reason why the group of a running service could not start on another node.
+    pub(super) fn group_obstacle(&self, name: &ServiceName) -> Option<String> {
+        self.restart_obstacle(&self.catalog.first_member(self.catalog.services.get(name)?)?.name)
+    }
+
     /// Returns all members of the groups with such a resource, with their nodes.
     pub(super) fn immobile_services(&self) -> BTreeMap<ServiceName, NodeName> {
         let first = |name: &ServiceName| Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name);

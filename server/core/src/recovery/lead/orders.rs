@@ -9,6 +9,7 @@ use alloc::{
 
 use super::{Lead, Post, Say};
 use crate::{
+    database::catalog::Scope,
     recovery::placement::of_service,
     types::{
         Duration, NodeName, ServiceName, Slot,
@@ -303,6 +304,7 @@ impl Lead {
             watchdog: self.catalog.fencing.config.watchdog(node).cloned(),
             stop_time: if post.may_go { Duration::ZERO } else { stop_time },
             shuts_down: self.shuts_down,
+            in_maintenance: self.catalog.maintained.contains_key(&Scope::Node(node.clone())),
             maintenance_revision: if self.catalog.kept.iter().any(|(_, at)| at == node) {
                 self.catalog.revision
             } else {

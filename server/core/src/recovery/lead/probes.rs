@@ -250,6 +250,14 @@ impl Lead {
         self.posts.get(node).and_then(|post| post.safety.as_ref()).map_or(&[], |safety| &safety.failed_probes)
     }
 
+    /// Returns whether the last probe of a service on a member missed a program. The program may be on the storage of its group.
+    pub(super) fn lacks_programs(&self, name: &ServiceName, node: &NodeName) -> bool {
+        self.posts
+            .get(node)
+            .and_then(|post| post.safety.as_ref())
+            .is_some_and(|safety| safety.not_installed.contains(name))
+    }
+
     /// Makes a stray resource stay on its node, unless the instance runs elsewhere already. With fencing, its group follows.
     pub(super) fn prefer_strays(&self, facts: &mut Facts) {
         let slots: BTreeSet<&Slot> = self.probes.strays.iter().map(|(slot, _)| slot).collect();

@@ -59,7 +59,7 @@ impl Member {
             ProcessFactKind::Leftover { service, level } => {
                 self.on_leftover(now, slot, Unit { run, ..Unit::new(service, 0, level) })
             }
-            ProcessFactKind::Probe(is_running) => self.on_probe(slot, is_running, out),
+            ProcessFactKind::Probe(result) => self.on_probe(now, slot, result, out),
             ProcessFactKind::ProbeOutdated => self.probe_again(&slot.service, out),
             ProcessFactKind::ProbeFailed => self.on_probe_failure(slot, out),
             kind => {

@@ -1,42 +1,86 @@
 //! Stray instances: resources that a probe finds, and instances that an earlier start of the agent has left.
 
-use alloc::collections::BTreeSet;
+use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use super::{Member, stops::STOP_SLACK};
 use crate::{
     recovery::{
-        effect::{Effect, Out, ProcessOrder},
+        effect::{Effect, Out, ProbeResult, ProcessOrder},
         unit::{State, Unit},
     },
-    types::{Instant, ServiceName, Slot, service::Fencing},
+    types::{
+        Duration, Instant, ServiceName, Slot,
+        service::{Fencing, Service},
+    },
 };
+
+/// Pause between two probes of storage on a node in maintenance. Its operator may mount the storage at any time (F1).
+const MAINTENANCE_PAUSE: Duration = Duration::from_secs(1);
+/// Age at which the result of such a probe expires, while the next one is under way.
+const MAINTENANCE_EXPIRY: Duration = Duration::from_secs(3);
+/// Pause between two probes of a resource whose programs are missing.
+const INSTALLATION_PAUSE: Duration = Duration::from_secs(30);
 
 impl Member {
     /// Begins the probes that are ordered and not done. A service that drops out of the orders is probed again later.
     pub(super) fn probe(&mut self, out: Out<'_>) {
         let ordered: BTreeSet<_> = self.orders.probes.iter().collect();
         self.safety.probes.retain(|name, _| ordered.contains(name));
+        self.probe_times.retain(|name, _| ordered.contains(name));
+        self.safety.not_installed.retain(|name| ordered.contains(name));
         let live: BTreeSet<_> =
             self.units.iter().filter(|(_, unit)| unit.is_live()).map(|(slot, _)| &slot.service).collect();
+        self.probe_times.retain(|name, _| !live.contains(name));
+        self.safety.not_installed.retain(|name| !live.contains(name));
+        let mut due = Vec::new();
         for service in ordered.into_iter().filter_map(|name| self.definitions.get(name)) {
-            let name = &service.name;
-            if live.contains(name) {
-                self.safety.probes.insert(name.clone(), service.version);
-            } else if self.safety.probes.get(name) != Some(&service.version) && !self.probing.contains_key(name) {
-                self.probing.insert(name.clone(), service.clone());
-                out.push(Effect::Order(ProcessOrder::Probe {
-                    service: service.clone(),
-                    is_retry: self.safety.failed_probes.contains(name),
-                    requires_fencing: self.orders.fenced_resources.contains(name),
-                }));
+            if live.contains(&service.name) {
+                self.safety.probes.insert(service.name.clone(), service.version);
+            } else if self.safety.probes.get(&service.name) != Some(&service.version) {
+                due.push(service.clone());
             }
         }
+        due.into_iter().for_each(|service| self.begin_probe(service, out));
         let (probing, before) = (&self.probing, self.safety.failed_probes.len());
         self.safety.failed_probes.retain(|name| probing.contains_key(name));
         self.unsaid |= self.safety.failed_probes.len() != before;
         if probing.len() == self.safety.failed_probes.len() {
             self.unsaid |= core::mem::take(&mut self.safety.is_new);
         }
+    }
+
+    fn begin_probe(&mut self, service: Arc<Service>, out: Out<'_>) {
+        let name = &service.name;
+        if !self.probing.contains_key(name) {
+            self.probing.insert(name.clone(), service.clone());
+            let (is_retry, requires_fencing) =
+                (self.safety.failed_probes.contains(name), self.orders.fenced_resources.contains(name));
+            out.push(Effect::Order(ProcessOrder::Probe { service, is_retry, requires_fencing }));
+        }
+    }
+
+    /// Repeats the probes whose results an operator may have made untrue. A result holds while the next probe is under way.
+    pub(super) fn repeat_probes(&mut self, now: Instant, out: Out<'_>) {
+        if !self.orders.in_maintenance && self.safety.not_installed.is_empty() {
+            return;
+        }
+        let mut due = Vec::new();
+        for (name, time) in &self.probe_times {
+            let is_live = self.units.iter().any(|(slot, unit)| slot.service == *name && unit.is_live());
+            let Some(service) = self.definitions.get(name).filter(|_| !is_live) else { continue };
+            let is_in_doubt =
+                self.orders.in_maintenance && (service.is_storage() || self.orders.fenced_resources.contains(name));
+            let age = now.since(*time);
+            if is_in_doubt && age >= MAINTENANCE_EXPIRY {
+                self.unsaid |= self.safety.probes.remove(name).is_some();
+            }
+            if is_in_doubt && age >= MAINTENANCE_PAUSE
+                || self.safety.not_installed.contains(name) && age >= INSTALLATION_PAUSE
+            {
+                due.push(service.clone());
+            }
+        }
+        due.into_iter().for_each(|service| self.begin_probe(service, out));
     }
 
     /// Repeats the probe of a service, if it has a result.
@@ -49,6 +93,7 @@ impl Member {
     /// Reports a probe without a result, and repeats it.
     pub(super) fn on_probe_failure(&mut self, slot: Slot, out: Out<'_>) {
         self.probing.remove(&slot.service);
+        self.safety.probes.remove(&slot.service);
         if !self.safety.failed_probes.contains(&slot.service) {
             self.safety.failed_probes.push(slot.service);
             self.unsaid = true;
@@ -56,11 +101,14 @@ impl Member {
         self.probe(out);
     }
 
-    pub(super) fn on_probe(&mut self, slot: Slot, is_running: bool, out: Out<'_>) {
+    pub(super) fn on_probe(&mut self, now: Instant, slot: Slot, result: ProbeResult, out: Out<'_>) {
         let Some(service) = self.probing.remove(&slot.service) else { return };
         self.safety.probes.insert(slot.service.clone(), service.version);
+        self.probe_times.insert(slot.service.clone(), now);
+        self.safety.not_installed.retain(|name| *name != slot.service);
+        self.safety.not_installed.extend((result == ProbeResult::NotInstalled).then(|| slot.service.clone()));
         self.unsaid = true;
-        if is_running {
+        if result == ProbeResult::Present {
             let known = self.units.remove(&slot).filter(|unit| unit.service.version == service.version);
             if known.is_none() {
                 self.claims.release(&slot, out);

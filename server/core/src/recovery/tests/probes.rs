@@ -1,6 +1,7 @@
 //! A resource that a probe finds is adopted or stopped, and never started a second time.
 
 use super::*;
+use crate::types::service::Fencing;
 
 /// Defines `fs` and `db`, which follows it, while these copies run. Returns the starts and stops.
 fn define_beside(strays: &[(&str, &str)], drained: Option<&str>) -> Vec<String> {
@@ -30,4 +31,37 @@ fn second_copy_stops_before_the_adoption() {
 fn group_on_a_drained_node_stops_in_order() {
     let log = define_beside(&[("n2", "fs"), ("n2", "db")], Some("n2"));
     assert_eq!(log, ["n2: clean db", "n2: clean fs", "n1: start fs", "n1: start db"]);
+}
+
+/// Returns a cluster in which storage keeps failing on n1, while n2 is in maintenance.
+fn failing_storage_beside_maintenance() -> Cluster {
+    let mut cluster = Cluster::of(&["n1", "n2"], vec![]);
+    let mut fs = service("fs", &[]);
+    (fs.safeguards.probe, fs.safeguards.fencing) = (true, Fencing::IfConfigured);
+    cluster.fails.insert((node("n1"), "fs".into()));
+    cluster.edit(vec![Edit::Maintain(Scope::Node(node("n2")), Some(String::new())), Edit::Put(fs.into())]);
+    cluster.pass(20_000);
+    assert!(cluster.take_log().contains(&"n1: start fs".into()));
+    cluster.fails.clear();
+    cluster
+}
+
+#[test]
+fn f1_retry_needs_a_recent_probe_of_a_node_in_maintenance() {
+    let mut cluster = failing_storage_beside_maintenance();
+    cluster.pass(60_000);
+    assert_eq!(cluster.take_log(), ["n1: start fs"]);
+
+    let mut cluster = failing_storage_beside_maintenance();
+    cluster.strays.insert((node("n2"), slot("fs")));
+    cluster.pass(60_000);
+    assert_eq!(cluster.take_log(), [""; 0]);
+}
+
+#[test]
+fn f1_result_of_a_probe_expires_in_maintenance() {
+    let mut cluster = failing_storage_beside_maintenance();
+    cluster.hangs.insert((node("n2"), "probe of fs".into()));
+    cluster.pass(60_000);
+    assert_eq!(cluster.take_log(), [""; 0]);
 }
