@@ -326,8 +326,7 @@ impl Catalog {
         let covers = |scope: &Scope| {
             let Scope::Service(name) = scope else { return false };
             self.services.get(name).zip(self.services.get(service)).is_some_and(|(member, own)| {
-                self.group_chain(member).any(|one| one.name == *service)
-                    || self.requires_fencing(member) && self.share_a_node(member, own)
+                self.follows(name, service) || self.requires_fencing(member) && self.share_a_node(member, own)
             })
         };
         !self.maintained.is_empty()

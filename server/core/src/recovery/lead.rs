@@ -21,6 +21,7 @@ mod admission;
 mod conflicts;
 mod departures;
 mod duties;
+mod facts;
 mod failback;
 mod fence_status;
 mod fencing;
@@ -28,6 +29,7 @@ mod forecast;
 mod immobility;
 mod orders;
 mod probes;
+mod records;
 mod rolling;
 mod starts;
 
@@ -38,7 +40,7 @@ use alloc::{
     vec::Vec,
 };
 
-use self::{conflicts::UsageIndex, probes::Probes, rolling::Rollouts};
+use self::{conflicts::UsageIndex, facts::Failure, probes::Probes, rolling::Rollouts};
 pub use self::{
     duties::{is_unmanaged, runner_releases},
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
@@ -51,23 +53,16 @@ use super::{
     placement::{Facts, Goal, Obstacle, Site, of_service, place},
 };
 use crate::{
-    database::{
-        ChangeKind,
-        catalog::{Catalog, Finished, Scope},
-        fencing::FenceChange,
-    },
+    database::{catalog::Catalog, fencing::FenceChange},
     types::{
         Duration, Epoch, Grant, Identity, Instant, NodeName, ServiceName, Slot, ViewId,
-        service::{Failover, Service, Units},
+        service::{Service, Units},
     },
     wire::{NodeSafety, Orders, ParticipantReport, RecoveryTalk, Stage, StatusReport, UnitReport, UnitState},
 };
 
 /// Most rounds of placement before the members receive orders. Two or three are usually enough.
 const MOST_DECISIONS: usize = 8;
-
-/// Pause before a group returns to a node where a later member has failed: at first, and at most. It doubles with each failure there.
-const RETURN_PAUSE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
 
 /// The part of recovery that the primary has.
 #[derive(Clone, Hash, Debug)]
@@ -133,17 +128,6 @@ pub struct Lead {
     busy: BTreeSet<NodeName>,
     /// Whether the whole cluster shuts down.
     pub(super) shuts_down: bool,
-}
-
-/// The last failure of a service on a node.
-#[derive(Clone, Copy, Hash, Debug, Default)]
-struct Failure {
-    /// The failed attempts there.
-    tries: u32,
-    /// Its place among all failures.
-    number: u64,
-    /// The end of the pause before its group returns there; none when that is over.
-    pause_end: Option<Instant>,
 }
 
 /// The tickets of a cluster in the cluster above.
@@ -311,35 +295,6 @@ impl Lead {
         self.review(now)
     }
 
-    /// The node of the latest failure is tried last. If several instances of a service failed on a node one after the
-    /// other, all their attempts count, and none while another attempt is under way or succeeds there.
-    fn note_failures(&mut self, now: Instant, node: &NodeName) {
-        let Some(post) = self.posts.get(node) else { return };
-        let mut all: BTreeMap<&ServiceName, u32> = BTreeMap::new();
-        for unit in post.units.values() {
-            let tries = all.entry(&unit.slot.service).or_default();
-            *tries = tries.saturating_add(unit.tries);
-        }
-        for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
-            all.remove(&unit.slot.service);
-        }
-        self.failures.retain(|(service, at), _| at != node || all.contains_key(service));
-        let mut number = self.failures.values().map(|failure| failure.number).max().unwrap_or_default();
-        for (service, tries) in all {
-            let known = self.failures.entry((service.clone(), node.clone())).or_default();
-            if known.tries != tries {
-                number += 1;
-                let allowed = self.catalog.services.get(service).map_or(0, |service| service.restart.tries);
-                let pause = RETURN_PAUSE.0.saturating_mul(1 << tries.saturating_sub(allowed + 1).min(8));
-                *known = Failure { tries, number, pause_end: Some(now + pause.min(RETURN_PAUSE.1)) };
-            }
-        }
-        // A failing instance reports each attempt, so the pauses need no timer.
-        for failure in self.failures.values_mut() {
-            failure.pause_end.take_if(|end| *end <= now);
-        }
-    }
-
     /// The cluster has these tickets now.
     pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets) -> Say {
         if self.tickets.as_ref() == Some(tickets) {
@@ -380,20 +335,15 @@ impl Lead {
         Ok(self.review(now))
     }
 
-    /// An operator wants an instance on a node.
+    /// An operator wants an instance on a node. That clears its failures there, and those of the later members of its group.
     pub fn relocate(&mut self, now: Instant, slot: Slot, node: NodeName) -> Say {
         let units = self.posts.get(&node).into_iter().flat_map(|post| post.units.values());
-        let failed =
-            units.filter(|unit| unit.state == UnitState::Failed && self.moves_with(&unit.slot.service, &slot.service));
+        let failed = units
+            .filter(|unit| unit.state == UnitState::Failed && self.catalog.follows(&unit.slot.service, &slot.service));
         let failed: Vec<_> = failed.map(|unit| (unit.slot.clone(), node.clone())).collect();
         self.restarts.extend(failed);
         self.moves.insert(slot, node);
         self.review(now)
-    }
-
-    /// Returns whether a service is this one, or a later member of its group. A move clears the failures of both on its target.
-    pub(super) fn moves_with(&self, name: &ServiceName, moved: &ServiceName) -> bool {
-        self.catalog.services.get(name).is_some_and(|one| self.catalog.group_chain(one).any(|one| one.name == *moved))
     }
 
     /// Whether a report belongs to the present definition.
@@ -401,62 +351,6 @@ impl Lead {
         let service = self.catalog.services.get(&unit.slot.service);
         let generation = self.generations.get(&unit.slot.service).copied().unwrap_or_default();
         service.is_some_and(|service| service.version == unit.version) && unit.generation == generation
-    }
-
-    /// All that runs, has failed or is to be moved. Where an instance runs it stays, rather than where it did before.
-    pub(super) fn facts(&self) -> Facts {
-        let mut facts = Facts {
-            moves: self.moves.clone(),
-            tickets: self.tickets.as_ref().map(|tickets| tickets.held.clone()),
-            unfenced: self.unfenced(),
-            immobile: self.immobile_services(),
-            quorum_ends: self.conditions.quorum_ends,
-            ..Facts::default()
-        };
-        let runs = |unit: &&UnitReport| unit.state.is_live() && unit.state != UnitState::Stopping;
-        let all = self.posts.values().flat_map(|post| post.units.values());
-        let settled: BTreeSet<&Slot> = all.filter(runs).map(|unit| &unit.slot).collect();
-        let is_down = |unit: &UnitReport| {
-            let too_often = |service: &Arc<Service>| unit.tries > service.restart.tries;
-            unit.late && self.is_current(unit) && self.catalog.services.get(&unit.slot.service).is_some_and(too_often)
-        };
-        for (name, post) in &self.posts {
-            facts.sites.push(Site { leaving: self.is_vacated(post), ..post.site.clone() });
-            for unit in post.units.values() {
-                if unit.safety.is_stuck {
-                    facts.failed_stops.insert((unit.slot.clone(), name.clone()));
-                }
-                if is_down(unit) {
-                    facts.down.insert((unit.slot.clone(), name.clone()));
-                }
-                let service = self.catalog.services.get(&unit.slot.service);
-                let stays = service.is_some_and(|service| service.failover == Failover::Manual);
-                if unit.state == UnitState::Failed && !stays {
-                    let at = (unit.slot.service.clone(), name.clone());
-                    let is_cleared = self.restarts.contains(&(unit.slot.clone(), name.clone()));
-                    let known = self.failures.get(&at).filter(|_| self.is_current(unit) && !is_cleared);
-                    let allowed =
-                        self.catalog.services.get(&unit.slot.service).map_or(0, |service| service.restart.tries);
-                    // Counted no further: the reason may be gone where it has failed most (U3).
-                    let often = |tries: u32| tries > allowed + 1;
-                    facts.recent_failures.extend(known.and_then(|failure| failure.pause_end).map(|_| at.clone()));
-                    facts.failed.extend(known.map(|failure| (at, (often(failure.tries), failure.number))));
-                } else if runs(&unit) || !settled.contains(&unit.slot) {
-                    facts.running.insert((unit.slot.clone(), name.clone()));
-                }
-            }
-        }
-        // Earlier decisions hold until the orders have taken effect, or instances could change places for ever.
-        let decided: BTreeSet<&Slot> = self.goal.units.iter().map(|(slot, _)| slot).collect();
-        facts.running.retain(|(slot, _)| !decided.contains(slot));
-        facts.running.extend(self.goal.units.iter().cloned());
-        self.prefer_strays(&mut facts);
-        // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
-        let is_there = |(slot, node): &(Slot, NodeName)| {
-            self.unit(slot, node).is_some_and(|unit| unit.state.is_live()) || self.catalog.is_finished(slot, node)
-        };
-        facts.running.retain(|unit| !self.catalog.is_maintained(&unit.0.service, &unit.1) || is_there(unit));
-        facts
     }
 
     /// Evaluates everything, and returns the orders for all members.
@@ -536,64 +430,6 @@ impl Lead {
     fn is_ready(&self, slot: &Slot, node: &NodeName) -> bool {
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready && self.is_current(unit))
             && !self.restarts.contains(&(slot.clone(), node.clone()))
-    }
-
-    /// The next change of services that the cluster database must record.
-    pub fn unrecorded(&self) -> Option<ChangeKind> {
-        let kept = || self.unkept().map(|(unit, kept)| ChangeKind::Kept { unit, kept });
-        self.unfinished().map(|(finished, version)| ChangeKind::Finished { finished, version }).or_else(kept)
-    }
-
-    /// An instance that runs in maintenance without a record of it, or a record without such an instance.
-    fn unkept(&self) -> Option<((Slot, NodeName), bool)> {
-        if self.catalog.maintained.is_empty() && self.catalog.kept.is_empty() {
-            return None;
-        }
-        let runs_on = |slot: &Slot, node: &NodeName| {
-            let is_maintained = || self.catalog.is_maintained(&slot.service, node);
-            self.unit(slot, node).is_some_and(|unit| unit.kept || unit.state == UnitState::Ready && is_maintained())
-        };
-        let reported = self.posts.iter().filter(|(_, post)| post.reported);
-        let units = reported.flat_map(|(node, post)| post.units.keys().map(move |slot| (slot, node)));
-        let mut running =
-            units.filter(|(slot, node)| runs_on(slot, node)).map(|(slot, node)| (slot.clone(), node.clone()));
-        let begun = running.find(|unit| !self.catalog.kept.contains(unit));
-        // An earlier report may have crossed the order to run on. The member would then outlast its right and its watchdog (F7).
-        let knows_catalog = |post: &Post| {
-            post.reported
-                && post.safety.as_ref().is_none_or(|safety| safety.maintenance_revision == self.catalog.revision)
-        };
-        let may_get_ready = |slot: &Slot, node: &NodeName| {
-            self.catalog.is_maintained(&slot.service, node)
-                && self
-                    .unit(slot, node)
-                    .is_some_and(|unit| matches!(unit.state, UnitState::Starting | UnitState::Frozen))
-        };
-        // The operator of a node in maintenance may mount its storage again by hand (F1).
-        let is_reserved = |slot: &Slot, node: &NodeName| {
-            let service = self.catalog.services.get(&slot.service).filter(|one| one.is_single());
-            self.catalog.maintained.contains_key(&Scope::Node(node.clone()))
-                && service.is_some_and(|one| one.is_storage() || self.catalog.requires_fencing(one))
-        };
-        let is_over = |(slot, node): &&(Slot, NodeName)| {
-            self.posts.get(node).is_some_and(knows_catalog)
-                && !is_reserved(slot, node)
-                && !runs_on(slot, node)
-                && !may_get_ready(slot, node)
-        };
-        let over = || self.catalog.kept.iter().find(is_over).map(|unit| (unit.clone(), false));
-        begun.map(|unit| (unit, true)).or_else(over)
-    }
-
-    /// A task that has done its work, of which the cluster database does not know that yet, and its version.
-    fn unfinished(&self) -> Option<(Finished, u64)> {
-        let task = |(slot, node): &&(Slot, NodeName)| {
-            let is_task = self.catalog.services.get(&slot.service).is_some_and(|service| service.task);
-            is_task && self.is_ready(slot, node) && !self.catalog.is_finished(slot, node)
-        };
-        let (slot, node) = self.goal.units.iter().find(task)?;
-        let service = self.catalog.services.get(&slot.service)?;
-        Some((service.finished(slot, node), service.version))
     }
 
     /// Whether a service that is required is ready, and stays so, where it matters to a node: there, if an instance is

@@ -342,7 +342,7 @@ impl Lead {
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
         facts.immobile.clear();
         facts.recent_failures.retain(|(_, at)| at != node);
-        facts.failed.retain(|(other, at), _| at != node || !self.moves_with(other, &slot.service));
+        facts.failed.retain(|(other, at), _| at != node || !self.catalog.follows(other, &slot.service));
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
         match goal.unplaced.get(slot).map(AsRef::as_ref) {

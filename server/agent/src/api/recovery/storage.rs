@@ -10,7 +10,7 @@ use quorate_core::{
         catalog::{Catalog, Edit},
         fencing::listed,
     },
-    types::{resource::Storage, service::Service},
+    types::{ServiceName, resource::Storage, service::Service},
 };
 use quorate_proto::{
     store::v1::{StorageRequest, StorageUse, recovery_answer::Kind as Response, recovery_request::Kind as Request},
@@ -23,6 +23,7 @@ use crate::{definition, members::ask_members};
 
 /// Longest wait for the storage of a member.
 const TIMEOUT: Duration = Duration::from_secs(5);
+const CHECK_FAILED: ApiError = ApiError::Internal("the check of shared storage failed");
 
 impl Recoveries {
     /// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances.
@@ -32,20 +33,22 @@ impl Recoveries {
     pub(super) async fn check_storage(&self, catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
         let changed: BTreeSet<_> = edits
             .iter()
-            .filter_map(|edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(&one.name) } else { None })
+            .filter_map(
+                |edit| if let Edit::Put(one) | Edit::Refine(one) = edit { Some(one.name.clone()) } else { None },
+            )
             .collect();
-        // The change of an earlier member can divide a group.
-        let is_changed = |service: &Service| catalog.group_chain(service).any(|member| changed.contains(&member.name));
         let users: Vec<_> = catalog.services.values().filter(|one| !one.resource.storage.is_empty()).collect();
         let (mut uses, mut warnings) = (Vec::new(), Vec::new());
-        if users.iter().any(|one| is_changed(one)) {
+        if users.iter().any(|one| is_changed(catalog, &changed, one)) {
             let silent;
             (uses, silent) = self.storage_on_members(users.iter().map(|one| one.body.to_vec()).collect()).await?;
             if !silent.is_empty() && users.iter().any(|one| catalog.requires_fencing(one)) {
                 warnings.push(format!("{silent} did not say whether two services name one disk there"));
             }
         }
-        warnings.extend(check_shared_storage(catalog, uses, is_changed)?);
+        let catalog = catalog.clone();
+        let check = move || check_shared_storage(&catalog, uses, |one| is_changed(&catalog, &changed, one));
+        warnings.extend(spawn_blocking(check).await.map_err(|_| CHECK_FAILED)??);
         Ok(warnings)
     }
 
@@ -54,7 +57,7 @@ impl Recoveries {
         let request = |for_node| Request::Storage(StorageRequest { for_node, definitions: definitions.clone() });
         let answers = ask_members(&self.0.handle, request, TIMEOUT).await;
         let own = spawn_blocking(move || definition::storage_list(&definitions)).await;
-        let own = own.map_err(|_| ApiError::Internal("the check of shared storage failed"))?.uses;
+        let own = own.map_err(|_| CHECK_FAILED)?.uses;
         let (mut others, mut silent) = (Vec::new(), Vec::new());
         for (node, answer) in answers {
             match answer {
@@ -73,6 +76,11 @@ impl Recoveries {
     }
 }
 
+/// Returns whether a service or an earlier member of its group changes. Such a change can divide the group.
+fn is_changed(catalog: &Catalog, changed: &BTreeSet<ServiceName>, service: &Service) -> bool {
+    catalog.group_chain(service).any(|member| changed.contains(&member.name))
+}
+
 /// Returns whether the name of storage is only that of its mount unit, which each node may define in its own way.
 fn is_unit(storage: &str) -> bool {
     storage.ends_with(".mount")
@@ -89,8 +97,11 @@ fn check_shared_storage(
         let service = catalog.services.get(service.as_str());
         all.entry(name.clone()).or_default().extend(service.map(|one| (one.as_ref(), Storage { name, is_part })));
     }
-    let follows = |one: &Service, other: &Service| catalog.group_chain(one).any(|member| member.name == other.name);
-    let are_tied = |one, other| catalog.share_a_node(one, other) || follows(one, other) || follows(other, one);
+    let are_tied = |one: &Service, other: &Service| {
+        catalog.share_a_node(one, other)
+            || catalog.follows(&one.name, &other.name)
+            || catalog.follows(&other.name, &one.name)
+    };
     let mut warnings = BTreeMap::new();
     for (storage, users) in &all {
         for (service, own) in users.iter().filter(|(service, _)| is_changed(service)) {
@@ -147,7 +158,7 @@ fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) 
     }
     let avoids = |one: &Service, other: &Service| {
         let mut rivals = catalog.group_chain(one).flat_map(|member| &member.placement.apart);
-        rivals.any(|rival| catalog.group_chain(other).any(|member| member.name == *rival))
+        rivals.any(|rival| catalog.follows(&other.name, rival))
     };
     let mut warnings = Vec::new();
     for (path, one) in mounts.iter().flat_map(|(path, all)| all.iter().map(move |one| (path, *one))) {
@@ -157,7 +168,7 @@ fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) 
                 && !avoids(one, other)
                 && !avoids(other, one)
         };
-        let follows =
+        let depends_on =
             |other: &Service| catalog.group_chain(one).any(|member| member.needs().any(|on| *on == other.name));
         let outer = path.ancestors().skip(1).filter_map(|folder| mounts.get(folder)).flatten();
         let (name, folder) = (&one.name, path.display());
@@ -168,7 +179,7 @@ fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) 
                 return Err(ApiError::ServiceInvalid(text));
             }
             warnings.push(text);
-        } else if let Some(other) = outer.filter(may_meet).find(|other| !follows(other)) {
+        } else if let Some(other) = outer.filter(may_meet).find(|other| !depends_on(other)) {
             warnings.push(format!(
                 "service {name}: the stop of {} also unmounts {folder}: put the two in one group",
                 other.name

@@ -26,7 +26,13 @@ impl Catalog {
         core::iter::successors(Some(service), next).take(MAX_SERVICES)
     }
 
-    /// Returns those of them that have one instance. Services that share such a member run on one node.
+    /// Returns whether a service is `other`, or a later member of its group.
+    #[must_use]
+    pub fn follows(&self, name: &ServiceName, other: &ServiceName) -> bool {
+        self.services.get(name).is_some_and(|service| self.group_chain(service).any(|member| member.name == *other))
+    }
+
+    /// Returns the members of a service's chain that have one instance. Services that share such a member run on one node.
     pub fn single_members<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
         self.group_chain(service).filter(|member| member.is_single())
     }

@@ -37,9 +37,7 @@ impl Lead {
 
     /// Returns the reason why a running service, or a later member of its group, could not start again.
     pub(in crate::recovery) fn restart_obstacle(&self, name: &ServiceName) -> Option<String> {
-        self.blocked_resources().into_iter().find_map(|(other, why)| {
-            self.catalog.group_chain(self.catalog.services.get(other)?).any(|one| one.name == *name).then_some(why)
-        })
+        self.blocked_resources().into_iter().find_map(|(other, why)| self.catalog.follows(other, name).then_some(why))
     }
 
     /// Returns the reason why the group of a running service could not start on another node.

@@ -1,0 +1,117 @@
+//! The facts for placement: what runs, has failed or is to move, according to the reports.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use super::Lead;
+use crate::{
+    recovery::placement::{Facts, Site},
+    types::{
+        Duration, Instant, NodeName, ServiceName, Slot,
+        service::{Failover, Service},
+    },
+    wire::{UnitReport, UnitState},
+};
+
+/// Pause before a group returns to a node where a later member has failed: at first, and at most. It doubles with each failure there.
+const RETURN_PAUSE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
+
+/// The last failure of a service on a node.
+#[derive(Clone, Copy, Hash, Debug, Default)]
+pub(super) struct Failure {
+    /// The failed attempts there.
+    tries: u32,
+    /// Its place among all failures.
+    number: u64,
+    /// The end of the pause before its group returns there; none when that is over.
+    pause_end: Option<Instant>,
+}
+
+impl Lead {
+    /// The node of the latest failure is tried last. If several instances of a service failed on a node one after the
+    /// other, all their attempts count, and none while another attempt is under way or succeeds there.
+    pub(super) fn note_failures(&mut self, now: Instant, node: &NodeName) {
+        let Some(post) = self.posts.get(node) else { return };
+        let mut all: BTreeMap<&ServiceName, u32> = BTreeMap::new();
+        for unit in post.units.values() {
+            let tries = all.entry(&unit.slot.service).or_default();
+            *tries = tries.saturating_add(unit.tries);
+        }
+        for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
+            all.remove(&unit.slot.service);
+        }
+        self.failures.retain(|(service, at), _| at != node || all.contains_key(service));
+        let mut number = self.failures.values().map(|failure| failure.number).max().unwrap_or_default();
+        for (service, tries) in all {
+            let known = self.failures.entry((service.clone(), node.clone())).or_default();
+            if known.tries != tries {
+                number += 1;
+                let allowed = self.catalog.services.get(service).map_or(0, |service| service.restart.tries);
+                let pause = RETURN_PAUSE.0.saturating_mul(1 << tries.saturating_sub(allowed + 1).min(8));
+                *known = Failure { tries, number, pause_end: Some(now + pause.min(RETURN_PAUSE.1)) };
+            }
+        }
+        // A failing instance reports each attempt, so the pauses need no timer.
+        for failure in self.failures.values_mut() {
+            failure.pause_end.take_if(|end| *end <= now);
+        }
+    }
+
+    /// All that runs, has failed or is to be moved. Where an instance runs it stays, rather than where it did before.
+    pub(in crate::recovery) fn facts(&self) -> Facts {
+        let mut facts = Facts {
+            moves: self.moves.clone(),
+            tickets: self.tickets.as_ref().map(|tickets| tickets.held.clone()),
+            unfenced: self.unfenced(),
+            immobile: self.immobile_services(),
+            quorum_ends: self.conditions.quorum_ends,
+            ..Facts::default()
+        };
+        let runs = |unit: &&UnitReport| unit.state.is_live() && unit.state != UnitState::Stopping;
+        let all = self.posts.values().flat_map(|post| post.units.values());
+        let settled: BTreeSet<&Slot> = all.filter(runs).map(|unit| &unit.slot).collect();
+        let is_down = |unit: &UnitReport| {
+            let too_often = |service: &Arc<Service>| unit.tries > service.restart.tries;
+            unit.late && self.is_current(unit) && self.catalog.services.get(&unit.slot.service).is_some_and(too_often)
+        };
+        for (name, post) in &self.posts {
+            facts.sites.push(Site { leaving: self.is_vacated(post), ..post.site.clone() });
+            for unit in post.units.values() {
+                if unit.safety.is_stuck {
+                    facts.failed_stops.insert((unit.slot.clone(), name.clone()));
+                }
+                if is_down(unit) {
+                    facts.down.insert((unit.slot.clone(), name.clone()));
+                }
+                let service = self.catalog.services.get(&unit.slot.service);
+                let stays = service.is_some_and(|service| service.failover == Failover::Manual);
+                if unit.state == UnitState::Failed && !stays {
+                    let at = (unit.slot.service.clone(), name.clone());
+                    let is_cleared = self.restarts.contains(&(unit.slot.clone(), name.clone()));
+                    let known = self.failures.get(&at).filter(|_| self.is_current(unit) && !is_cleared);
+                    let allowed =
+                        self.catalog.services.get(&unit.slot.service).map_or(0, |service| service.restart.tries);
+                    // Counted no further: the reason may be gone where it has failed most (U3).
+                    let often = |tries: u32| tries > allowed + 1;
+                    facts.recent_failures.extend(known.and_then(|failure| failure.pause_end).map(|_| at.clone()));
+                    facts.failed.extend(known.map(|failure| (at, (often(failure.tries), failure.number))));
+                } else if runs(&unit) || !settled.contains(&unit.slot) {
+                    facts.running.insert((unit.slot.clone(), name.clone()));
+                }
+            }
+        }
+        // Earlier decisions hold until the orders have taken effect, or instances could change places for ever.
+        let decided: BTreeSet<&Slot> = self.goal.units.iter().map(|(slot, _)| slot).collect();
+        facts.running.retain(|(slot, _)| !decided.contains(slot));
+        facts.running.extend(self.goal.units.iter().cloned());
+        self.prefer_strays(&mut facts);
+        // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
+        let is_there = |(slot, node): &(Slot, NodeName)| {
+            self.unit(slot, node).is_some_and(|unit| unit.state.is_live()) || self.catalog.is_finished(slot, node)
+        };
+        facts.running.retain(|unit| !self.catalog.is_maintained(&unit.0.service, &unit.1) || is_there(unit));
+        facts
+    }
+}

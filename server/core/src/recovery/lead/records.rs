@@ -1,0 +1,71 @@
+//! Records that follow from the reports: finished tasks, and instances that run in maintenance.
+
+use super::{Lead, Post};
+use crate::{
+    database::{
+        ChangeKind,
+        catalog::{Finished, Scope},
+    },
+    types::{NodeName, Slot},
+    wire::UnitState,
+};
+
+impl Lead {
+    /// The next change of services that the cluster database must record.
+    pub fn unrecorded(&self) -> Option<ChangeKind> {
+        let kept = || self.unkept().map(|(unit, kept)| ChangeKind::Kept { unit, kept });
+        self.unfinished().map(|(finished, version)| ChangeKind::Finished { finished, version }).or_else(kept)
+    }
+
+    /// An instance that runs in maintenance without a record of it, or a record without such an instance.
+    fn unkept(&self) -> Option<((Slot, NodeName), bool)> {
+        if self.catalog.maintained.is_empty() && self.catalog.kept.is_empty() {
+            return None;
+        }
+        let runs_on = |slot: &Slot, node: &NodeName| {
+            let is_maintained = || self.catalog.is_maintained(&slot.service, node);
+            self.unit(slot, node).is_some_and(|unit| unit.kept || unit.state == UnitState::Ready && is_maintained())
+        };
+        let reported = self.posts.iter().filter(|(_, post)| post.reported);
+        let units = reported.flat_map(|(node, post)| post.units.keys().map(move |slot| (slot, node)));
+        let mut running =
+            units.filter(|(slot, node)| runs_on(slot, node)).map(|(slot, node)| (slot.clone(), node.clone()));
+        let begun = running.find(|unit| !self.catalog.kept.contains(unit));
+        // An earlier report may have crossed the order to run on. The member would then outlast its right and its watchdog (F7).
+        let knows_catalog = |post: &Post| {
+            post.reported
+                && post.safety.as_ref().is_none_or(|safety| safety.maintenance_revision == self.catalog.revision)
+        };
+        let may_get_ready = |slot: &Slot, node: &NodeName| {
+            self.catalog.is_maintained(&slot.service, node)
+                && self
+                    .unit(slot, node)
+                    .is_some_and(|unit| matches!(unit.state, UnitState::Starting | UnitState::Frozen))
+        };
+        // The operator of a node in maintenance may mount its storage again by hand (F1).
+        let is_reserved = |slot: &Slot, node: &NodeName| {
+            let service = self.catalog.services.get(&slot.service).filter(|one| one.is_single());
+            self.catalog.maintained.contains_key(&Scope::Node(node.clone()))
+                && service.is_some_and(|one| one.is_storage() || self.catalog.requires_fencing(one))
+        };
+        let is_over = |(slot, node): &&(Slot, NodeName)| {
+            self.posts.get(node).is_some_and(knows_catalog)
+                && !is_reserved(slot, node)
+                && !runs_on(slot, node)
+                && !may_get_ready(slot, node)
+        };
+        let over = || self.catalog.kept.iter().find(is_over).map(|unit| (unit.clone(), false));
+        begun.map(|unit| (unit, true)).or_else(over)
+    }
+
+    /// A task that has done its work, of which the cluster database does not know that yet, and its version.
+    fn unfinished(&self) -> Option<(Finished, u64)> {
+        let task = |(slot, node): &&(Slot, NodeName)| {
+            let is_task = self.catalog.services.get(&slot.service).is_some_and(|service| service.task);
+            is_task && self.is_ready(slot, node) && !self.catalog.is_finished(slot, node)
+        };
+        let (slot, node) = self.goal.units.iter().find(task)?;
+        let service = self.catalog.services.get(&slot.service)?;
+        Some((service.finished(slot, node), service.version))
+    }
+}

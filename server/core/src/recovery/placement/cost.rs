@@ -1,0 +1,183 @@
+//! Costs: the choice among the nodes on which an instance can run.
+
+use alloc::vec::Vec;
+use core::{cmp::Reverse, hash::Hasher};
+
+use siphasher::sip::SipHasher13;
+
+use super::{Facts, Places, Site, of_service};
+use crate::types::{NodeName, ServiceName, Slot, service::Service};
+
+/// A failure as in [`Facts::failed`]. The default stands for none, and an earlier one is lower.
+type FailureRank = (bool, u64);
+
+/// The cost of a node for an instance. The first field that differs decides, and the lower value wins.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Cost {
+    /// Whether no operator wants it there.
+    is_unwanted: bool,
+    /// The highest rank among the services that it would displace (U1).
+    displaced_rank: Option<usize>,
+    /// Whether something that it requires is down there, directly or by way of others (U2).
+    misses_requirement: bool,
+    /// Its own failure there.
+    failure: FailureRank,
+    group: GroupCost,
+    /// Whether it would move, although its placement says `keep`.
+    breaks_keep: bool,
+    /// The position of the node among the preferred ones.
+    preference: usize,
+    /// The number of its instances on nodes with the same value of the label to spread over.
+    in_domain: usize,
+    /// Whether it does not run there (U1).
+    is_move: bool,
+    /// The number of all instances there.
+    load: usize,
+    /// A hash of service and node, so that a node that comes or goes moves little (rendezvous hashing, Thaler and Ravishankar 1998).
+    hash: u64,
+}
+
+/// The cost of a node for the later members of a group (U2, U6).
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct GroupCost {
+    /// The number that can run there.
+    members: Reverse<usize>,
+    /// Their latest failure there.
+    failure: FailureRank,
+    /// The number that have failed there.
+    failed_members: usize,
+}
+
+impl Places<'_> {
+    /// Returns the node for one of `count` instances of a service.
+    pub(super) fn best_site<'s>(&self, service: &Service, count: u32, sites: Vec<&'s Site>) -> Option<&'s Site> {
+        let mut candidates = sites.into_iter().map(|site| (self.cost(service, count, site), site)).collect();
+        self.drop_vain_moves(service, &mut candidates);
+        rank_by_latest_failure(&mut candidates);
+        candidates.into_iter().min_by_key(|(cost, _)| *cost).map(|(_, site)| site)
+    }
+
+    /// Removes the nodes on which a group would only repeat the failures of its later members. A move restarts the working ones (U1).
+    fn drop_vain_moves(&self, service: &Service, candidates: &mut Vec<(Cost, &Site)>) {
+        let Facts { running, failed, recent_failures, .. } = self.facts;
+        let runs = |site: &Site| of_service(running, &service.name).any(|(_, node)| *node == site.name);
+        let has_failed = |cost: &Cost| cost.failure == FailureRank::default() && cost.group.failed_members > 0;
+        let Some(&(cost, home)) = candidates.iter().find(|(cost, site)| has_failed(cost) && runs(site)) else { return };
+        let names = failed.keys().filter(|(_, node)| *node == home.name).map(|(name, _)| name);
+        let names: Vec<_> = names.filter(|name| self.catalog.follows(name, &service.name)).collect();
+        candidates.retain(|(other, site)| {
+            let has_more_members = other.group.members < cost.group.members;
+            runs(site)
+                || has_more_members
+                || names.iter().any(|name| !recent_failures.contains(&((*name).clone(), site.name.clone())))
+        });
+    }
+
+    fn cost(&self, service: &Service, count: u32, site: &Site) -> Cost {
+        let placement = &service.placement;
+        let own = |slot: &Slot| slot.service == service.name && slot.index < count;
+        let wanted = self.facts.moves.iter().any(|(slot, node)| own(slot) && *node == site.name);
+        let stays = |slot: &Slot| self.facts.moves.get(slot).is_none_or(|node| *node == site.name);
+        let mut running = of_service(&self.facts.running, &service.name);
+        let runs = running.any(|(slot, node)| own(slot) && *node == site.name && stays(slot));
+        let preferred = placement.preferred.iter().position(|name| *name == site.name);
+        Cost {
+            is_unwanted: !wanted && !self.is_immobile(service, site),
+            displaced_rank: self.displaced_rank(service, site, runs),
+            misses_requirement: self.misses(service, &site.name),
+            failure: self.facts.failed.get(&(service.name.clone(), site.name.clone())).copied().unwrap_or_default(),
+            group: self.group_cost(&service.name, site),
+            breaks_keep: placement.keep && !runs,
+            preference: preferred.unwrap_or(placement.preferred.len()),
+            in_domain: placement.spread.as_ref().map_or(0, |key| self.in_domain(service, key, site)),
+            is_move: !runs,
+            load: self.load.get(&site.name).copied().unwrap_or_default(),
+            hash: rendezvous(&service.name, &site.name),
+        }
+    }
+
+    /// Returns the rivals of a service that are on a node now.
+    fn conflicts<'b>(&'b self, service: &'b Service, site: &'b Site) -> impl Iterator<Item = &'b ServiceName> {
+        let is_there = |other: &&ServiceName| {
+            self.catalog.is_wanted(other) && of_service(&self.facts.running, other).any(|(_, node)| *node == site.name)
+        };
+        self.rivals(service).filter(is_there)
+    }
+
+    /// Returns the highest rank among the services that would have to leave a node for this one. Where this one `runs` already,
+    /// only services without another place count.
+    fn displaced_rank(&self, service: &Service, site: &Site, runs: bool) -> Option<usize> {
+        // A rival that fails to stop makes no room.
+        if self
+            .rivals(service)
+            .any(|other| of_service(&self.facts.failed_stops, other).any(|(_, node)| *node == site.name))
+        {
+            return Some(usize::MAX);
+        }
+        let has_other_place = |other: &Service| {
+            self.facts.sites.iter().any(|to| to.name != site.name && self.obstacle(other, &[], to).is_none())
+        };
+        let displaced = self.conflicts(service, site).filter_map(|other| self.pending.get(other));
+        displaced.filter(|(_, other)| !runs || !has_other_place(other)).map(|(rank, _)| *rank).max()
+    }
+
+    /// Counts the services that can follow this one to a node, directly or in a chain (U6), and those of them that have failed there.
+    /// Failures may pass, so they do not drive a group to a node where it can never run (U2). Where this service runs, `apart`
+    /// counts only for a member that it keeps down, or the group would move whenever other services come and go (U1).
+    fn group_cost(&self, service: &ServiceName, site: &Site) -> GroupCost {
+        let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
+        let can_run = |other: &&Service| {
+            let has_rival =
+                self.conflicts(other, site).next().is_some() || self.rivals(other).any(|rival| self.runs(rival, site));
+            let is_excluded = has_rival && (!runs || self.is_displaced(other, site));
+            !is_excluded && other.placement.allows(&site.name) && self.unmet_need(other, site).is_none()
+        };
+        let followers = |name: &ServiceName| self.followers.get(name).into_iter().flatten().copied().filter(can_run);
+        let (mut open, mut members, mut failures) = (Vec::from_iter(followers(service)), 0, Vec::new());
+        while let Some(member) = open.pop() {
+            members += 1;
+            failures.extend(self.facts.failed.get(&(member.name.clone(), site.name.clone())).copied());
+            open.extend(followers(&member.name).filter(|next| next.name != *service));
+        }
+        let failure = failures.iter().copied().max().unwrap_or_default();
+        GroupCost { members: Reverse(members), failure, failed_members: failures.len() }
+    }
+
+    /// Returns whether a member that requires the one before it runs nowhere, and a rival of higher rank has this node.
+    fn is_displaced(&self, member: &Service, site: &Site) -> bool {
+        let rank = |name: &ServiceName| self.pending.get(name).map_or(usize::MAX, |(rank, _)| *rank);
+        // A rival in the same group would come along.
+        let first = |service: &Service| self.catalog.group_chain(service).last().map(|first| first.name.clone());
+        let is_stranger =
+            |name: &ServiceName| self.catalog.services.get(name).is_some_and(|rival| first(rival) != first(member));
+        member.placement.with.as_ref().is_some_and(|with| member.requires.contains(with))
+            && of_service(&self.facts.running, &member.name).next().is_none()
+            && self.conflicts(member, site).any(|rival| rank(rival) > rank(&member.name) && is_stranger(rival))
+    }
+
+    /// How many instances are where a label has the value that it has on this node.
+    fn in_domain(&self, service: &Service, key: &str, site: &Site) -> usize {
+        let value = |site: &Site| site.labels.iter().find(|(other, _)| other == key).map(|(_, value)| value.clone());
+        let own = value(site);
+        let hosts = self.hosts.get(&service.name);
+        let sites = self.facts.sites.iter().filter(|site| hosts.is_some_and(|hosts| hosts.contains(&site.name)));
+        sites.filter(|site| value(site) == own).count()
+    }
+}
+
+/// Makes a group that has failed on all its nodes try them in turn, whichever member has failed there (U3).
+fn rank_by_latest_failure(candidates: &mut [(Cost, &Site)]) {
+    let latest = |cost: &Cost| cost.failure.max(cost.group.failure);
+    if candidates.iter().all(|(cost, _)| latest(cost) != FailureRank::default()) {
+        for (cost, _) in candidates {
+            cost.failure = latest(cost);
+        }
+    }
+}
+
+fn rendezvous(service: &ServiceName, node: &NodeName) -> u64 {
+    let mut hasher = SipHasher13::new();
+    hasher.write(service.as_str().as_bytes());
+    hasher.write(node.as_str().as_bytes());
+    hasher.finish()
+}

@@ -1,0 +1,187 @@
+//! Obstacles: the reasons why an instance cannot run on a node.
+
+use alloc::string::String;
+use core::fmt;
+
+use super::{Places, Site, of_service};
+use crate::types::{
+    Network, Reach, ServiceName, Slot,
+    service::{Service, Units, WithoutQuorum},
+};
+
+/// Why an instance does not run on a node.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum Obstacle {
+    /// The node is a witness, and runs nothing.
+    Witness,
+    /// The node is about to leave.
+    Leaving,
+    /// The node is drained.
+    Drained,
+    /// It is in maintenance, and nothing is started.
+    Maintenance,
+    /// It may still run there: it was in maintenance when the node went, and has not been seen since.
+    Kept,
+    /// It may still run there: the node is lost, and there is no proof yet.
+    Unfenced,
+    /// Quorum is about to end.
+    QuorumEnds,
+    /// The node has not this label, or another value of it.
+    Label(String),
+    /// The node has no such network.
+    NoNetwork(Network),
+    /// This network has no carrier there.
+    NoCarrier(Network),
+    /// This network reaches no other node from there, and it does from others.
+    CutOff(Network),
+    /// Another instance of it runs there.
+    Occupied,
+    /// An instance of this service does not run there.
+    Without(ServiceName),
+    /// This service runs there, and the two are to be apart.
+    Apart(ServiceName),
+    /// This service, which it requires, runs nowhere.
+    Lacks(ServiceName),
+    /// This service, after which it starts, waits for a proof.
+    After(ServiceName),
+    /// This cluster does not have this ticket.
+    Ticket(ServiceName),
+    /// It runs only on the nodes that its definition names.
+    Unlisted,
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Witness => f.write_str("witnesses run no services"),
+            Self::Leaving => f.write_str("leaving the cluster"),
+            Self::Drained => f.write_str("drained"),
+            Self::Maintenance => f.write_str("in maintenance, so nothing is started"),
+            Self::Kept => f.write_str(
+                "absent since maintenance, and the instance may still run there \
+                 (see `quorate maintenance confirm-stopped`)",
+            ),
+            Self::Unfenced => f.write_str("lost, and the instance may still run there (see `quorate fence list`)"),
+            Self::QuorumEnds => f.write_str("quorum ends when the leaving nodes are gone"),
+            Self::Label(key) => write!(f, "label {key} does not match"),
+            Self::NoNetwork(network) => write!(f, "has no network {network}"),
+            Self::NoCarrier(network) => write!(f, "network {network} has no carrier"),
+            Self::CutOff(network) => write!(f, "network {network} reaches no other node"),
+            Self::Occupied => f.write_str("another instance already runs there"),
+            Self::Without(service) => write!(f, "{service} does not run there"),
+            Self::Apart(service) => write!(f, "{service} runs there, and the two must run apart"),
+            Self::Lacks(service) => write!(f, "the required service {service} runs nowhere"),
+            Self::After(service) => {
+                write!(f, "it starts after {service}, which waits for a lost node (see `quorate fence list`)")
+            }
+            Self::Ticket(ticket) => write!(f, "this cluster does not have the ticket {ticket}"),
+            Self::Unlisted => f.write_str("not among the nodes of the service"),
+        }
+    }
+}
+
+impl Places<'_> {
+    /// Why none of these instances of a service can be on a node.
+    pub(super) fn obstacle(&self, service: &Service, slots: &[Slot], site: &Site) -> Option<Obstacle> {
+        let placement = &service.placement;
+        if !site.runs {
+            return Some(Obstacle::Witness);
+        }
+        if let Some(ticket) = service.ticket.as_ref().filter(|ticket| !self.has_ticket(service, ticket, site)) {
+            return Some(Obstacle::Ticket(ticket.clone()));
+        }
+        if !placement.allows(&site.name) {
+            return Some(Obstacle::Unlisted);
+        }
+        if site.leaving {
+            return Some(Obstacle::Leaving);
+        }
+        let is_finished = |slot: &Slot| self.catalog.is_finished(slot, &site.name);
+        // A long grace may outlast the restart of an agent, and still leaves the time for an orderly stop.
+        let needs_quorum = service.without_quorum == WithoutQuorum::Stop && service.grace < service.stop_timeout;
+        if self.facts.quorum_ends && needs_quorum && !slots.iter().any(is_finished) {
+            return Some(Obstacle::QuorumEnds);
+        }
+        if self.catalog.is_maintained(&service.name, &site.name) && !slots.iter().any(is_finished) {
+            return Some(Obstacle::Maintenance);
+        }
+        if self.catalog.drained.contains_key(&site.name)
+            && !self.follows_maintenance(service, site)
+            && !self.is_immobile(service, site)
+        {
+            return Some(Obstacle::Drained);
+        }
+        if let Some(obstacle) = self.unmet_need(service, site) {
+            return Some(obstacle);
+        }
+        if self.runs(&service.name, site) {
+            return Some(Obstacle::Occupied);
+        }
+        if let Some(with) = placement.with.as_ref().filter(|with| !self.runs(with, site)) {
+            return Some(Obstacle::Without(with.clone()));
+        }
+        let apart =
+            self.rivals(service).find(|other| self.runs(other, site)).map(|other| Obstacle::Apart(other.clone()));
+        apart
+            .or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
+            .or_else(|| self.awaited_proof(service))
+    }
+
+    /// Returns whether a service runs beside an earlier member of its group that maintenance keeps on the node (U9).
+    fn follows_maintenance(&self, service: &Service, site: &Site) -> bool {
+        let is_kept = |one: &Service| self.catalog.is_maintained(&one.name, &site.name) && self.runs(&one.name, site);
+        !self.catalog.maintained.is_empty()
+            && of_service(&self.facts.running, &service.name).any(|(_, node)| *node == site.name)
+            && self.catalog.group_chain(service).skip(1).any(is_kept)
+    }
+
+    /// Returns the obstacle of a service that does not run, and starts after one that waits for a proof.
+    fn awaited_proof(&self, service: &Service) -> Option<Obstacle> {
+        let waits = |on: &&ServiceName| {
+            let obstacles = self.goal.unplaced.get(&Slot { service: (*on).clone(), index: 0 });
+            !self.hosts.contains_key(*on)
+                && obstacles.is_some_and(|all| {
+                    all.iter().any(|(_, why)| matches!(why, Obstacle::Unfenced | Obstacle::After(_)))
+                })
+        };
+        let on = service.after.iter().find(waits)?;
+        of_service(&self.facts.running, &service.name).next().is_none().then(|| Obstacle::After(on.clone()))
+    }
+
+    /// Returns a label or a network that a service needs and a node lacks.
+    pub(super) fn unmet_need(&self, Service { placement, .. }: &Service, site: &Site) -> Option<Obstacle> {
+        let label = placement.selector.iter().find(|label| !site.labels.contains(label));
+        label
+            .map(|(key, _)| Obstacle::Label(key.clone()))
+            .or_else(|| self.obstacle_on(placement.network.as_ref()?, site))
+    }
+
+    /// Whether the cluster has the ticket of a service. While that is not known, what runs on a node stays.
+    fn has_ticket(&self, service: &Service, ticket: &ServiceName, site: &Site) -> bool {
+        match &self.facts.tickets {
+            Some(tickets) => tickets.contains(ticket),
+            None => of_service(&self.facts.running, &service.name).any(|(_, node)| *node == site.name),
+        }
+    }
+
+    /// A required service that runs nowhere. If that service may run in maintenance, running instances continue.
+    fn lacks<'b>(&self, service: &'b Service) -> Option<&'b ServiceName> {
+        let has = |units: &Units, name: &ServiceName| of_service(units, name).next().is_some();
+        let may_run = |on: &ServiceName| has(&self.catalog.kept, on) && has(&self.facts.running, &service.name);
+        service.requires.iter().find(|on| !self.hosts.contains_key(*on) && !may_run(on))
+    }
+
+    /// Why a service that needs a network cannot be on a node. When no node reaches others over it, a carrier is
+    /// enough.
+    fn obstacle_on(&self, network: &Network, site: &Site) -> Option<Obstacle> {
+        let reach = |site: &Site| site.networks.get(network).copied();
+        match reach(site) {
+            None => Some(Obstacle::NoNetwork(network.clone())),
+            Some(Reach::Down) => Some(Obstacle::NoCarrier(network.clone())),
+            Some(Reach::Alone) if self.facts.sites.iter().any(|site| reach(site) == Some(Reach::Linked)) => {
+                Some(Obstacle::CutOff(network.clone()))
+            }
+            Some(Reach::Alone | Reach::Linked) => None,
+        }
+    }
+}
