@@ -79,7 +79,7 @@ test_new_resource_waits_for_a_probe_that_gives_an_answer() {
   start_cluster
   on n3 touch /run/resource /run/unconfigured
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
-  await says 'its probe fails on n3' q service why r
+  await says 'its probe fails on n3: exit code 6: no such pool' q service why r
   await says '^[2-9]' grep -c 'the probe has failed.*no such pool' "$R/n3.log"
   says 'the probe of r fails there' q status
   on n3 rm /run/unconfigured

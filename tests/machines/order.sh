@@ -97,8 +97,7 @@ test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
   on n3 cp "$R/password" /run
   on n2 touch /run/resource /run/busy
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', secrets.key = '/run/password', fencing = 'required', fence_on_stop_failure = true }"
-  await says 'its probe fails on n1' q service why r
-  says 'cannot read the secret key' cat "$R/n1.log"
+  await says 'its probe fails on n1: cannot read the secret key from /run/password' q service why r
   on n1 cp "$R/password" /run
   await says 'r/0 fails to stop on n2' q history
   sentinel n2

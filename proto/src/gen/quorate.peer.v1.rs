@@ -2529,6 +2529,12 @@ pub struct NodeSafety {
     /// Names of the services whose last probe missed a program that they need.
     #[prost(string, repeated, tag = "13")]
     pub not_installed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Reason for each of `failed_probes`.
+    #[prost(map = "string, string", tag = "14")]
+    pub probe_failures: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";

@@ -60,63 +60,66 @@ async fn prepare_anyway(
     }
 }
 
-/// Returns whether the resource of a service is on this node, if that is known. `root` has the folders of the instances.
+/// Returns whether the resource of a service is on this node, or why that is unknown. `root` has the folders of the instances.
 pub(super) async fn probe(
     service: Arc<Service>,
     about: &Circumstances,
     users: Option<&[String]>,
     root: PathBuf,
-) -> Option<ProbeResult> {
-    let result = ask_resource(&service, about, users).await?;
-    let is_hidden = result != ProbeResult::Present && about.requires_fencing && is_in_use(service, root).await;
-    (!is_hidden).then_some(result)
+) -> Result<ProbeResult, String> {
+    let result = match ask_resource(&service, about, users).await {
+        Ok(result) if result != ProbeResult::Present && about.requires_fencing => {
+            hidden_user(service, root).await.map_or(Ok(result), Err)
+        }
+        result => result,
+    };
+    result.inspect_err(|why| tracing::warn!(service = %about.slot.service, why, "the probe has failed"))
 }
 
 /// Returns whether the resource agent or systemd finds a resource on this node.
 ///
 /// In doubt, storage and resources with fencing are there. Their probe has no result after an error that `stop` would meet as well.
-async fn ask_resource(service: &Service, about: &Circumstances, users: Option<&[String]>) -> Option<ProbeResult> {
+async fn ask_resource(
+    service: &Service,
+    about: &Circumstances,
+    users: Option<&[String]>,
+) -> Result<ProbeResult, String> {
     let message = definition::message(service);
     let Ok((program, secret_error)) = prepare_anyway(service, about, users).await else {
-        return Some(ProbeResult::Absent);
+        return Ok(ProbeResult::Absent);
     };
     let is_careful = service.is_storage() || about.requires_fencing;
-    let Some((argv, limit)) = program::probe(&message, &program, is_careful) else { return Some(ProbeResult::Absent) };
+    let Some((argv, limit)) = program::probe(&message, &program, is_careful) else { return Ok(ProbeResult::Absent) };
     let output = call(&argv, &program.environment.variables, "", limit, None).await.ok();
     let code = output.as_ref().and_then(|output| output.code);
+    let values =
+        message.secrets.keys().filter_map(|name| program.environment.variables.get(&format!("OCF_RESKEY_{name}")));
+    let errors = output.map(|output| secrets::mask(&output.stderr, values)).unwrap_or_default();
     let is_unit = matches!(message.kind, Some(ServiceKind::Systemd(_)));
-    let lacks_program = output.as_ref().is_some_and(|output| names_missing_program(&output.stderr));
-    let absence = if lacks_program { ProbeResult::NotInstalled } else { ProbeResult::Absent };
-    match code {
-        Some(code) if PRESENT.contains(&code) => Some(ProbeResult::Present),
-        Some(code) if NOT_INSTALLED.contains(&code) => Some(ProbeResult::NotInstalled),
+    let absence = if names_missing_program(&errors) { ProbeResult::NotInstalled } else { ProbeResult::Absent };
+    match (code, secret_error) {
+        (Some(code), _) if PRESENT.contains(&code) => Ok(ProbeResult::Present),
+        (Some(code), _) if NOT_INSTALLED.contains(&code) => Ok(ProbeResult::NotInstalled),
         // The secret of a later member may be on the storage of its group.
-        Some(STOPPED) if !service.is_storage() => Some(absence),
-        _ if secret_error.is_some() && is_careful => {
-            tracing::warn!(service = %service.name, why = secret_error, "the probe has failed");
-            None
-        }
-        Some(code) if ABSENT.contains(&code) => Some(absence),
-        Some(code) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Some(ProbeResult::Absent),
-        code => {
-            let values = message
-                .secrets
-                .keys()
-                .filter_map(|name| program.environment.variables.get(&format!("OCF_RESKEY_{name}")));
-            let errors = output.map(|output| secrets::mask(&output.stderr, values)).unwrap_or_default();
-            let why = exit_reason(&errors);
-            tracing::warn!(service = %service.name, exit_code = code, why, "the probe has failed");
-            let result = if is_careful { ProbeResult::Present } else { absence };
-            (!is_careful || !is_unit && matches!(code, None | Some(1))).then_some(result)
+        (Some(STOPPED), _) if !service.is_storage() => Ok(absence),
+        (_, Some(why)) if is_careful => Err(why),
+        (Some(code), _) if ABSENT.contains(&code) => Ok(absence),
+        (Some(code), _) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Ok(ProbeResult::Absent),
+        _ => {
+            let end = code.map_or("no exit code".into(), |code| format!("exit code {code}"));
+            let why = exit_reason(&errors).map_or(end.clone(), |why| format!("{end}: {why}"));
+            if is_careful && (is_unit || !matches!(code, None | Some(1))) {
+                return Err(why);
+            }
+            tracing::warn!(service = %service.name, why, "the probe has failed");
+            Ok(if is_careful { ProbeResult::Present } else { absence })
         }
     }
 }
 
-/// Returns whether this node has the file system of a resource in a place where its probe does not look.
-async fn is_in_use(service: Arc<Service>, root: PathBuf) -> bool {
-    let name = service.name.clone();
-    let user = spawn_blocking(move || unmount::hidden_user(&service, &root)).await.ok().flatten();
-    user.inspect(|why| tracing::warn!(service = %name, why, "the probe has failed")).is_some()
+/// Returns the user of a resource's file system in a place where its probe does not look.
+async fn hidden_user(service: Arc<Service>, root: PathBuf) -> Option<String> {
+    spawn_blocking(move || unmount::hidden_user(&service, &root)).await.ok().flatten()
 }
 
 /// Waits until a secret of a service that was readable is so no longer. A failover would be the first to notice that otherwise.

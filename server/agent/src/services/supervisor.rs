@@ -430,7 +430,7 @@ impl Supervisor {
             let turn = probes.acquire().await;
             let result = strays::probe(service, &about, users.as_deref(), root).await;
             drop(turn);
-            let kind = result.map_or(ProcessFactKind::ProbeFailed, ProcessFactKind::Probe);
+            let kind = result.map_or_else(ProcessFactKind::ProbeFailed, ProcessFactKind::Probe);
             facts.send(ProcessFact { slot: about.slot, run: 0, kind }).await
         });
     }

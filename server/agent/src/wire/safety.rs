@@ -114,7 +114,8 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
             .map(|(name, version)| pb::ProbeResult { service: name.to_string(), version: *version })
             .collect(),
         is_new: from.is_new,
-        failed_probes: from.failed_probes.iter().map(ToString::to_string).collect(),
+        failed_probes: from.failed_probes.keys().map(ToString::to_string).collect(),
+        probe_failures: from.failed_probes.iter().map(|(name, why)| (name.to_string(), clip(why))).collect(),
         not_installed: from.not_installed.iter().map(ToString::to_string).collect(),
         results: from.results.iter().map(result).collect(),
         watchdog: armed.map(|watchdog| term_out(watchdog.term)),
@@ -131,6 +132,10 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         None => Ok((from.id, if from.is_off { FenceResult::Off } else { FenceResult::On })),
     };
     let probe = |from: pb::ProbeResult| Ok((service_name("probe.service", &from.service)?, from.version));
+    let failed_probe = |name: String| {
+        let why = text("safety.probe_failures", from.probe_failures.get(&name).cloned().unwrap_or_default())?;
+        Ok((service_name("safety.failed_probes", &name)?, why))
+    };
     let failure = from.watchdog_failure.map(|why| text("safety.watchdog_failure", why)).transpose()?;
     Ok(NodeSafety {
         identity: identity("safety.identity", from.identity)?,
@@ -138,9 +143,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         former_ids: list("safety.former_ids", from.former_ids, |bytes| id("safety.former_ids", &bytes).map(NodeId))?,
         probes: list("safety.probes", from.probes, probe)?.into_iter().collect(),
         is_new: from.is_new,
-        failed_probes: list("safety.failed_probes", from.failed_probes, |name| {
-            service_name("safety.failed_probes", &name)
-        })?,
+        failed_probes: list("safety.failed_probes", from.failed_probes, failed_probe)?.into_iter().collect(),
         not_installed: list("safety.not_installed", from.not_installed, |name| {
             service_name("safety.not_installed", &name)
         })?,

@@ -206,8 +206,8 @@ pub enum ProcessFactKind {
     HealthPending(bool),
     /// A probe has ended with a result.
     Probe(ProbeResult),
-    /// A probe has ended without an answer.
-    ProbeFailed,
+    /// A probe has ended without a result, for this reason.
+    ProbeFailed(String),
     /// The node has lost something that its last probe had, so the next one may fail.
     ProbeOutdated,
     /// An earlier start of the agent has left it, and it is being stopped.

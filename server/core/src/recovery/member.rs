@@ -114,7 +114,7 @@ impl Member {
         let LossTimes { margin, ttl, .. } = settings.loss_times();
         Self {
             safety: NodeSafety {
-                failed_probes: Vec::new(),
+                failed_probes: BTreeMap::new(),
                 not_installed: Vec::new(),
                 is_new: true,
                 identity: me.clone(),

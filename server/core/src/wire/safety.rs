@@ -63,8 +63,8 @@ pub struct NodeSafety {
     pub former_ids: Vec<NodeId>,
     /// The services that it has probed, with their versions.
     pub probes: BTreeMap<ServiceName, u64>,
-    /// The services whose last probe had no result.
-    pub failed_probes: Vec<ServiceName>,
+    /// The services whose last probe had no result, with the reasons.
+    pub failed_probes: BTreeMap<ServiceName, String>,
     /// The services whose last probe missed a program that they need.
     pub not_installed: Vec<ServiceName>,
     /// Whether its agent has yet to finish its first probes. Its machine may have mounted anything while it booted.

@@ -93,7 +93,7 @@ impl Lead {
             .posts
             .iter()
             .filter(|(node, post)| {
-                post.site.runs && !state.config.devices.is_empty() || !self.failed_probes(node).is_empty()
+                post.site.runs && !state.config.devices.is_empty() || self.failed_probes(node).next().is_some()
             })
             .map(|(node, _)| node);
         let named = state
@@ -124,9 +124,11 @@ impl Lead {
         if let (Some(name), Some(Err(why))) = (&watchdog, &reported) {
             problems.push(format!("the watchdog {name} is not armed: {why}"));
         }
-        problems.extend(self.failed_probes(node).iter().map(|name| {
-            format!("the probe of {name} fails there, so that resource can start nowhere: see the log of the agent")
-        }));
+        problems.extend(
+            self.failed_probes(node).map(|(name, why)| {
+                format!("the probe of {name} fails there, so that resource can start nowhere: {why}")
+            }),
+        );
         let is_exposed =
             !state.config.devices.is_empty() && duties.iter().any(|(_, duty)| duty.kind == DutyKind::Fencing);
         if is_exposed && levels.is_empty() && watchdog.is_none() {

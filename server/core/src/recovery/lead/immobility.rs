@@ -16,7 +16,7 @@ impl Lead {
             reasons.insert(name, format!("{name} may run on {node}, which is absent"));
         }
         for (node, post) in &self.posts {
-            for name in self.failed_probes(node) {
+            for (name, _) in self.failed_probes(node) {
                 reasons.insert(name, format!("the probe of {name} fails on {node}"));
             }
             for unit in post.units.values().filter(|unit| unit.safety.is_from_probe && unit.safety.is_stuck) {

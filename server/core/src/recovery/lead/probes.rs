@@ -204,7 +204,8 @@ impl Lead {
             } else {
                 probes.suspects.extend(self.rechecks.contains(name).then_some(pair));
                 probes.missing.insert(name.clone(), node.clone());
-                let first = self.first_fenced_member(name).filter(|_| !self.failed_probes(node).contains(name));
+                let first =
+                    self.first_fenced_member(name).filter(|_| self.failed_probes(node).all(|(other, _)| other != name));
                 probes.groups.extend(first.map(|first| (first.clone(), name.clone())));
                 if self.awaits_old_instance(service, node, &outdated) {
                     continue;
@@ -245,9 +246,9 @@ impl Lead {
         Some(&self.catalog.first_member(service)?.name)
     }
 
-    /// Returns the services whose probe has no result on a member.
-    pub(super) fn failed_probes(&self, node: &NodeName) -> &[ServiceName] {
-        self.posts.get(node).and_then(|post| post.safety.as_ref()).map_or(&[], |safety| &safety.failed_probes)
+    /// Returns the services whose probe has no result on a member, with the reasons.
+    pub(super) fn failed_probes(&self, node: &NodeName) -> impl Iterator<Item = (&ServiceName, &String)> + use<'_> {
+        self.posts.get(node).and_then(|post| post.safety.as_ref()).into_iter().flat_map(|safety| &safety.failed_probes)
     }
 
     /// Returns whether the last probe of a service on a member missed a program. The program may be on the storage of its group.
@@ -285,11 +286,9 @@ impl Lead {
         if let Some(other) = self.conflicts(service, slot, node).next() {
             Some(self.conflict_text(&other))
         } else if let Some(node) = self.probes.missing.get(&slot.service) {
-            let fails = self.failed_probes(node).contains(&slot.service);
-            Some(if fails {
-                format!("its probe fails on {node} (see the log of that agent)")
-            } else {
-                format!("{node} has not probed it yet")
+            Some(match self.failed_probes(node).find(|(name, _)| **name == slot.service) {
+                Some((_, why)) => format!("its probe fails on {node}: {why}"),
+                None => format!("{node} has not probed it yet"),
             })
         } else if self.catalog.fencing.unprobed.contains(&slot.service)
             && self.conditions.absent_voters.as_ref().is_none_or(|voters| !voters.is_empty())

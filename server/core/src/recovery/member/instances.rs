@@ -61,7 +61,7 @@ impl Member {
             }
             ProcessFactKind::Probe(result) => self.on_probe(now, slot, result, out),
             ProcessFactKind::ProbeOutdated => self.probe_again(&slot.service, out),
-            ProcessFactKind::ProbeFailed => self.on_probe_failure(slot, out),
+            ProcessFactKind::ProbeFailed(why) => self.on_probe_failure(slot, why, out),
             kind => {
                 let has_ended = matches!(kind, ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed);
                 self.on_run_fact(now, ProcessFact { slot, run, kind }, out);
@@ -166,7 +166,7 @@ impl Member {
             ProcessFactKind::Adopted { .. }
             | ProcessFactKind::Leftover { .. }
             | ProcessFactKind::Probe(_)
-            | ProcessFactKind::ProbeFailed
+            | ProcessFactKind::ProbeFailed(_)
             | ProcessFactKind::ProbeOutdated
             | ProcessFactKind::Unfit(_) => {}
         }

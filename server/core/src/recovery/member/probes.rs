@@ -1,6 +1,6 @@
 //! Stray instances: resources that a probe finds, and instances that an earlier start of the agent has left.
 
-use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
+use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
 use super::{Member, stops::STOP_SLACK};
 use crate::{
@@ -42,7 +42,7 @@ impl Member {
         }
         due.into_iter().for_each(|service| self.begin_probe(service, out));
         let (probing, before) = (&self.probing, self.safety.failed_probes.len());
-        self.safety.failed_probes.retain(|name| probing.contains_key(name));
+        self.safety.failed_probes.retain(|name, _| probing.contains_key(name));
         self.unsaid |= self.safety.failed_probes.len() != before;
         if probing.len() == self.safety.failed_probes.len() {
             self.unsaid |= core::mem::take(&mut self.safety.is_new);
@@ -54,7 +54,7 @@ impl Member {
         if !self.probing.contains_key(name) {
             self.probing.insert(name.clone(), service.clone());
             let (is_retry, requires_fencing) =
-                (self.safety.failed_probes.contains(name), self.orders.fenced_resources.contains(name));
+                (self.safety.failed_probes.contains_key(name), self.orders.fenced_resources.contains(name));
             out.push(Effect::Order(ProcessOrder::Probe { service, is_retry, requires_fencing }));
         }
     }
@@ -91,13 +91,11 @@ impl Member {
     }
 
     /// Reports a probe without a result, and repeats it.
-    pub(super) fn on_probe_failure(&mut self, slot: Slot, out: Out<'_>) {
+    pub(super) fn on_probe_failure(&mut self, slot: Slot, why: String, out: Out<'_>) {
         self.probing.remove(&slot.service);
         self.safety.probes.remove(&slot.service);
-        if !self.safety.failed_probes.contains(&slot.service) {
-            self.safety.failed_probes.push(slot.service);
-            self.unsaid = true;
-        }
+        self.unsaid |= self.safety.failed_probes.get(&slot.service) != Some(&why);
+        self.safety.failed_probes.insert(slot.service, why);
         self.probe(out);
     }
 
