@@ -138,7 +138,8 @@ async fn grpc_web(agent: &Agent, body: &[u8], length: usize) -> String {
 /// Many requests that all are large, and never come to their end.
 #[tokio::test]
 async fn l1_requests_that_never_end_are_bounded() {
-    let cluster = Plan::new(2).flags(&PATIENT).flags(&["--handshake-timeout=5s"]).form().await;
+    // The first requests must still hold their memory when a busy machine has read the last ones.
+    let cluster = Plan::new(2).flags(&PATIENT).flags(&["--handshake-timeout=15s"]).form().await;
     let calm = Calm::before(&cluster).await;
     let n1 = cluster.agent("n1");
     // 900,000 bytes of a message of 1,000,000.

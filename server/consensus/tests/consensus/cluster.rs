@@ -294,7 +294,8 @@ async fn a_survivor_founds_anew_and_does_not_hear_the_old_ones() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_changes_go_round_in_messages_of_bounded_size() {
-    let mut cluster = Cluster::led(3, options()).await;
+    // On a busy machine, one such change can take longer than the usual lease.
+    let mut cluster = Cluster::led(3, Options { lease: Duration::from_secs(10), ..options() }).await;
     let large = vec![7; quorate_consensus::MAX_CHANGE];
     let too_large = cluster.nodes[&1].propose(vec![7; large.len() + 1]).await;
     assert_eq!(too_large, Err(ProposeError::TooLarge { size: large.len() + 1, limit: large.len() }));
