@@ -1503,7 +1503,10 @@ impl ::prost::Name for ProgramRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RecoveryRequest {
     /// The request.
-    #[prost(oneof = "recovery_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(
+        oneof = "recovery_request::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11"
+    )]
     pub kind: ::core::option::Option<recovery_request::Kind>,
 }
 /// Nested message and enum types in `RecoveryRequest`.
@@ -1543,6 +1546,9 @@ pub mod recovery_request {
         /// Returns the storage of services by the links and the mount units of a member, which need not be the primary.
         #[prost(message, tag = "10")]
         Storage(super::StorageRequest),
+        /// Returns whether a member, which need not be the primary, is connected to a node.
+        #[prost(message, tag = "11")]
+        Connection(super::ConnectionRequest),
     }
 }
 impl ::prost::Name for RecoveryRequest {
@@ -1553,6 +1559,26 @@ impl ::prost::Name for RecoveryRequest {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.RecoveryRequest".into()
+    }
+}
+/// A request for the state of a member's connection to another node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConnectionRequest {
+    /// Name of the member to which the receiver passes the request on; empty for the receiver itself.
+    #[prost(string, tag = "1")]
+    pub for_node: ::prost::alloc::string::String,
+    /// Name of the other node.
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+}
+impl ::prost::Name for ConnectionRequest {
+    const NAME: &'static str = "ConnectionRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.ConnectionRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.ConnectionRequest".into()
     }
 }
 /// A request for the storage that services open on a member.
@@ -1688,7 +1714,7 @@ impl ::prost::Name for MoveUnit {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RecoveryAnswer {
     /// The response.
-    #[prost(oneof = "recovery_answer::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "recovery_answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub kind: ::core::option::Option<recovery_answer::Kind>,
 }
 /// Nested message and enum types in `RecoveryAnswer`.
@@ -1714,6 +1740,9 @@ pub mod recovery_answer {
         /// Storage of services on that node.
         #[prost(message, tag = "6")]
         Storage(super::StorageList),
+        /// True if the other node answers the heartbeats of that node.
+        #[prost(bool, tag = "7")]
+        IsConnected(bool),
     }
 }
 impl ::prost::Name for RecoveryAnswer {

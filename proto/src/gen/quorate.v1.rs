@@ -5075,8 +5075,8 @@ pub mod fencing_service_client {
         /// Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
         /// run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
         ///
-        /// Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
-        /// OUTCOME_UNKNOWN, STOPPING.
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member, or connected to one), CONFLICT (the cluster has changed),
+        /// QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         pub async fn confirm_fenced(
             &mut self,
             request: impl tonic::IntoRequest<super::ConfirmFencedRequest>,
@@ -5152,8 +5152,8 @@ pub mod fencing_service_server {
         /// Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
         /// run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
         ///
-        /// Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
-        /// OUTCOME_UNKNOWN, STOPPING.
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member, or connected to one), CONFLICT (the cluster has changed),
+        /// QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         async fn confirm_fenced(
             &self,
             request: tonic::Request<super::ConfirmFencedRequest>,
@@ -6114,7 +6114,8 @@ pub mod name_service_client {
         /// same time. Safe to retry: names that are not reserved do not change.
         ///
         /// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-        /// empty), NOT_SERVED, OUTCOME_UNKNOWN.
+        /// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+        /// NOT_SERVED, OUTCOME_UNKNOWN.
         pub async fn end_reservation(
             &mut self,
             request: impl tonic::IntoRequest<super::EndReservationRequest>,
@@ -6220,7 +6221,8 @@ pub mod name_service_server {
         /// same time. Safe to retry: names that are not reserved do not change.
         ///
         /// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-        /// empty), NOT_SERVED, OUTCOME_UNKNOWN.
+        /// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+        /// NOT_SERVED, OUTCOME_UNKNOWN.
         async fn end_reservation(
             &self,
             request: tonic::Request<super::EndReservationRequest>,

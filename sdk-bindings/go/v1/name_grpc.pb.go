@@ -77,7 +77,8 @@ type NameServiceClient interface {
 	// same time. Safe to retry: names that are not reserved do not change.
 	//
 	// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-	// empty), NOT_SERVED, OUTCOME_UNKNOWN.
+	// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+	// NOT_SERVED, OUTCOME_UNKNOWN.
 	EndReservation(ctx context.Context, in *EndReservationRequest, opts ...grpc.CallOption) (*EndReservationResponse, error)
 }
 
@@ -206,7 +207,8 @@ type NameServiceServer interface {
 	// same time. Safe to retry: names that are not reserved do not change.
 	//
 	// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-	// empty), NOT_SERVED, OUTCOME_UNKNOWN.
+	// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+	// NOT_SERVED, OUTCOME_UNKNOWN.
 	EndReservation(context.Context, *EndReservationRequest) (*EndReservationResponse, error)
 	mustEmbedUnimplementedNameServiceServer()
 }

@@ -226,6 +226,7 @@ impl<T: Connections> Driver<T> {
             }
             Request::Output(bytes) => self.tell_output(asker, bytes),
             Request::Storage(request) => self.tell_storage(asker, request),
+            Request::Connection(request) => self.tell_connection(asker, request),
             Request::Plan(change) => {
                 let catalog = self.node.recovers().catalog();
                 self.tell_shifts(asker, recovery_status::plan(catalog, change));
@@ -293,9 +294,7 @@ impl<T: Connections> Driver<T> {
     /// Answers which storage services open here, or passes the request on to the member that it names.
     fn tell_storage(&mut self, asker: Asker, mut request: pb::StorageRequest) {
         if let Ok(member) = NodeName::new(&std::mem::take(&mut request.for_node)) {
-            let (sender, reply) = oneshot::channel();
-            self.send_request(Some(member), requests::Request::Recovery(Request::Storage(request)), sender);
-            return self.reply_later(asker, async { reply.await.unwrap_or(Err(RequestError::OutcomeUnknown)) });
+            return self.pass_on(asker, member, Request::Storage(request));
         }
         let reading = self.recovery.reading.clone();
         self.reply_later(asker, async move {
@@ -303,6 +302,21 @@ impl<T: Connections> Driver<T> {
             let list = spawn_blocking(move || definition::storage_list(&request.definitions)).await;
             list.map(|list| Response::Recovery(Kind::Storage(list))).map_err(|_| RequestError::OutcomeUnknown)
         });
+    }
+
+    /// Answers whether a node is connected to this one, or passes the request on to the member that it names.
+    fn tell_connection(&mut self, asker: Asker, mut request: pb::ConnectionRequest) {
+        if let Ok(member) = NodeName::new(&std::mem::take(&mut request.for_node)) {
+            return self.pass_on(asker, member, Request::Connection(request));
+        }
+        let is_connected = NodeName::new(&request.node).is_ok_and(|node| self.node.is_connected(&node));
+        self.tell(asker, Some(Kind::IsConnected(is_connected)));
+    }
+
+    fn pass_on(&mut self, asker: Asker, member: NodeName, request: Request) {
+        let (sender, reply) = oneshot::channel();
+        self.send_request(Some(member), requests::Request::Recovery(request), sender);
+        self.reply_later(asker, async { reply.await.unwrap_or(Err(RequestError::OutcomeUnknown)) });
     }
 
     fn tell_status(&mut self, asker: Asker) {

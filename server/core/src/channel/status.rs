@@ -24,6 +24,12 @@ impl Channels {
         self.table.of_peer(peer).iter().filter_map(|id| self.table.get(id)?.peer()?.trusted_from).min()
     }
 
+    /// Returns whether a peer answers heartbeats in time, also on a channel that does not count yet.
+    pub fn is_connected(&self, peer: &NodeName) -> bool {
+        let channels = self.table.of_peer(peer);
+        channels.iter().filter_map(|id| self.table.get(id)?.peer()).any(|one| one.up.is_some() && one.fresh && !one.cut)
+    }
+
     /// How many channels and dial targets there are.
     pub fn sizes(&self) -> (usize, usize) {
         (self.table.len(), self.dialer.len())

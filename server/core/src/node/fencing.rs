@@ -18,6 +18,12 @@ impl Node {
         self.recovery.set_machine(machine, former_ids);
     }
 
+    /// Returns whether the agent of a node answers this one, as a member or not.
+    #[must_use]
+    pub fn is_connected(&self, node: &NodeName) -> bool {
+        self.channels.is_connected(node)
+    }
+
     /// Does the work of one heartbeat.
     pub(super) fn fence(&mut self, now: Now, out: &mut Vec<Effect>) {
         let (conditions, can_record, mut record) = (self.conditions(now), self.quorum.can_record(), None);

@@ -97,8 +97,8 @@ class FencingServiceServicer(object):
         """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
         run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
 
-        Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
-        OUTCOME_UNKNOWN, STOPPING.
+        Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member, or connected to one), CONFLICT (the cluster has changed),
+        QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

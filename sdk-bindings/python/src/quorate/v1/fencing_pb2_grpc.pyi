@@ -57,8 +57,8 @@ class FencingServiceStub:
     """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
     run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
 
-    Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
-    OUTCOME_UNKNOWN, STOPPING.
+    Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member, or connected to one), CONFLICT (the cluster has changed),
+    QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
     """
 
 @_typing.type_check_only
@@ -90,8 +90,8 @@ class FencingServiceAsyncStub(FencingServiceStub):
     """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
     run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
 
-    Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
-    OUTCOME_UNKNOWN, STOPPING.
+    Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member, or connected to one), CONFLICT (the cluster has changed),
+    QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
     """
 
 class FencingServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -144,8 +144,8 @@ class FencingServiceServicer(metaclass=_abc_1.ABCMeta):
         """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
         run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
 
-        Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
-        OUTCOME_UNKNOWN, STOPPING.
+        Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member, or connected to one), CONFLICT (the cluster has changed),
+        QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         """
 
 def add_FencingServiceServicer_to_server(servicer: FencingServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -145,7 +145,8 @@ class NameServiceServicer(object):
         same time. Safe to retry: names that are not reserved do not change.
 
         Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-        empty), NOT_SERVED, OUTCOME_UNKNOWN.
+        empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+        NOT_SERVED, OUTCOME_UNKNOWN.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -82,7 +82,8 @@ class NameServiceStub:
     same time. Safe to retry: names that are not reserved do not change.
 
     Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-    empty), NOT_SERVED, OUTCOME_UNKNOWN.
+    empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+    NOT_SERVED, OUTCOME_UNKNOWN.
     """
 
 @_typing.type_check_only
@@ -139,7 +140,8 @@ class NameServiceAsyncStub(NameServiceStub):
     same time. Safe to retry: names that are not reserved do not change.
 
     Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-    empty), NOT_SERVED, OUTCOME_UNKNOWN.
+    empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+    NOT_SERVED, OUTCOME_UNKNOWN.
     """
 
 class NameServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -229,7 +231,8 @@ class NameServiceServicer(metaclass=_abc_1.ABCMeta):
         same time. Safe to retry: names that are not reserved do not change.
 
         Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-        empty), NOT_SERVED, OUTCOME_UNKNOWN.
+        empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+        NOT_SERVED, OUTCOME_UNKNOWN.
         """
 
 def add_NameServiceServicer_to_server(servicer: NameServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

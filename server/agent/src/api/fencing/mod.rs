@@ -99,6 +99,7 @@ impl Fencing {
                 "the members of the cluster have changed since that epoch: check the node again",
             ));
         }
+        self.0.check_disconnected(&node).await?;
         let mut slots = self.0.confirm_duties(&database, |_, duty| duty.holder.name == node).await?;
         let paths: Vec<_> = slots.iter().filter_map(instance_path).collect();
         let catalog = &database.rules.catalog;

@@ -187,6 +187,7 @@ impl Recoveries {
             let text = "the node is in the cluster: its agent knows what runs there, so there is nothing to confirm";
             return Err(ApiError::ClusterState { state: "member", text });
         }
+        self.0.check_disconnected(&node).await?;
         let decide = |catalog: &Catalog| {
             let is_kept = catalog.kept.iter().any(|(_, at)| *at == node);
             if is_kept { Ok(vec![Edit::Confirm(node.clone())]) } else { Ok(Vec::new()) }

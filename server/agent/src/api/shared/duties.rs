@@ -1,20 +1,28 @@
 //! Proofs that do not come from the primary: the word of an operator, and that of a runner whose agent was killed.
 
+use std::{collections::BTreeSet, time::Duration};
+
 use quorate_core::{
     database::{
         Applied, ChangeKind, Database,
         fencing::{Duty, DutyKind, FenceChange, Proof},
     },
     recovery::{instance_path, runner_releases},
-    types::{Epoch, Identity, Path, Slot, Token},
+    types::{Epoch, Identity, NodeName, Path, Slot, Token},
+};
+use quorate_proto::store::v1::{
+    ConnectionRequest, recovery_answer::Kind as Response, recovery_request::Kind as Request,
 };
 
 use super::{context::Context, error::ApiError};
+use crate::members::ask_members;
 
 /// The error when the grant has changed, so that the node may have returned.
 const CHANGED: ApiError = ApiError::Conflict("the members of the cluster have changed: check the node again");
 /// Attempts to record the word of a runner.
 const TRIES: usize = 3;
+/// Longest wait for the connections of a member.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Context {
     /// Records changes that hold only under this grant.
@@ -27,6 +35,23 @@ impl Context {
         } else {
             Err(CHANGED)
         }
+    }
+
+    /// Fails if a node that is no member answers any member. It is not off then, and will soon report what it runs (F1).
+    ///
+    /// # Errors
+    /// [`ApiError::ClusterState`].
+    pub async fn check_disconnected(&self, node: &NodeName) -> Result<(), ApiError> {
+        if self.handle.view().view.is_some_and(|view| view.member(node).is_some()) {
+            return Ok(());
+        }
+        let request = |for_node| Request::Connection(ConnectionRequest { for_node, node: node.to_string() });
+        let answers = ask_members(&self.handle, request, TIMEOUT).await;
+        if answers.iter().any(|(_, answer)| matches!(answer, Some(Response::IsConnected(true)))) {
+            let text = "the lost node is connected again, so it is not off: wait until it has joined, or switch it off";
+            return Err(ApiError::ClusterState { state: "connected", text });
+        }
+        Ok(())
     }
 
     /// Ends the selected duties of lost nodes on an operator's word, and returns their instances.
@@ -58,7 +83,8 @@ impl Context {
     /// Ends the duties that stand for the reservation of a name, or of all names.
     ///
     /// # Errors
-    /// [`ApiError::ClusterState`] if the instance of this name needs more than that, and those of [`Self::confirm_duties`].
+    /// [`ApiError::ClusterState`] if the instance of this name needs more than that, or its node is connected, and those of
+    /// [`Self::confirm_duties`].
     pub async fn free_duties(&self, path: Option<&Path>) -> Result<(), ApiError> {
         if path.is_some_and(|path| !path.as_str().starts_with("_quorate/services/")) {
             return Ok(());
@@ -74,7 +100,12 @@ impl Context {
         }
         // An instance within its `grace` still runs, so an operator must name it.
         let may_end = |duty: &Duty| if path.is_some() { !needs_proof(duty) } else { duty.kind == DutyKind::Manual };
-        self.confirm_duties(&database, |slot, duty| may_end(duty) && is_named(slot)).await.map(drop)
+        let selects = |slot: &Slot, duty: &Duty| may_end(duty) && is_named(slot);
+        let duties = database.rules.catalog.fencing.duties.iter().filter(|(slot, duty)| selects(slot, duty));
+        for node in duties.map(|(_, duty)| &duty.holder.name).collect::<BTreeSet<_>>() {
+            self.check_disconnected(node).await?;
+        }
+        self.confirm_duties(&database, selects).await.map(drop)
     }
 
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.

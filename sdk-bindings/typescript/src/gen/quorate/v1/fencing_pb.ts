@@ -809,8 +809,8 @@ export const FencingService: GenService<{
    * Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
    * run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
    *
-   * Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member), CONFLICT (the cluster has changed), QUORUM_LOST,
-   * OUTCOME_UNKNOWN, STOPPING.
+   * Errors: BAD_REQUEST, CLUSTER_STATE (the node is a member, or connected to one), CONFLICT (the cluster has changed),
+   * QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
    *
    * @generated from rpc quorate.v1.FencingService.ConfirmFenced
    */

@@ -917,7 +917,8 @@ export const NameService: GenService<{
    * same time. Safe to retry: names that are not reserved do not change.
    *
    * Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-   * empty), NOT_SERVED, OUTCOME_UNKNOWN.
+   * empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+   * NOT_SERVED, OUTCOME_UNKNOWN.
    *
    * @generated from rpc quorate.v1.NameService.EndReservation
    */
