@@ -15,7 +15,9 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::types::{
     Features, Network, NodeName, ServiceName,
-    service::{Count, Failover, Fencing, InTransition, Placement, Restart, Safeguards, Service, WithoutQuorum},
+    service::{
+        Count, DEFAULT_GRACE, Failover, Fencing, InTransition, Placement, Restart, Safeguards, Service, WithoutQuorum,
+    },
 };
 use quorate_processes::check::url_fault;
 use quorate_proto::{
@@ -174,7 +176,7 @@ fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
         ticket: if from.ticket.is_empty() { None } else { Some(name("ticket", &from.ticket)?) },
         placement: placement(from.placement.as_ref())?,
         without_quorum: without_quorum(from)?,
-        grace: span("grace", from.grace.as_ref(), Duration::from_millis(500))?,
+        grace: span("grace", from.grace.as_ref(), DEFAULT_GRACE)?,
         loss_timeout: span("loss_timeout", from.loss_timeout.as_ref(), program::loss_timeout_of(from))?,
         failover: failover(from)?,
         safeguards: safeguards(from)?,

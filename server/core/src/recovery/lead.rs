@@ -28,6 +28,7 @@ mod fencing;
 mod forecast;
 mod immobility;
 mod orders;
+mod outages;
 mod probes;
 mod records;
 mod rolling;
@@ -40,7 +41,7 @@ use alloc::{
     vec::Vec,
 };
 
-use self::{conflicts::UsageIndex, facts::Failure, probes::Probes, rolling::Rollouts};
+use self::{conflicts::UsageIndex, facts::Failure, outages::Outages, probes::Probes, rolling::Rollouts};
 pub use self::{
     duties::{is_unmanaged, runner_releases},
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
@@ -114,6 +115,7 @@ pub struct Lead {
     runner_releases: BTreeSet<(Identity, u64)>,
     /// The members that have not reported since a member was due to be switched off. Quorum may need that member without them (F4).
     unconfirmed_members: Option<BTreeSet<NodeName>>,
+    outages: Outages,
     probes: Probes,
     /// Resources that are new or whose maintenance has ended, until all members have probed them.
     rechecks: BTreeSet<ServiceName>,
@@ -221,6 +223,7 @@ impl Lead {
             earlier_losses: BTreeSet::new(),
             runner_releases: BTreeSet::new(),
             unconfirmed_members: None,
+            outages: Outages::default(),
             probes: Probes::default(),
             rechecks: BTreeSet::new(),
             unsettled: BTreeSet::new(),
@@ -292,6 +295,7 @@ impl Lead {
             *generation = unit.generation.max(*generation);
         }
         self.note_failures(now, from);
+        self.note_outages(now, from);
         self.review(now)
     }
 
@@ -362,6 +366,7 @@ impl Lead {
             self.stage = Stage::Prepare;
             return Say::new();
         }
+        self.review_outages(now);
         self.review_strays();
         self.decide();
         self.review_probes();

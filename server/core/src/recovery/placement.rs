@@ -69,6 +69,8 @@ pub struct Facts {
     pub unfenced: BTreeMap<Slot, NodeName>,
     /// Running services that could start nowhere, with their nodes. They leave for no drain and no preference (U9).
     pub immobile: BTreeMap<ServiceName, NodeName>,
+    /// Running services whose network has failed on their node, for less than their `grace`.
+    pub in_grace: BTreeSet<(ServiceName, NodeName)>,
     /// Whether quorum ends when the leaving members are gone.
     pub quorum_ends: bool,
 }

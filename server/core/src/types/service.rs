@@ -24,6 +24,8 @@ pub const TIMEOUT: RangeInclusive<Duration> = Duration::from_millis(100)..=Durat
 
 /// Longest `grace` and `loss_timeout` together, where a duty covers them.
 pub const MAX_LOSS_TIME: Duration = Duration::from_secs(3600);
+/// The `grace` of a service that does not set it.
+pub const DEFAULT_GRACE: Duration = Duration::from_millis(500);
 
 /// How long a name stays reserved that only an operator may free: longer than any clock counts.
 pub const UNTIL_FREED: Duration = Duration::from_nanos(u64::MAX);

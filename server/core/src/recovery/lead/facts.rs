@@ -66,6 +66,7 @@ impl Lead {
             tickets: self.tickets.as_ref().map(|tickets| tickets.held.clone()),
             unfenced: self.unfenced(),
             immobile: self.immobile_services(),
+            in_grace: self.outages.in_grace.clone(),
             quorum_ends: self.conditions.quorum_ends,
             ..Facts::default()
         };

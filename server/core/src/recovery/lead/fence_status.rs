@@ -212,7 +212,7 @@ impl Lead {
             (FenceStage::Pending, "its services move away before it is switched off".into())
         } else if post.is_some_and(|post| self.is_target(post)) {
             (FenceStage::Member, "a stop has failed, and the node is fenced as soon as quorum lasts without it".into())
-        } else if lost.is_empty() && !duties.is_empty() && self.is_in_maintenance(node) {
+        } else if lost.is_empty() && !duties.is_empty() && self.maintenance_spares(node, false) {
             (FenceStage::Member, "it is not fenced while it, or a service on it, is in maintenance".into())
         } else if lost.is_empty() {
             (if post.is_some() { FenceStage::Member } else { FenceStage::Absent }, failure)

@@ -133,12 +133,22 @@ impl Lead {
             && (awaits_test || !state.usable_levels(node).is_empty())
     }
 
+    /// Returns whether a device would switch a member off after its loss.
+    pub(super) fn would_fence(&self, node: &NodeName) -> bool {
+        !self.maintenance_spares(node, false) && !self.catalog.fencing.usable_levels(node).is_empty()
+    }
+
     pub(super) fn is_in_maintenance(&self, node: &NodeName) -> bool {
+        self.maintenance_spares(node, self.posts.contains_key(node))
+    }
+
+    /// Returns whether a maintenance keeps devices from a node, as a member or as a lost node.
+    pub(super) fn maintenance_spares(&self, node: &NodeName, is_member: bool) -> bool {
         // A base with several instances is in maintenance everywhere, although the operator works on one node.
         let is_meant = |name: &ServiceName| {
             let service = self.catalog.services.get(name);
             // The maintenance of any small service must not hold up the failover of storage.
-            (self.posts.contains_key(node) || service.is_some_and(|one| self.catalog.requires_fencing(one)))
+            (is_member || service.is_some_and(|one| self.catalog.requires_fencing(one)))
                 && (self.catalog.maintained.contains_key(&Scope::Service(name.clone()))
                     || service.is_some_and(|service| service.is_single()))
         };
@@ -245,7 +255,7 @@ impl Lead {
     /// Does the work of one heartbeat. `can_record` says that no earlier record is on its way to the log.
     pub fn on_timer(&mut self, now: Instant, conditions: Conditions, can_record: bool) -> Say {
         let mut say = Say::new();
-        if self.conditions != conditions {
+        if self.review_outages(now) || self.conditions != conditions {
             self.conditions = conditions;
             say = self.review(now);
         }

@@ -189,7 +189,7 @@ impl Lead {
             .max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot))
         {
             Some((slot, duty))
-                if duty.kind == DutyKind::Fencing && (self.may_fence(node) || self.expiry(slot, duty).is_some()) =>
+                if duty.kind == DutyKind::Fencing && (self.would_fence(node) || self.expiry(slot, duty).is_some()) =>
             {
                 alloc::format!("after {node} is fenced")
             }

@@ -149,11 +149,11 @@ impl Places<'_> {
     }
 
     /// Returns a label or a network that a service needs and a node lacks.
-    pub(super) fn unmet_need(&self, Service { placement, .. }: &Service, site: &Site) -> Option<Obstacle> {
+    pub(super) fn unmet_need(&self, Service { name, placement, .. }: &Service, site: &Site) -> Option<Obstacle> {
         let label = placement.selector.iter().find(|label| !site.labels.contains(label));
-        label
-            .map(|(key, _)| Obstacle::Label(key.clone()))
-            .or_else(|| self.obstacle_on(placement.network.as_ref()?, site))
+        let network =
+            placement.network.as_ref().filter(|_| !self.facts.in_grace.contains(&(name.clone(), site.name.clone())));
+        label.map(|(key, _)| Obstacle::Label(key.clone())).or_else(|| self.obstacle_on(network?, site))
     }
 
     /// Whether the cluster has the ticket of a service. While that is not known, what runs on a node stays.

@@ -1,6 +1,7 @@
 //! Services that fail: they are tried again, and placed elsewhere.
 
 use super::*;
+use crate::types::{Network, Reach};
 
 #[test]
 fn u3_what_keeps_failing_is_tried_everywhere_for_ever() {
@@ -264,4 +265,30 @@ fn an_instance_says_that_an_operator_must_free_its_name() {
     assert_eq!(why(&mut cluster, false), "");
     assert!(why(&mut cluster, true).ends_with("(see `quorate free _quorate/services/db/0`)"));
     assert_eq!(why(&mut cluster, false), "");
+}
+
+#[test]
+fn instance_outlasts_an_outage_of_its_network_within_its_grace() {
+    let front = Network::new("front").unwrap();
+    let set = |cluster: &mut Cluster, at: &str, reach: Reach| {
+        cluster.act(&node(at), |recovery, now, out| recovery.on_networks(now, [(front.clone(), reach)].into(), out));
+    };
+    let mut cluster = Cluster::of(&["n1", "n2"], vec![]);
+    ["n1", "n2"].into_iter().for_each(|at| set(&mut cluster, at, Reach::Linked));
+    let mut vip = Service { grace: Duration::from_secs(3), ..service("vip", &[]) };
+    (vip.placement.network, vip.placement.preferred) = (Some(front.clone()), vec![node("n1")]);
+    cluster.edit(vec![Edit::Put(vip.into())]);
+    assert_eq!(cluster.take_log(), ["n1: start vip"]);
+    let review = |cluster: &mut Cluster, millis: u64| {
+        cluster.pass(millis);
+        cluster.act(&node("n1"), |recovery, now, out| drop(recovery.on_conditions(now, <_>::default(), true, out)));
+        cluster.take_log()
+    };
+    for _ in 0..2 {
+        set(&mut cluster, "n1", Reach::Down);
+        assert_eq!(review(&mut cluster, 2000), [""; 0]);
+        set(&mut cluster, "n1", Reach::Linked);
+    }
+    set(&mut cluster, "n1", Reach::Down);
+    assert_eq!(review(&mut cluster, 2500), ["n1: stop vip", "n2: start vip"]);
 }

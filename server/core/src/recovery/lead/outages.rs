@@ -1,0 +1,44 @@
+//! Outages of networks. A running instance outlasts one within its `grace`, as it does a loss of quorum.
+//! Only the time above the default counts, so other instances leave a failed network at once.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use super::Lead;
+use crate::types::{Instant, Network, NodeName, Reach, ServiceName, service::DEFAULT_GRACE};
+
+/// The networks that are down or cut off.
+#[derive(Clone, Hash, Debug, Default)]
+pub(super) struct Outages {
+    /// The time of the first report of each.
+    since: BTreeMap<(NodeName, Network), Instant>,
+    /// The services that stay on their nodes meanwhile.
+    pub in_grace: BTreeSet<(ServiceName, NodeName)>,
+}
+
+impl Lead {
+    /// Notes the outages in the report of a member.
+    pub(super) fn note_outages(&mut self, now: Instant, node: &NodeName) {
+        let Some(post) = self.posts.get(node) else { return };
+        for (network, reach) in &post.site.networks {
+            let key = (node.clone(), network.clone());
+            if *reach == Reach::Linked {
+                self.outages.since.remove(&key);
+            } else {
+                self.outages.since.entry(key).or_insert(now);
+            }
+        }
+    }
+
+    /// Determines the services that stay despite an outage. Returns whether they have changed.
+    pub(super) fn review_outages(&mut self, now: Instant) -> bool {
+        let mut in_grace = BTreeSet::new();
+        for ((node, network), since) in &self.outages.since {
+            let live = self.posts[node].units.values().filter(|unit| unit.state.is_live());
+            let services = live.filter_map(|unit| self.catalog.services.get(&unit.slot.service)).filter(|service| {
+                service.placement.network.as_ref() == Some(network) && now.since(*since) + DEFAULT_GRACE < service.grace
+            });
+            in_grace.extend(services.map(|service| (service.name.clone(), node.clone())));
+        }
+        core::mem::replace(&mut self.outages.in_grace, in_grace) != self.outages.in_grace
+    }
+}
