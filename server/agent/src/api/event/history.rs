@@ -1,6 +1,6 @@
 //! What the cluster database remembers.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
     access::{Need, Right, Sight},
@@ -58,7 +58,7 @@ pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result
         let wanted = kinds.is_empty() || kinds.contains(&kind(&record.kind));
         in_time && wanted && after.is_none_or(|after| record.number > after)
     };
-    let found = history.iter().filter(asked).take(size + 1);
+    let found = without_repeats(history.iter()).filter(asked).take(size + 1);
     let mut records: Vec<_> = found.map(|one| record(one, &sight, sees_rules)).collect();
     let last = page::cut(&mut records, size).map(|record| record.number);
     Ok(ListHistoryResponse {
@@ -66,6 +66,15 @@ pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result
         next_page_token: last.map(|number| pages.after_number(number)).unwrap_or_default(),
         records,
         history_dropped: history.iter().next().is_some_and(|first| first.number > 0),
+    })
+}
+
+/// Leaves out the second copy of an agent's note. The agent repeats a write whose outcome it does not know.
+fn without_repeats<'a>(records: impl Iterator<Item = &'a Record>) -> impl Iterator<Item = &'a Record> {
+    let mut seen = BTreeSet::new();
+    records.filter(move |record| match (&record.kind, &record.author) {
+        (RecordKind::Action(text), None) => seen.insert((record.time, text)),
+        _ => true,
     })
 }
 
@@ -146,5 +155,25 @@ fn chosen(policy: &VoterPolicy) -> String {
             let names: Vec<_> = names.iter().map(NodeName::as_str).collect();
             format!("pinned to {}", names.join(", "))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_core::types::Epoch;
+
+    use super::*;
+
+    #[test]
+    fn note_that_was_written_twice_appears_once() {
+        let note = |number: u64, time: u64, text: &str| Record {
+            number,
+            time: WallTime(time),
+            epoch: Epoch(number),
+            kind: RecordKind::Action(text.into()),
+            author: None,
+        };
+        let records = [note(0, 5, "killed"), note(1, 5, "failed"), note(2, 5, "killed"), note(3, 6, "killed")];
+        assert_eq!(Vec::from_iter(without_repeats(records.iter()).map(|record| record.number)), [0, 1, 3]);
     }
 }

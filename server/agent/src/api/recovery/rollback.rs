@@ -66,8 +66,10 @@ impl Recoveries {
 
 /// Makes the return to the previous definition keep the instances that still have it (U8).
 fn reuse_version(catalog: &Catalog, edit: &mut Edit) {
-    if let Edit::Put(service) = edit
+    let keeps_version = matches!(edit, Edit::Refine(_));
+    if let Edit::Put(service) | Edit::Refine(service) = edit
         && let Some(previous) = catalog.previous.get(&service.name)
+        && (!keeps_version || catalog.services.get(&service.name).is_some_and(|one| one.version == previous.version))
         && previous.version != 0
         && !previous.task
         && definition::message(previous) == definition::message(service)

@@ -158,6 +158,18 @@ pub(super) fn group_warning(before: &Catalog, after: &Catalog, service: &Service
     ))
 }
 
+/// Returns a warning if a later member of a group prefers nodes that its first member does not.
+pub(super) fn preference_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let (own, first) = (&service.placement, after.first_member(service)?);
+    let is_ignored = !own.preferred.is_empty() && !own.only_preferred && own.preferred != first.placement.preferred;
+    is_ignored.then(|| {
+        format!(
+            "service {}: placement.preferred has no effect in a group; give it to {}, the first member",
+            service.name, first.name
+        )
+    })
+}
+
 /// Returns a warning if the change of a service cannot take one instance at a time.
 pub(super) fn rolling_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
     let old = before.services.get(&service.name).filter(|old| old.rolls())?;
