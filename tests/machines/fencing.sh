@@ -71,6 +71,28 @@ test_manual_failover_outlasts_a_power_failure() {
   await runs_on r 'n[12]'
 }
 
+test_confirmation_is_refused_while_the_node_is_connected() {
+  for node in n1 n2 n3; do
+    power $node on
+    await test -S "$R/$node/api.sock"
+    signal_agent $node TERM
+    await test -e "$R/$node.exit"
+    TIMING=${TIMING/--damping-min=1s --damping-max=2s/--damping-min=30s --damping-max=30s} start_agent $node
+  done
+  await has_members 3
+  stuck_resource "failover = 'manual'"
+  cable n3 down
+  await stage_is n3 blocked
+  cable n3 up
+  await says 'connected again' q fence list
+  exits 5 'connected again' q fence confirm n3 --yes
+  exits 5 'connected again' q free _quorate/services/r/0 --yes
+  exits 5 'connected again' q maintenance confirm-stopped n3 --yes
+  power n3 off
+  await q fence confirm n3 --yes
+  await runs_on r 'n[12]'
+}
+
 test_status_reports_a_manual_failover_after_the_return_of_the_node() {
   start_cluster
   apply <<<"services.db = { $(daemon db), failover = 'manual', placement.preferred = ['n3'] }"
@@ -422,6 +444,8 @@ test_maintenance_of_a_service_without_fencing_spares_no_lost_node() {
   stuck_resource
   apply <<<"services.web = { command = ['sleep', '1d'], placement.every_member = true }"
   q maintenance on --service web --reason test
+  says 'after n3 is fenced' q fence plan n3
+  not says 'is not fenced' q fence plan n3
   cable n3 down
   await runs_on r 'n[12]'
 }

@@ -311,3 +311,49 @@ test_shutdown_passes_an_empty_node_in_maintenance() {
   traced 'db ended'
   await test -e "$R/n2.exit"
 }
+
+test_drain_waits_for_the_next_node_after_a_failed_start() {
+  start_cluster
+  apply <<<"groups.g = ['r', 'db']
+    services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3', 'n2', 'n1'] }
+    services.db = { $(daemon db) }"
+  on n2 touch /run/broken
+  q drain n3 --reason test --wait=90s
+  runs_on db n1
+}
+
+test_plan_warns_of_a_preference_of_a_later_member() {
+  start_cluster
+  says 'db: placement.preferred has no effect in a group' q service apply - --dry-run <<<"groups.g = ['fs', 'db']
+    services = { fs = { $(daemon fs) }, db = { $(daemon db), $ON_N3 } }"
+}
+
+test_history_names_a_rollback_that_restarts_nothing() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', stop_timeout = '1m' }"
+  q service rollback r --wait=60s
+  says 'r rolled back' q history
+  not traced 'starts.*starts'
+}
+
+test_move_back_names_the_failed_stop() {
+  start_cluster
+  stuck_resource
+  q service move r n2
+  await says 'fails to stop' q status
+  exits 6 'r/0 .*(fails to stop|stopping)' q service move r n3 --wait=2s
+}
+
+test_end_of_maintenance_waits_for_a_node_that_has_just_joined() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
+  q maintenance on --node n3 --reason test
+  power n3 off
+  await has_members 2
+  q service stop r --wait=60s
+  q service start r
+  power n3 on
+  await is '.view.members | length == 3' members
+  q maintenance off --node n3 --wait=60s
+}

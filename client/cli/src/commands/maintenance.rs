@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate::v1::{self, FenceStage, Fencing, Maintenance, service::Kind};
 
-use super::recovered::{Goal, Up, check, follow};
+use super::recovered::{Goal, Up, check, follow, returning_nodes};
 use crate::app::App;
 use crate::args::{FollowArgs, MaintenanceAction, ScopeArgs};
 use crate::confirm::confirm;
@@ -89,8 +89,9 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
 /// Names the instances that wait for absent nodes. The maintenance has ended, so a failure to ask is no error.
 async fn warn_of_absent_nodes(app: &App) {
     let recovery = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
-    for node in recovery.fencing.iter().filter(|node| node.stage() == FenceStage::Blocked && !node.instances.is_empty())
-    {
+    let returning = returning_nodes(app, &recovery).await;
+    let blocked = recovery.fencing.iter().filter(|node| node.stage() == FenceStage::Blocked);
+    for node in blocked.filter(|node| !node.instances.is_empty() && !returning.contains(&node.node_name)) {
         let (name, instances) = (&node.node_name, node.instances.join(", "));
         let text = format!(
             "{instances} may run on {name}, and cannot start or fail over: bring {name} back, or switch it off and run `quorate fence confirm {name}`"

@@ -131,12 +131,17 @@ impl<'a> Goal<'a> {
         let needs_agent =
             one.state() == InstanceState::Ready && !one.unattended && !self.uncovered.contains(&one.service);
         let restarts = one.wanted
-            && matches!(one.state(), InstanceState::Claiming | InstanceState::Starting)
+            && matches!(one.state(), InstanceState::Claiming | InstanceState::Starting | InstanceState::Backoff)
             && one.tries > 0
             && self.ran.is_some_and(|all| all.contains(&one.service));
         restarts
             || self.must_end(one) && !has_failed(one)
             || needs_agent && self.unattended.is_some_and(|scope| scope.has(one) || self.group.contains(&one.service))
+    }
+
+    /// Returns whether a service that ran before has no ready instance. It may be between two attempts.
+    fn misses_a_service(&self, recovery: &v1::Recovery) -> bool {
+        self.ran.is_some_and(|all| !all.is_subset(&ready_services(recovery)))
     }
 
     /// What it still waits for, in a few words.
@@ -155,7 +160,10 @@ impl<'a> Goal<'a> {
         let mut open = recovery.instances.iter().filter(holds);
         match open.next() {
             Some(first) => format!("{}{}", text::instance_line(first, None), more(open.count())),
-            None => "the decision to take effect".to_owned(),
+            None => recovery.failed_stops.first().map_or_else(
+                || "the decision to take effect".to_owned(),
+                |one| format!("a stop: {}", clean(&failed_stop(one))),
+            ),
         }
     }
 
@@ -352,7 +360,13 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
     loop {
         let told = match (timeout_at(due.unwrap_or(remind_at), watch.next()).await, due) {
             (Ok(told), _) => told,
-            (Err(_), Some(_)) => return Ok(last.take().unwrap_or_default()),
+            (Err(_), Some(_)) => {
+                if returning_nodes(app, &last.clone().unwrap_or_default()).await.is_empty() {
+                    return Ok(last.take().unwrap_or_default());
+                }
+                due = Some(Instant::now() + STEADY);
+                continue;
+            }
             (Err(_), None) => {
                 if let Some(missed) = last.as_ref().and_then(|last| goal.missed(last)) {
                     return Err(Failure::NotRecovered(missed));
@@ -374,7 +388,7 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
                 let decided = goal.decided(&now).filter(|_| goal.is_reached(&now));
                 due = match decided {
                     None => None,
-                    Some(_) if matches!(goal.up, Up::Nothing) => return Ok(now),
+                    Some(_) if matches!(goal.up, Up::Nothing) && !goal.misses_a_service(&now) => return Ok(now),
                     some if due.is_some() && some == last.as_ref().and_then(|last| goal.decided(last)) => due,
                     Some(_) => Some(Instant::now() + STEADY),
                 };
@@ -391,6 +405,18 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
         }
     }
     Err(Failure::NotRecovered("the agents ended the watch of recovery".to_owned()))
+}
+
+/// Returns the nodes that services wait for, and that are in the view again. Recovery includes them with the next grant.
+pub async fn returning_nodes(app: &App, recovery: &v1::Recovery) -> BTreeSet<String> {
+    let is_absent = |name: &String| recovery.nodes.iter().all(|node| node.node_name != *name);
+    let blocked = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Blocked);
+    let absent: BTreeSet<_> = blocked.map(|node| &node.node_name).filter(|name| is_absent(name)).collect();
+    if absent.is_empty() {
+        return BTreeSet::new();
+    }
+    let view = app.client.view().await.ok().and_then(|answer| answer.view).unwrap_or_default();
+    view.members.into_iter().map(|member| member.node_name).filter(|name| absent.contains(name)).collect()
 }
 
 /// An error that says what of that which has to stay up does not.

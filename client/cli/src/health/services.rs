@@ -16,7 +16,7 @@ pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recov
         .filter(|one| {
             matches!(one.state(), "failed" | "degraded" | "unplaced")
                 || one.instances.iter().copied().any(awaits_operator)
-                || one.state() == "starting" && one.instances.iter().any(|one| one.wanted && one.tries > 0)
+                || matches!(one.state(), "starting" | "waiting") && one.instances.iter().any(|one| one.tries > 0)
         })
         .collect();
     let mut found: Vec<Problem> =
@@ -80,5 +80,7 @@ mod tests {
         assert!(found[0].text.contains("exited with 1"), "{}", found[0].text);
         now.instances.drain(..7);
         assert_eq!(down("a:1", &defined[7..], &now), []);
+        now.instances.push(v1::ServiceInstance { wanted: false, tries: 4, ..instance("new", InstanceState::Failed) });
+        assert_eq!(down("a:1", &defined[7..], &now).len(), 1, "it starts after its failures on another node");
     }
 }
