@@ -264,6 +264,26 @@ test_two_links_to_a_disk_are_refused_by_a_node_without_them() {
     b = { $(loop=/run/b file_system /run/second), fencing = 'required' }"
 }
 
+test_label_and_path_of_a_disk_are_refused_without_udev() {
+  make_disk
+  e2label "$loop" "lab${R: -10}"
+  start_cluster
+  exits 2 "both use the device $loop" q service apply - --yes <<<"[services]
+    a = { $(loop="-L lab${R: -10}" file_system /run/first), fencing = 'required' }
+    b = { $(file_system /run/second), fencing = 'required' }"
+}
+
+test_probe_finds_the_disk_of_another_group() {
+  make_disk
+  start_cluster
+  apply <<<"services.a = { $(file_system /run/first), fencing = 'required', $ON_N3 }"
+  q service apply - --yes <<<"services.b = { $(loop=$R/link file_system /run/second), fencing = 'required' }"
+  q service stop b --wait=60s
+  ln -s "$loop" "$R/link"
+  q service start b
+  await says 'its probe fails on n3: .* is mounted on /run/first' q service why b
+}
+
 test_file_system_with_two_mount_points_moves() {
   start_file_system
   apply <<<"services.second = { $(file_system /run/second), placement.with = 'fs' }"

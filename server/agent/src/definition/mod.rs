@@ -29,7 +29,7 @@ use self::fault::{Fault, span};
 pub use self::{
     ocf::UNMOUNT,
     program::{BUS, UNIT},
-    storage::device_path,
+    storage::{device_path, resolve_links},
     warnings::warnings,
 };
 
@@ -94,7 +94,7 @@ pub fn storage_list(definitions: &[Vec<u8>]) -> StorageList {
     for from in &services {
         let devices =
             storage::mount_unit(from).and_then(|unit| mounts.get(unit)).into_iter().flat_map(storage::mounted_by);
-        let all = storage::exclusive(from, storage::resolve_links).into_iter().chain(devices);
+        let all = storage::exclusive(from, resolve_links).into_iter().chain(devices);
         uses.extend(all.map(|one| StorageUse { service: from.name.clone(), storage: one.name, is_part: one.is_part }));
     }
     StorageList { uses }
@@ -118,7 +118,7 @@ pub fn mounted_device(service: &Service) -> Option<String> {
     let from = Some(message(service)).filter(|_| service.is_exclusive_storage())?;
     match &from.kind {
         Some(Kind::Ocf(agent)) if ocf::is_file_system(agent) => {
-            agent.parameters.get("device").map(|name| storage::resolve_links(&device_path(name)))
+            agent.parameters.get("device").map(|name| resolve_links(&device_path(name)))
         }
         _ => quorate_systemd::mounts(&[storage::mount_unit(&from)?.clone()]).pop_first().map(|(_, mount)| mount.device),
     }

@@ -1,12 +1,15 @@
 //! The resources that two nodes must not use at once, and the names of what they open.
 
-use std::{collections::BTreeMap, fs};
+use std::{collections::BTreeMap, fs, path::Path, process::Command, sync::mpsc, thread, time::Duration};
 
 use quorate_core::types::resource::{Fingerprint, Resource, Storage};
 use quorate_proto::v1::{self, service::Kind};
 use quorate_systemd::Mount;
 
 use super::ocf::{is_file_system, name};
+
+/// Longest search for a label or a UUID. A disk may hang.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the resource of a definition. It is the same on all nodes.
 pub(super) fn resource(from: &v1::Service) -> Resource {
@@ -188,8 +191,22 @@ pub fn device_path(device: &str) -> String {
 }
 
 /// Returns a path without the links that exist on this node. Blocks.
-pub(super) fn resolve_links(path: &str) -> String {
-    fs::canonicalize(path).map_or_else(|_| path.to_owned(), |path| path.display().to_string())
+#[must_use]
+pub fn resolve_links(path: &str) -> String {
+    let target = fs::canonicalize(path).ok().or_else(|| fs::canonicalize(find_tag(path)?).ok());
+    target.map_or_else(|| path.to_owned(), |path| path.display().to_string())
+}
+
+/// Returns the device that a link for a label or a UUID would name, on a node without udev. `mount` searches the disks there, too. Blocks.
+fn find_tag(link: &str) -> Option<String> {
+    let (kind, value) = link.strip_prefix("/dev/disk/by-")?.split_once('/')?;
+    if !["label", "uuid", "partlabel", "partuuid"].contains(&kind) || Path::new("/run/udev/control").exists() {
+        return None;
+    }
+    let (tag, (sender, result)) = (format!("{}={value}", kind.to_uppercase()), mpsc::channel());
+    thread::spawn(move || sender.send(Command::new("findfs").env("PATH", "/usr/sbin:/sbin").arg(tag).output()));
+    let output = result.recv_timeout(SEARCH_TIMEOUT).ok()?.ok().filter(|output| output.status.success())?;
+    Some(String::from_utf8(output.stdout).ok()?.trim_end().to_owned())
 }
 
 /// Returns the volume group and the volume of `/dev/GROUP/VOLUME` or `/dev/mapper/GROUP-VOLUME`. They exist only where they are active.

@@ -112,7 +112,8 @@ impl BlockDevice {
 fn number_of(name: &str) -> Option<Number> {
     // The name of another source may be a path on a server that hangs.
     let path = Some(definition::device_path(name)).filter(|path| path.starts_with("/dev/"))?;
-    let device = fs::metadata(path).ok().filter(|file| file.file_type().is_block_device())?.rdev();
+    let device =
+        fs::metadata(definition::resolve_links(&path)).ok().filter(|file| file.file_type().is_block_device())?.rdev();
     Some((major(device), minor(device)))
 }
 

@@ -104,7 +104,8 @@ impl InstanceMounts {
     /// Returns a text about a user of a recorded device, or of another one.
     fn user(&self, named: Option<&BlockDevice>, mount_point: &Path) -> Option<String> {
         let recorded = self.devices();
-        let others = self.folder.parent().map(|root| other_mount_points(root, mount_point)).unwrap_or_default();
+        let others =
+            self.folder.parent().map(|root| other_mount_points(root, mount_point, |_| true)).unwrap_or_default();
         recorded.iter().chain(named).filter(|device| !is_shared(device, &others)).find_map(|device| {
             let is_busy = || (recorded.contains(device) && device.is_busy()).then(|| "used by the kernel".to_owned());
             Some(format!("{} is still {}", device.path().display(), device.user(true).or_else(is_busy)?))
@@ -145,7 +146,10 @@ impl MountCheck for InstanceMounts {
 /// Returns a text if this node uses the device of a resource that its probe calls stopped. `root` has the folders of the instances. Blocks.
 pub(super) fn hidden_user(service: &Service, root: &Path) -> Option<String> {
     let device = BlockDevice::find(&definition::mounted_device(service)?)?;
-    let others = other_mount_points(root, &definition::mount_point(service)?);
+    // The first members of two groups may come to run on two nodes.
+    let is_first = |one: &Service| one.is_exclusive_storage() && one.placement.with.is_none();
+    let may_share = |other: &Service| !is_first(service) || !is_first(other);
+    let others = other_mount_points(root, &definition::mount_point(service)?, may_share);
     if is_shared(&device, &others) {
         return None;
     }
@@ -159,9 +163,10 @@ fn is_shared(device: &BlockDevice, other_mount_points: &BTreeSet<String>) -> boo
     device.own_mount_points().iter().any(|path| other_mount_points.contains(path))
 }
 
-/// Returns the mount points of the instances in the folder `root`, without one.
-fn other_mount_points(root: &Path, own: &Path) -> BTreeSet<String> {
-    let (paths, own) = (entries(root).filter_map(|folder| definition::mount_point(&service_in(&folder)?)), escape(own));
+/// Returns the mount points of the selected instances in the folder `root`, without one.
+fn other_mount_points(root: &Path, own: &Path, selects: impl Fn(&Service) -> bool) -> BTreeSet<String> {
+    let services = entries(root).filter_map(|folder| service_in(&folder)).filter(selects);
+    let (paths, own) = (services.filter_map(|service| definition::mount_point(&service)), escape(own));
     paths.map(|path| escape(&path)).filter(|path| *path != own).collect()
 }
 
