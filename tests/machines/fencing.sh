@@ -271,6 +271,26 @@ test_plan_and_eviction_say_whether_a_device_acts() {
   says 'a device will switch it off' script -qec "quorate --endpoint unix:$R/n1/api.sock evict n3 --reason test" /dev/null <<<n
 }
 
+test_status_tells_that_a_node_with_manual_failover_is_off() {
+  start_cluster
+  { pdu a && echo 'power_on = false'; } | q fence apply - --yes
+  apply <<<"groups.g = ['fs', 'db']
+    services = { fs = { $(daemon fs), fencing = 'required', $ON_N3 }, db = { $(daemon db), failover = 'manual' } }"
+  cable n3 down
+  await says 'n3 keeps services waiting: it was switched off, but failover is manual' q status
+}
+
+test_outlet_of_a_node_that_returns_is_switched_on_without_power_on() {
+  start_cluster
+  { pdu a && echo 'power_on = false'; } | q fence apply - --yes
+  stuck_resource
+  echo ignores >"$R/a.fault"
+  cable n3 down
+  await stage_is n3 blocked
+  cable n3 up
+  await says 'asks a to switch it on' q history
+}
+
 test_power_on_is_repeated_and_its_failure_fails_the_test() {
   start_cluster
   pdu a | q fence apply - --yes

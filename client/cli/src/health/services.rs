@@ -31,7 +31,10 @@ pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recov
 /// Returns the nodes that wait for an operator, the faults of fence devices, and failed stops.
 pub fn fencing(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
     let blocked = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Blocked);
-    let blocked = blocked.map(|node| (format!("{} is not fenced: {}", node.node_name, node.reason), &node.node_name));
+    let blocked = blocked.map(|node| {
+        let state = if node.last_proof.is_some() { "keeps services waiting" } else { "is not fenced" };
+        (format!("{} {state}: {}", node.node_name, node.reason), &node.node_name)
+    });
     let stops = recovery.failed_stops.iter().map(|one| (failed_stop(one), &one.node_name));
     let faults = recovery.fencing.iter().filter_map(|node| {
         Some((format!("fencing of {}: {}", node.node_name, node.problems.first()?), &node.node_name))

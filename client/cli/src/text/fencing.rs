@@ -82,6 +82,9 @@ pub fn line(node: &v1::NodeFencing) -> String {
         .filter(|_| node.stage() == FenceStage::Absent)
         .map(|proof| format!("absent; last proof: {}", proof.text));
     clean(&match node.stage() {
+        FenceStage::Blocked if !node.instances.is_empty() && node.last_proof.is_some() => {
+            format!("{name} keeps {} waiting: {reason}", node.instances.join(", "))
+        }
         FenceStage::Pending | FenceStage::Blocked if !node.instances.is_empty() => {
             format!("{name} may still run {}: {reason}", node.instances.join(", "))
         }

@@ -296,8 +296,10 @@ fn power_ons(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (boo
         _ => None,
     });
     let goal = |(node, level): (&NodeName, Level)| {
+        // `power_on` is about a fenced node. A running one gets back what an attempt without a proof has taken.
+        let is_fenced = state.proofs.get(node).is_some_and(|record| matches!(record.proof, Proof::Devices(_)));
         let may = |name: &DeviceName| {
-            state.config.devices.get(name).is_some_and(|one| one.power_on && one.nodes.contains(node))
+            state.config.devices.get(name).is_some_and(|one| (one.power_on || !is_fenced) && one.nodes.contains(node))
         };
         (node.clone(), (true, level.iter().all(may).then_some(level).into_iter().collect()))
     };

@@ -224,8 +224,16 @@ impl Lead {
             blocked("no trusted device and no watchdog can fence it")
         } else if lost.iter().any(|(slot, _)| self.catalog.kept.contains(&((*slot).clone(), node.clone()))) {
             blocked("it has left during maintenance: start its agent")
+        } else if lost.iter().all(|(_, duty)| self.is_switched_off(duty)) {
+            blocked("it was switched off, but failover is manual")
         } else {
             blocked(if has(DutyKind::Manual) { "failover is manual" } else { "a stop had failed there" })
         }
+    }
+
+    /// Returns whether a device has switched the holder of a duty off.
+    fn is_switched_off(&self, duty: &Duty) -> bool {
+        let record = self.catalog.fencing.proofs.get(&duty.holder.name);
+        record.is_some_and(|record| record.holder == duty.holder && matches!(record.proof, Proof::Devices(_)))
     }
 }
