@@ -342,6 +342,7 @@ test_move_back_names_the_failed_stop() {
   stuck_resource
   q service move r n2
   await says 'fails to stop' q status
+  says 'r/0 stops on n3' q service remove r --dry-run
   exits 6 'r/0 .*(fails to stop|stopping)' q service move r n3 --wait=2s
 }
 
@@ -356,4 +357,20 @@ test_end_of_maintenance_waits_for_a_node_that_has_just_joined() {
   power n3 on
   await is '.view.members | length == 3' members
   q maintenance off --node n3 --wait=60s
+}
+
+test_stop_and_restart_name_the_maintenance_of_their_group() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services = { fs = { $(daemon fs), fencing = 'required' }, db = { $(daemon db) } }"
+  q maintenance on --service db --reason test
+  exits 6 'fs/0 on n. is in maintenance' q service restart fs --wait=60s
+  exits 6 'db/0 on n. is in maintenance' q service stop db --wait=60s
+}
+
+test_plan_warns_of_the_default_loss_timeout_of_a_database() {
+  local db="services.db = { ocf.agent = 'heartbeat:pgsql', fencing = 'required'"
+  start_cluster
+  says 'db: .* set loss_timeout' q service apply - --dry-run <<<"$db }"
+  not says 'set loss_timeout' q service apply - --dry-run <<<"$db, loss_timeout = '5s' }"
 }

@@ -43,6 +43,8 @@ pub struct Goal<'a> {
     group: Vec<String>,
     /// The services that ran before the decision. Recovery does not wait for the start of one that has failed earlier.
     ran: Option<&'a BTreeSet<String>>,
+    /// The services of which each instance has to stop, for good or for a restart.
+    stops: Vec<&'a str>,
     /// What has to stay up.
     up: Up<'a>,
 }
@@ -88,6 +90,11 @@ impl<'a> Goal<'a> {
     /// The same, and none of these services is about to start.
     pub fn restarted(self, services: &'a BTreeSet<String>) -> Self {
         Self { ran: Some(services), ..self }
+    }
+
+    /// The same, and all instances of these services have stopped once.
+    pub fn stops(self, services: Vec<&'a str>) -> Self {
+        Self { stops: services, ..self }
     }
 
     /// What is in maintenance by a decision runs on without its agents.
@@ -305,6 +312,25 @@ pub async fn follow(app: &App, flags: FollowArgs, goal: Goal<'_>) -> Result<Opti
     }
 }
 
+/// Returns the scope or the instance whose maintenance keeps a goal from being reached.
+async fn maintenance_in_the_way(app: &App, goal: &Goal<'_>) -> Result<Option<String>, Failure> {
+    let listed = app.client.services().await?;
+    if let Some(held) = goal.held_by(&listed.maintenance) {
+        return Ok(Some(scope(&held.node_name, &held.service)));
+    } else if listed.maintenance.is_empty() || goal.stops.is_empty() {
+        return Ok(None);
+    }
+    // A finished task needs no agent either.
+    let is_task = |name: &str| {
+        let mut services = listed.services.iter().filter_map(|one| one.service.as_ref());
+        services.any(|one| one.name == name && matches!(one.kind, Some(v1::service::Kind::Task(_))))
+    };
+    let instances = app.client.recovery().await?.recovery.unwrap_or_default().instances;
+    let held =
+        instances.iter().find(|one| one.unattended && goal.stops.contains(&&*one.service) && !is_task(&one.service));
+    Ok(held.map(|one| clean(&format!("{}/{} on {}", one.service, one.instance, one.node_name))))
+}
+
 async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
     let Some(limit) = flags.wait else { return Ok(None) };
     if let Some(scope) = goal.unattended {
@@ -316,10 +342,9 @@ async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option
         goal.uncovered = services.filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect();
     }
     if goal.decided.is_some()
-        && let Some(held) = goal.held_by(&app.client.services().await?.maintenance)
+        && let Some(held) = maintenance_in_the_way(app, &goal).await?
     {
-        let scope = scope(&held.node_name, &held.service);
-        let text = format!("{scope} is in maintenance: the change takes effect after `quorate maintenance off`");
+        let text = format!("{held} is in maintenance: the change takes effect after `quorate maintenance off`");
         return Err(Failure::NotRecovered(text));
     }
     let mut last = None;

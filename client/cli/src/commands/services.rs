@@ -262,7 +262,9 @@ async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Fai
         let flags = if last { args.follow } else { FollowArgs::default() };
         let stays = last && !matches!(wish, Wish::Stop);
         let up = if stays { about.clone() } else { Up::Nothing };
-        let recovery = follow(&app, flags, Goal::after(answer.revision, about.clone()).up(up.clone())).await?;
+        let stops = args.names.iter().map(String::as_str).filter(|_| matches!(wish, Wish::Stop | Wish::Restart(None)));
+        let goal = Goal::after(answer.revision, about.clone()).stops(stops.collect()).up(up.clone());
+        let recovery = follow(&app, flags, goal).await?;
         let text = format!("{} {done}{}", clean(name), hint(recovery.is_some()));
         let decision = Decision { action, service: Some(name.clone()), ..Decision::default() };
         let decision = decision.answered(&answer, recovery.as_ref());
@@ -324,7 +326,8 @@ fn hint(recovered: bool) -> &'static str {
 
 async fn disable(mut app: App, args: DisableArgs) -> Result<(), Failure> {
     let answer = app.client.disable_service(&args.name, &args.reason).await?;
-    let recovery = follow(&app, args.follow, Goal::after(answer.revision, Up::These(vec![&args.name]))).await?;
+    let goal = Goal::after(answer.revision, Up::These(vec![&args.name])).stops(vec![&args.name]);
+    let recovery = follow(&app, args.follow, goal).await?;
     let text = format!("{} is disabled{}", clean(&args.name), hint(recovery.is_some()));
     let decision = Decision { action: "disable", service: Some(args.name), ..Decision::default() };
     app.report(&decision.answered(&answer, recovery.as_ref()), &text)

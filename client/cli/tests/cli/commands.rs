@@ -102,7 +102,7 @@ async fn changes_ask_for_what_they_were_told() {
     let (code, line) = failure(&endpoints, "evict n3 --reason broken").await;
     assert_eq!(code, 2);
     assert!(line.contains("--yes"), "{line}");
-    assert_eq!(agent.calls().len(), 7);
+    assert_eq!(agent.calls()[6..], ["ExplainQuorum n3", "GetRecovery"]);
 }
 
 #[tokio::test]

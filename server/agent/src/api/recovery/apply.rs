@@ -24,8 +24,8 @@ use quorate_proto::{
 use super::{
     ApiError, Recoveries, TRIES, rights,
     safeguards::{
-        fence_wait_warnings, fencing_warning, group_warning, preference_warning, rolling_warning, shrink_warning,
-        stop_timeout_warning,
+        fence_wait_warnings, fencing_warning, group_warning, loss_timeout_warning, preference_warning, rolling_warning,
+        shrink_warning, stop_timeout_warning,
     },
 };
 use crate::{consensus, definition, services::metadata};
@@ -65,7 +65,9 @@ impl Recoveries {
             }
             response.warnings = doubts(&edits, &mut described).await;
             response.warnings.extend(services.values().filter_map(|service| fencing_warning(&changed, service)));
-            for warning in [rolling_warning, group_warning, preference_warning, stop_timeout_warning] {
+            for warning in
+                [rolling_warning, group_warning, preference_warning, stop_timeout_warning, loss_timeout_warning]
+            {
                 response.warnings.extend(services.values().filter_map(|service| warning(catalog, &changed, service)));
             }
             response.warnings.extend(self.check_storage(&changed, &edits).await?);

@@ -193,3 +193,19 @@ pub(super) fn shrink_warning(before: &Catalog, after: &Catalog, edit: &Edit) -> 
         )
     })
 }
+
+/// Returns a warning about a database with fencing that has the default time to stop without quorum.
+pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    const DATABASES: [&str; 6] = ["db2", "galera", "mariadb", "mysql", "oracle", "pgsql"];
+    let message = definition::message(service);
+    let is_database = match &message.kind {
+        Some(Kind::Ocf(ocf)) => ocf.agent.rsplit(':').next().is_some_and(|kind| DATABASES.contains(&kind)),
+        _ => false,
+    };
+    (is_database && message.loss_timeout.is_none() && after.requires_fencing(service)).then(|| {
+        format!(
+            "service {}: a node without quorum kills it after {:?}, and it must then replay its log; set loss_timeout",
+            service.name, service.loss_timeout
+        )
+    })
+}

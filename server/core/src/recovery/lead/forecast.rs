@@ -71,10 +71,9 @@ impl Lead {
         then.posts.retain(|node, _| !question.gone.contains(node));
         then.goal.units.retain(|(_, node)| !question.gone.contains(node));
         then.decide();
-        let goal =
-            |lead: &Self| place(&lead.catalog, &lead.levels, &Facts { immobile: BTreeMap::new(), ..lead.facts() });
+        let now = place(&self.catalog, &self.levels, &Facts { immobile: BTreeMap::new(), ..self.facts() });
         let mut shifts =
-            shifts(&self.before_moves(goal(self), &(&question.gone | &question.drained)), &goal(&then), &then.catalog);
+            shifts(&self.before_moves(now, &(&question.gone | &question.drained)), &then.final_goal(), &then.catalog);
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
             if shift.to.as_ref().is_some_and(|node| then.catalog.is_finished(&shift.slot, node)) {
                 shift.why = String::from("it has finished, and does not run again");
@@ -99,6 +98,11 @@ impl Lead {
             }
         }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {
+            // A move may be under way.
+            let is_live = |node: &&NodeName| self.unit(&shift.slot, node).is_some_and(|unit| unit.state.is_live());
+            if !self.rolls(&shift.slot.service) && shift.from.as_ref().is_some_and(|node| !is_live(&node)) {
+                shift.from = self.posts.keys().find(is_live).or(shift.from.as_ref()).cloned();
+            }
             if let Some(duty) = self.catalog.fencing.duties.get(&shift.slot).filter(|duty| self.heir(duty).is_none()) {
                 shift.from = None;
                 shift.why += &alloc::format!("; but it may still run on {}, which is lost", duty.holder.name);
@@ -121,6 +125,23 @@ impl Lead {
         }
         shifts.extend(then.restarts(!question.gone.is_empty()));
         shifts
+    }
+
+    /// Returns the goal after the stops of the instances that lose their places. Their groups may move only then.
+    fn final_goal(&self) -> Goal {
+        let mut facts = Facts { immobile: BTreeMap::new(), ..self.facts() };
+        loop {
+            let (goal, before) = (place(&self.catalog, &self.levels, &facts), facts.running.len());
+            facts.running.retain(|(slot, _)| !goal.unplaced.contains_key(slot) || self.rolls(&slot.service));
+            if facts.running.len() == before {
+                return goal;
+            }
+        }
+    }
+
+    /// Returns whether the instances of a service stop one at a time, and so run on without a place.
+    fn rolls(&self, name: &ServiceName) -> bool {
+        self.catalog.services.get(name).is_some_and(|service| service.rolls())
     }
 
     /// Returns the instance whose end a start would wait for, unless an orderly stop brings that end.

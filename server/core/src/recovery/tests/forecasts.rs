@@ -35,3 +35,25 @@ fn u9_failback_tries_a_broken_node_once() {
         assert_eq!(cluster.host("web").as_deref(), Some("n2"), "an operator allows another attempt");
     }
 }
+
+#[test]
+fn u9_forecast_names_the_move_of_a_group_whose_member_is_displaced() {
+    let (mut rival, mut disk) = (service("a", &[]), service("disk", &[]));
+    let (mut db, mut vip) = (service("db", &["disk"]), service("vip", &["db"]));
+    (db.placement.with, vip.placement.with) = (Some(name("disk")), Some(name("db")));
+    (disk.placement.preferred, rival.placement.apart) = (vec![node("n3")], vec![name("db")]);
+    for one in [&mut rival, &mut vip] {
+        (one.placement.preferred, one.placement.only_preferred) = (vec![node("n2"), node("n3")], true);
+    }
+    let mut cluster = Cluster::of(&["n1", "n2", "n3"], vec![rival, disk, db, vip]);
+    assert_eq!(cluster.host("db").as_deref(), Some("n3"));
+    let forecast = cluster.nodes[&node("n1")].what_if(&Question { drained: [node("n2")].into(), ..<_>::default() });
+    let forecast = forecast.unwrap();
+    cluster.edit(vec![Edit::Drain(node("n2"), Some(String::new()))]);
+    cluster.pass(1000);
+    assert_eq!(cluster.host("db").as_deref(), Some("n1"));
+    for service in ["a", "disk", "db", "vip"] {
+        let target = forecast.iter().find(|one| one.slot == slot(service)).map(|one| one.to.clone());
+        assert_eq!(target, Some(cluster.host(service).map(|at| node(&at))), "{service}");
+    }
+}
