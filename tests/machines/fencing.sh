@@ -291,6 +291,16 @@ test_outlet_of_a_node_that_returns_is_switched_on_without_power_on() {
   await says 'asks a to switch it on' q history
 }
 
+test_fencing_after_a_failed_stop_goes_on_under_the_next_primary() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', fence_on_stop_failure = true, loss_timeout = '10m', stop_timeout = '2s', placement.preferred = ['n1'] }"
+  on n1 touch /run/busy
+  AT=n2
+  q service move r n2
+  await runs_on r 'n[23]'
+}
+
 test_power_on_is_repeated_and_its_failure_fails_the_test() {
   start_cluster
   pdu a | q fence apply - --yes

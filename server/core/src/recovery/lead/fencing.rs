@@ -181,7 +181,23 @@ impl Lead {
         let startup = self.conditions.strangers.contains(node).then_some(STARTUP_DELAY);
         let delay =
             duties.map(|duty| duty.loss_time).chain(startup).fold(self.catalog.fencing.config.delay, Duration::max);
-        if self.conditions.joiners.contains(node) { delay + RETURN_TIME } else { delay }
+        match self.conditions.joiners.contains(node) {
+            true => delay + RETURN_TIME,
+            false if self.was_called_for_a_stop(node) => Duration::ZERO,
+            false => delay,
+        }
+    }
+
+    /// Returns whether a device was told to switch a lost node off, which has a service with `fence_on_stop_failure`. The grant of that
+    /// call may end before its proof.
+    fn was_called_for_a_stop(&self, node: &NodeName) -> bool {
+        let state = &self.catalog.fencing;
+        let asks = |slot: &Slot| {
+            self.catalog.services.get(&slot.service).is_some_and(|one| one.safeguards.fence_on_stop_failure)
+        };
+        !self.posts.contains_key(node)
+            && state.outlets.iter().any(|(_, at)| at == node)
+            && state.duties.iter().any(|(slot, duty)| duty.holder.name == *node && asks(slot))
     }
 
     /// Returns the time after which a duty ends by itself or by its watchdog (F7).
