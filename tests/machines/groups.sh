@@ -374,3 +374,13 @@ test_plan_warns_of_the_default_loss_timeout_of_a_database() {
   says 'db: .* set loss_timeout' q service apply - --dry-run <<<"$db }"
   not says 'set loss_timeout' q service apply - --dry-run <<<"$db, loss_timeout = '5s' }"
 }
+
+test_end_of_maintenance_asks_about_a_command_with_the_fencing_of_its_group() {
+  start_cluster
+  apply <<<"groups.g = ['r', 'db']
+    services = { r = { ocf.agent = 'lab:Resource', fencing = 'required', $ON_N3 }, db.command = ['sleep', '2d'] }"
+  q maintenance on --reason test
+  on n3 pkill -f '^sleep 2d'
+  await not runs_on db n3
+  exits 2 'db may start now' q maintenance off </dev/null
+}

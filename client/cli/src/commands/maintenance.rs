@@ -1,5 +1,7 @@
 //! `quorate maintenance`.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
 use std::time::Duration;
 
 use quorate::v1::{self, FenceStage, Fencing, Maintenance, service::Kind};
@@ -58,13 +60,12 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
     // An account may end a maintenance without the right to list services.
     let listed = app.client.services().await.unwrap_or_default();
     let is_scope = |one: &Maintenance| one.node_name == message(scope).node_name && one.service == scope.service;
-    let is_command =
-        |one: &&v1::Service| one.fencing() == Fencing::Required && matches!(one.kind, Some(Kind::Program(_)));
-    let commands: Vec<_> = listed.services.iter().filter_map(|one| one.service.as_ref()).filter(is_command).collect();
-    if commands.is_empty() || !listed.maintenance.iter().any(is_scope) {
+    let services: Vec<_> = listed.services.iter().filter_map(|one| one.service.as_ref()).collect();
+    if fenced_commands(&services, true).is_empty() || !listed.maintenance.iter().any(is_scope) {
         return Ok(());
     }
     let recovery = app.client.recovery().await?.recovery.unwrap_or_default();
+    let has_device = recovery.fencing.iter().any(|node| !node.levels.is_empty() || node.watchdog.is_some());
     let is_held = |at: &v1::PlacementObstacle| {
         at.reason.starts_with("in maintenance") && (scope.node.is_empty() || at.node_name == scope.node)
     };
@@ -72,7 +73,7 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
         recovery.unplaced.iter().any(|one| one.service == *name && one.obstacles.iter().any(is_held))
             || recovery.blocked.iter().any(|one| one.service == *name)
     };
-    let names = Vec::from_iter(commands.iter().map(|one| one.name.as_str()).filter(waits));
+    let names = Vec::from_iter(fenced_commands(&services, has_device).into_iter().filter(waits));
     if names.is_empty() {
         return Ok(());
     }
@@ -84,6 +85,23 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
         Failure::Usage(_) => Failure::Usage(format!("{text} Then add --yes")),
         failure => failure,
     })
+}
+
+/// Returns the commands in groups that may require fencing. With a device, any resource may be storage that does so by default.
+fn fenced_commands<'a>(services: &[&'a v1::Service], has_device: bool) -> Vec<&'a str> {
+    let earlier: BTreeMap<_, _> =
+        services.iter().filter_map(|one| Some((&one.name, &one.placement.as_ref()?.with))).collect();
+    let first = |one: &'a v1::Service| {
+        successors(Some(&one.name), |name| earlier.get(name).copied().filter(|with| !with.is_empty())).last()
+    };
+    let may_require = |one: &v1::Service| match one.fencing() {
+        Fencing::Required => true,
+        Fencing::None => false,
+        Fencing::Unspecified => has_device && matches!(one.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))),
+    };
+    let groups: BTreeSet<_> = services.iter().filter(|one| may_require(one)).map(|one| first(one)).collect();
+    let commands = services.iter().filter(|one| matches!(one.kind, Some(Kind::Program(_))));
+    commands.filter(|one| groups.contains(&first(one))).map(|one| one.name.as_str()).collect()
 }
 
 /// Names the instances that wait for absent nodes. The maintenance has ended, so a failure to ask is no error.
