@@ -201,7 +201,7 @@ test_storage_stays_with_a_node_that_reboots_in_its_maintenance() {
   exits 5 'in maintenance' q service move fs n1
   sentinel n1
   not traced 'n[12] x'
-  q maintenance off --node n3
+  q maintenance off --node n3 --yes
   await runs_on db n3
 }
 
