@@ -296,7 +296,7 @@ test_fencing_after_a_failed_stop_goes_on_under_the_next_primary() {
   pdu a | q fence apply - --yes
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', fence_on_stop_failure = true, loss_timeout = '10m', stop_timeout = '2s', placement.preferred = ['n1'] }"
   on n1 touch /run/busy
-  AT=n2
+  export AT=n2
   q service move r n2
   await runs_on r 'n[23]'
 }
