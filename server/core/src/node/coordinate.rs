@@ -55,7 +55,7 @@ impl Node {
                 members: self.participants(),
                 alone,
             });
-            let sites = self.quorum.is_primary().then(|| self.sites());
+            let sites = self.quorum.is_primary().then(|| (self.sites(), self.quorum.recorded_grants().clone()));
             self.coordination(|coordination, out| coordination.on_grant(now.at, grant.as_ref(), leads, out));
             // Services that may not continue stop first: the new grant must not rely on them.
             self.note_right(now);

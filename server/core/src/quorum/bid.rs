@@ -165,6 +165,7 @@ impl Quorum {
         let number = self.next_number();
         let views: Vec<_> = self.unrecorded.values().cloned().collect();
         self.bid = Some(Bid { view: view.id.clone(), stage: Stage::Recording(number) });
+        self.recorded.on_proposal(number, view);
         let kind = ChangeKind::Grant { view: view.id.clone(), primary: self.me.clone(), views };
         let change = Change { wall: now.wall, kind };
         out.push(Effect::Consensus(Order::Propose { number, change }));
@@ -172,6 +173,7 @@ impl Quorum {
 
     /// A proposal came to an end.
     pub(super) fn on_done(&mut self, now: Now, number: u64, applied: Option<Applied>, out: Out<'_>) {
+        self.recorded.on_done(number, applied.as_ref());
         if self.electorate.on_done(now.at, number) || self.on_recorded(now, number, applied.as_ref()) {
             return;
         }

@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeSet;
 
-use super::{Quorum, tally::Configs};
+use super::{Quorum, RecordedGrants, tally::Configs};
 use crate::types::{Epoch, Grant, Instant, NodeId, Voter};
 
 /// Tells one ground from another at little cost.
@@ -35,6 +35,11 @@ impl Quorum {
     /// Since when no node outside the view could act, if this node is the primary.
     pub fn alone_since(&self) -> Option<Instant> {
         self.own_grant.as_ref().map(|own| own.alone)
+    }
+
+    /// Returns the latest grants that this node has had recorded.
+    pub fn recorded_grants(&self) -> &RecordedGrants {
+        &self.recorded
     }
 
     /// The voters by whose majorities the primary goes.

@@ -24,6 +24,7 @@ mod electorate;
 mod explain;
 mod founding;
 mod ground;
+mod recorded;
 mod requests;
 mod right;
 mod rules;
@@ -43,6 +44,7 @@ pub use electorate::{Candidate, ReportOf};
 pub use explain::{Advice, Explanation, explain};
 pub use founding::NotRefounded;
 pub use ground::Ground;
+pub use recorded::RecordedGrants;
 pub use status::{Lack, QuorumStatus};
 pub(crate) use tally::majority;
 
@@ -112,6 +114,7 @@ pub struct Quorum {
     asked: Epoch,
     own_grant: Option<OwnGrant>,
     bid: Option<Bid>,
+    recorded: RecordedGrants,
     /// The number of members under the last grant, and until when a smaller view waits for them after an outage.
     regrouping: (usize, Instant),
     switch: Option<Switch>,
@@ -155,6 +158,7 @@ impl Quorum {
             asked: Epoch::default(),
             own_grant: None,
             bid: None,
+            recorded: RecordedGrants::default(),
             regrouping: (0, Instant::ZERO),
             switch: None,
             held: false,

@@ -46,6 +46,7 @@ pub use unit::MAX_WHY;
 use crate::{
     coordination::{Holdings, Reply},
     database::{ChangeKind, catalog::Catalog},
+    quorum::RecordedGrants,
     settings::Settings,
     types::{Duration, Epoch, Grant, Instant, Networks, NodeId, NodeName, Path, ServiceName, Slot, ViewId},
     wire::{Phase, RecoveryTalk, Request, Stage, UnitReport},
@@ -106,19 +107,26 @@ impl Recovery {
         self.member.on_view(view);
     }
 
-    /// Another grant is in force here, or none. When this node is its primary, `sites` are the members of its view.
-    pub fn on_grant(&mut self, now: Instant, grant: Option<&Grant>, sites: Option<Vec<Site>>, out: Out<'_>) {
+    /// Another grant is in force here, or none. When this node is its primary, `sites` are the members of its view,
+    /// with the grants before it.
+    pub fn on_grant(
+        &mut self,
+        now: Instant,
+        grant: Option<&Grant>,
+        sites: Option<(Vec<Site>, RecordedGrants)>,
+        out: Out<'_>,
+    ) {
         let same = self.grant.as_ref() == grant && self.lead.is_some() == sites.is_some();
         self.grant = grant.cloned();
         if same {
             return;
         }
         self.on_held(None);
-        if let (Some(grant), Some(sites)) = (grant, sites) {
+        if let (Some(grant), Some((sites, recorded))) = (grant, sites) {
             let mut lead = Lead::new(now, grant, self.catalog.clone(), sites, self.is_seat);
             lead.conditions.duties = self.duties;
             if let Some(former) = self.former_lead.take() {
-                lead.succeed(&former);
+                lead.succeed(&former, &recorded);
             }
             let say = lead.request_status();
             self.lead = Some(lead);

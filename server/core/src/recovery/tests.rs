@@ -147,7 +147,7 @@ impl Cluster {
         }
         for name in self.up.clone() {
             let (grant, catalog) = (grant.clone(), self.catalog.clone());
-            let sites = (name == primary).then(|| sites.clone());
+            let sites = (name == primary).then(|| (sites.clone(), <_>::default()));
             self.act(&name, |recovery, now, out| {
                 recovery.on_catalog(now, catalog, out);
                 recovery.on_grant(now, Some(&grant), sites, out);

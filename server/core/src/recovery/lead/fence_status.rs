@@ -202,7 +202,10 @@ impl Lead {
         } else if post.is_none() && self.conditions.joiners.contains(node) && !lost.is_empty() {
             (FenceStage::Pending, "it is connected again, and joins when its link has been stable".into())
         } else if !has_failed && post.is_none() && has(DutyKind::Fencing) && self.may_fence(node) {
-            (FenceStage::Pending, format!("it is switched off unless it returns within {:.1?}", self.fence_delay(node)))
+            (
+                FenceStage::Pending,
+                format!("it is switched off unless it returns within {:.1?} of its loss", self.fence_delay(node)),
+            )
         } else if let Some(time) = expiries.into_iter().flatten().max() {
             let by = if has(DutyKind::Fencing) { "its watchdog" } else { "grace and loss_timeout" };
             (FenceStage::Pending, format!("the cluster waits {time:.1?} for {by}"))

@@ -9,6 +9,7 @@ use crate::{
         catalog::Scope,
         fencing::{Duty, DutyKind, FenceChange, Proof},
     },
+    quorum::RecordedGrants,
     recovery::fencer::Input,
     types::{Duration, Identity, Instant, NodeName, ServiceName, Slot, service::LossTimes},
     wire::{RecoveryTalk, UnitReport, UnitState},
@@ -381,15 +382,49 @@ impl Lead {
         changes
     }
 
-    /// Takes over what the primary of the grant before knew of lost nodes and of moves. No grant lies between, so the nodes had no
-    /// right since.
-    pub fn succeed(&mut self, before: &Self) {
+    /// Takes over what this primary knew of lost nodes and of moves under an earlier grant. A node has had no right since, unless it
+    /// was a member of a grant in between (F7).
+    pub fn succeed(&mut self, before: &Self, recorded: &RecordedGrants) {
         self.earlier_losses = before.lost_duties().map(|(_, duty)| (duty.holder.clone(), duty.serial)).collect();
-        if before.epoch.next() == self.epoch {
+        if let Some(members) = recorded.members_between(before.epoch, self.epoch) {
             self.lost_since = before.lost_since.clone();
-            self.lost_since.retain(|holder, _| !self.posts.contains_key(&holder.name));
+            self.lost_since
+                .retain(|holder, _| !self.posts.contains_key(&holder.name) && !members.contains(&holder.name));
             self.moves = before.moves.clone();
             self.moves.retain(|_, node| self.posts.contains_key(node));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::types::{Epoch, Grant, Incarnation, ViewId};
+
+    #[test]
+    fn f7_absence_lasts_only_across_known_grants_without_the_node() {
+        let [primary, lost] = ["n1", "n2"].map(|name| Identity {
+            name: NodeName::new(name).unwrap(),
+            id: <_>::default(),
+            boot: <_>::default(),
+        });
+        let lead = |epoch| {
+            let view = ViewId { incarnation: Incarnation(epoch), controller: primary.name.clone() };
+            let grant = Grant { epoch: Epoch(epoch), view, primary: primary.clone() };
+            Lead::new(Instant::ZERO, &grant, <_>::default(), Vec::new(), false)
+        };
+        let lasts = |epoch, between: &[(u64, &[&Identity])]| {
+            let (mut before, mut next) = (lead(3), lead(epoch));
+            before.lost_since.insert(lost.clone(), Instant::ZERO);
+            next.succeed(&before, &RecordedGrants::of(between));
+            next.lost_since.contains_key(&lost)
+        };
+        assert!(lasts(4, &[]));
+        assert!(lasts(6, &[(4, &[&primary]), (5, &[&primary])]));
+        assert!(!lasts(6, &[(4, &[&primary, &lost]), (5, &[&primary])]), "the node was a member");
+        assert!(!lasts(6, &[(5, &[&primary])]), "another primary may have had it as a member");
+        assert!(!lasts(2, &[]), "the cluster is another one");
     }
 }

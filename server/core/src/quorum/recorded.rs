@@ -1,0 +1,69 @@
+//! The latest grants that this node has had recorded. A change of members can replace one before it comes into force here.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use crate::{
+    database::Applied,
+    types::{Epoch, NodeName, ViewRecord},
+};
+
+/// Most grants, and most proposals, that are kept.
+const MOST: usize = 32;
+
+/// The views of the grants that this node has proposed.
+#[derive(Clone, Hash, Debug, Default)]
+pub struct RecordedGrants {
+    /// The proposals without an answer, by their numbers.
+    proposals: BTreeMap<u64, Arc<ViewRecord>>,
+    views: BTreeMap<Epoch, Arc<ViewRecord>>,
+}
+
+impl RecordedGrants {
+    pub(super) fn on_proposal(&mut self, number: u64, view: &Arc<ViewRecord>) {
+        insert(&mut self.proposals, number, view.clone());
+    }
+
+    pub(super) fn on_done(&mut self, number: u64, applied: Option<&Applied>) {
+        if let (Some(view), Some(Applied::Granted { epoch })) = (self.proposals.remove(&number), applied) {
+            insert(&mut self.views, *epoch, view);
+        }
+    }
+
+    /// Returns the members of all grants between two epochs; none if one of these grants is unknown here.
+    #[must_use]
+    pub fn members_between(&self, earlier: Epoch, later: Epoch) -> Option<BTreeSet<&NodeName>> {
+        let (mut members, mut epoch) = (BTreeSet::new(), earlier.next());
+        while epoch != later {
+            members.extend(self.views.get(&epoch)?.members.iter().map(|member| &member.identity.name));
+            epoch = epoch.next();
+        }
+        Some(members)
+    }
+}
+
+fn insert<K: Ord>(views: &mut BTreeMap<K, Arc<ViewRecord>>, key: K, view: Arc<ViewRecord>) {
+    views.insert(key, view);
+    if views.len() > MOST {
+        views.pop_first();
+    }
+}
+
+#[cfg(test)]
+impl RecordedGrants {
+    /// Returns grants with these epochs and members.
+    pub(crate) fn of(grants: &[(u64, &[&crate::types::Identity])]) -> Self {
+        use crate::types::{Incarnation, Member, ViewId};
+        let mut recorded = Self::default();
+        for (epoch, members) in grants {
+            let id = ViewId { incarnation: Incarnation(*epoch), controller: members[0].name.clone() };
+            let members: alloc::vec::Vec<_> =
+                members.iter().map(|one| Member { identity: (*one).clone(), since: id.incarnation }).collect();
+            recorded.on_proposal(*epoch, &Arc::new(ViewRecord::plain(id, members.into(), alloc::vec![])));
+            recorded.on_done(*epoch, Some(&Applied::Granted { epoch: Epoch(*epoch) }));
+        }
+        recorded
+    }
+}
