@@ -237,6 +237,39 @@ test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
   runs_on r n3
 }
 
+test_plan_names_the_members_that_stay_down_and_rollback_is_refused() {
+  group() {
+    echo "groups.g = ['db', 'r', 'web']
+      services = { db = { $(daemon db "$1") }, r = { ocf.agent = 'lab:Resource', fencing = 'required' }, web = { $(daemon web) } }
+      "
+  }
+  start_cluster
+  q drain n2 --reason test
+  group 0 | apply
+  group 0.1 | apply
+  q maintenance on --service db --reason test
+  says 'web stays in maintenance until that of db ends' q maintenance off --service web
+  signal_agent n2 TERM
+  await has_members 2
+  exits 0 'r/0 may run on n2' q maintenance off --service db --yes
+  group 0 >"$R/plan.toml"
+  await says 'web/0.*nowhere while r may run on n2' q service apply "$R/plan.toml" --dry-run
+  not says 'db/0.*nowhere' q service apply "$R/plan.toml" --dry-run
+  exits 5 'r would run nowhere after the rollback' q service rollback db
+  runs_on web n
+}
+
+test_list_and_forecast_name_the_node_that_a_group_has_not_left() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services.fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }
+    services.db = { $(daemon db 600), stop_timeout = '10m' }"
+  q service move fs n2
+  await traced 'n3 db stops'
+  await says 'fs .*still runs on n3' q service list
+  not says 'fs/0 +n2' q recovery what-if --fail n2
+}
+
 test_drain_leaves_a_group_with_its_member_in_maintenance() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']
@@ -333,7 +366,7 @@ test_history_names_a_rollback_that_restarts_nothing() {
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', stop_timeout = '1m' }"
   q service rollback r --wait=60s
-  says 'r rolled back' q history
+  says 'r returned to its previous definition' q history
   not traced 'starts.*starts'
 }
 

@@ -366,7 +366,16 @@ pub fn obstacles(one: &v1::UnplacedInstance) -> String {
 
 /// How far recovery is, in a few words.
 pub fn stage(recovery: &v1::Recovery) -> String {
-    stage_at(recovery.stage, recovery.level)
+    let lacks_proof = recovery.stage() == RecoveryStage::Recovered && missing_proofs(recovery).next().is_some();
+    if lacks_proof { "incomplete".to_owned() } else { stage_at(recovery.stage, recovery.level) }
+}
+
+/// Returns the lost nodes for whose proofs instances without a place wait. The stage of the API goes on without these instances.
+pub fn missing_proofs(recovery: &v1::Recovery) -> impl Iterator<Item = &v1::NodeFencing> {
+    let unplaced: BTreeSet<_> =
+        recovery.unplaced.iter().map(|one| format!("{}/{}", one.service, one.instance)).collect();
+    let lost = recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member);
+    lost.filter(move |node| node.instances.iter().any(|one| unplaced.contains(one)))
 }
 
 /// A stage, on which the level counts only where it has one.

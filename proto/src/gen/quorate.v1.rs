@@ -8295,7 +8295,8 @@ pub struct RestartInstance {
     #[prost(string, tag = "3")]
     pub node_name: ::prost::alloc::string::String,
 }
-/// Returns a service to its previous definition. A second rollback undoes the first.
+/// Returns a service to its previous definition. A second rollback undoes the first. Fails with CANNOT_MOVE if a service
+/// with one instance would lose its node, and start on no other.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RollBackService {
     /// Name of the service.

@@ -3219,7 +3219,8 @@ func (x *RestartInstance) GetNodeName() string {
 	return ""
 }
 
-// Returns a service to its previous definition. A second rollback undoes the first.
+// Returns a service to its previous definition. A second rollback undoes the first. Fails with CANNOT_MOVE if a service
+// with one instance would lose its node, and start on no other.
 type RollBackService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the service.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate::v1::{self, FenceStage, Fencing, Maintenance, service::Kind};
 
-use super::recovered::{Goal, Up, check, follow, returning_nodes};
+use super::recovered::{Goal, Up, check, covered_group, follow, returning_nodes};
 use crate::app::App;
 use crate::args::{FollowArgs, MaintenanceAction, ScopeArgs};
 use crate::confirm::confirm;
@@ -42,17 +42,32 @@ async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs, yes: bool) -> Res
         confirm_starts(&app, &scope).await?;
     }
     let answer = app.client.end_maintenance(message(&scope)).await?;
-    warn_of_absent_nodes(&app).await;
+    // The maintenance has ended, so a failure to ask about its effects is no error.
+    let status = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
+    warn_of_absent_nodes(&app, &status).await;
     let recovery = follow(&app, wait, Goal::after(answer.revision, Up::All).up(Up::All)).await?;
     if let Some(recovery) = &recovery {
         check(&app, &Up::All, recovery).await?;
     }
-    // Maintenance is over, whether or not the rest can be listed.
-    let left = app.client.services().await.map(|answer| answer.maintenance).unwrap_or_default();
-    let left: Vec<String> = left.iter().map(|one| text::scope(&one.node_name, &one.service)).collect();
-    let more = if left.is_empty() { String::new() } else { format!("; still in maintenance: {}", left.join(", ")) };
-    let said = format!("maintenance of {} has ended{more}", text::scope(&scope.node, &scope.service));
+    let said = outcome(&scope, app.client.services().await.unwrap_or_default(), &status);
     app.report(&decision("maintenance-off", scope).answered(&answer, recovery.as_ref()), &said)
+}
+
+/// Describes the end of a maintenance, and those that remain.
+fn outcome(scope: &ScopeArgs, listed: v1::ListServicesResponse, recovery: &v1::Recovery) -> String {
+    let name = text::scope(&scope.node, &scope.service);
+    let services: Vec<_> = listed.services.into_iter().filter_map(|one| one.service).collect();
+    let covers = |one: &&Maintenance| match (one.node_name.as_str(), one.service.as_str()) {
+        ("", "") => true,
+        (_, other) => other != scope.service && covered_group(other, &services, recovery).contains(&scope.service),
+    };
+    let describe = |one: &Maintenance| text::scope(&one.node_name, &one.service);
+    if let Some(other) = listed.maintenance.iter().find(covers) {
+        return format!("{name} stays in maintenance until that of {} ends", describe(other));
+    }
+    let left: Vec<String> = listed.maintenance.iter().map(describe).collect();
+    let more = if left.is_empty() { String::new() } else { format!("; still in maintenance: {}", left.join(", ")) };
+    format!("maintenance of {name} has ended{more}")
 }
 
 /// Asks before commands with fencing start. No probe finds a copy that an operator has started by hand (F1).
@@ -104,10 +119,9 @@ fn fenced_commands<'a>(services: &[&'a v1::Service], has_device: bool) -> Vec<&'
     commands.filter(|one| groups.contains(&first(one))).map(|one| one.name.as_str()).collect()
 }
 
-/// Names the instances that wait for absent nodes. The maintenance has ended, so a failure to ask is no error.
-async fn warn_of_absent_nodes(app: &App) {
-    let recovery = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
-    let returning = returning_nodes(app, &recovery).await;
+/// Names the instances that wait for absent nodes.
+async fn warn_of_absent_nodes(app: &App, recovery: &v1::Recovery) {
+    let returning = returning_nodes(app, recovery).await;
     let blocked = recovery.fencing.iter().filter(|node| node.stage() == FenceStage::Blocked);
     for node in blocked.filter(|node| !node.instances.is_empty() && !returning.contains(&node.node_name)) {
         let (name, instances) = (&node.node_name, node.instances.join(", "));

@@ -179,7 +179,9 @@ impl<'a> Goal<'a> {
         let (service, index, node) = self.there?;
         let is_it = |one: &&v1::ServiceInstance| one.service == service && one.instance == index;
         let mut runs = recovery.instances.iter().filter(is_it);
-        let is_over = recovery.stage() == RecoveryStage::Recovered && !runs.clone().any(|one| is_open(one.state()));
+        let is_over = recovery.stage() == RecoveryStage::Recovered
+            && !awaits_fencing(recovery, |name| name == service)
+            && !runs.clone().any(|one| is_open(one.state()));
         let place = runs.find(|one| one.wanted).map(|one| one.node_name.as_str());
         (is_over && place != Some(node)).then(|| {
             let now = place.map_or_else(|| "it runs nowhere".to_owned(), |place| format!("it is on {place}"));
@@ -194,14 +196,6 @@ impl<'a> Goal<'a> {
             recovery.instances.iter().any(|one| one.service == name && !one.unattended && !has_failed(one))
         };
         recovery.blocked.iter().any(|one| is_stopped(&one.requires) && runs(&one.service))
-    }
-
-    fn awaits_fencing(&self, recovery: &v1::Recovery) -> bool {
-        let pending = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Pending);
-        pending
-            .flat_map(|node| &node.instances)
-            .filter_map(|instance| instance.split('/').next())
-            .any(|service| self.up.has(service))
     }
 
     /// Returns an instance that is to end, and the lost node on which it may still run.
@@ -279,7 +273,7 @@ impl<'a> Goal<'a> {
         };
         recovery.stage() == RecoveryStage::Recovered
             && recovery.revision >= self.revision
-            && !self.awaits_fencing(recovery)
+            && !awaits_fencing(recovery, |name| self.up.has(name))
             && self.unproven(recovery).is_none()
             && !has_unrecorded_end(recovery)
             && !self.awaits_dependents(recovery)
@@ -287,6 +281,12 @@ impl<'a> Goal<'a> {
             && !recovery.instances.iter().any(|one| self.is_kept_by(one))
             && self.there.as_ref().is_none_or(is_there)
     }
+}
+
+/// Returns whether one of some services waits for a proof that needs no operator.
+fn awaits_fencing(recovery: &v1::Recovery, selects: impl Fn(&str) -> bool) -> bool {
+    let pending = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Pending);
+    pending.flat_map(|node| &node.instances).filter_map(|instance| instance.split('/').next()).any(selects)
 }
 
 /// Whether it is about to become something else.
@@ -359,7 +359,7 @@ async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option
 }
 
 /// Returns the earlier members of a service's group, and the others that require fencing.
-fn covered_group(name: &str, services: &[v1::Service], recovery: &v1::Recovery) -> Vec<String> {
+pub fn covered_group(name: &str, services: &[v1::Service], recovery: &v1::Recovery) -> Vec<String> {
     let all: BTreeMap<_, _> = services.iter().map(|one| (one.name.as_str(), one)).collect();
     let chain = |name: &str| std::iter::successors(all.get(name), |one| all.get(one.placement.as_ref()?.with.as_str()));
     let is_single = |one: &&&v1::Service| {
@@ -559,6 +559,10 @@ mod tests {
         let mut ending = stands(RecoveryStage::Recovered, "n3");
         (ending.instances[0].wanted, ending.instances[0].state) = (false, InstanceState::Stopping.into());
         assert_eq!(goal.missed(&ending), None, "it is slow to stop");
+        ending.instances.clear();
+        let stage = v1::FenceStage::Pending.into();
+        ending.fencing.push(v1::NodeFencing { stage, instances: vec!["web/1".into()], ..<_>::default() });
+        assert_eq!(goal.missed(&ending), None, "its node is being fenced");
     }
 
     #[test]

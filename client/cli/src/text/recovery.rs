@@ -7,7 +7,7 @@ use quorate::v1::{self, InstanceState, RecoveryStage, recovery_change::Change};
 use super::coordination::token;
 use super::fencing;
 use crate::output::{Paint, Tone, lines};
-use crate::standing::{obstacles, stage, stage_at, wait};
+use crate::standing::{missing_proofs, obstacles, stage, stage_at, wait};
 use crate::words::{clean, count, or_dash, short, times, word};
 
 /// Most things that are listed of what recovery waits for.
@@ -27,11 +27,13 @@ pub fn recovery(recovery: &v1::Recovery, paint: Paint) -> String {
 
 fn head(recovery: &v1::Recovery, paint: Paint) -> String {
     let word = stage(recovery);
-    let mut text = format!("Recovery     {}\n", paint.text(&word, tone(recovery.stage())));
+    let has_proofs = missing_proofs(recovery).next().is_none();
+    let tone = if has_proofs { tone(recovery.stage()) } else { Tone::Middling };
+    let mut text = format!("Recovery     {}\n", paint.text(&word, tone));
     // These times are of the epoch: services may have failed or moved since then, and recovered again.
     let since = recovery.since.as_ref().map(|since| format!(", for {}", short(since))).unwrap_or_default();
     let took = recovery.took.as_ref().map(|took| format!("; first recovered after {}", short(took)));
-    let took = took.unwrap_or_default();
+    let took = took.filter(|_| has_proofs).unwrap_or_default();
     text += &format!("Epoch        {}, led by {}{since}{took}\n", recovery.epoch, or_dash(&recovery.leader));
     text += &format!("Definitions  revision {}\n", recovery.revision);
     for (index, one) in waits(recovery).iter().enumerate() {
@@ -44,7 +46,8 @@ fn head(recovery: &v1::Recovery, paint: Paint) -> String {
 fn waits(recovery: &v1::Recovery) -> Vec<String> {
     let more = recovery.waits.len().saturating_sub(FEW);
     let first = recovery.waits.iter().take(FEW).map(wait);
-    first.chain((more > 0).then(|| format!("{more} more"))).collect()
+    let proofs = missing_proofs(recovery).take(FEW).map(|node| format!("a proof for {}", clean(&node.node_name)));
+    first.chain((more > 0).then(|| format!("{more} more"))).chain(proofs).collect()
 }
 
 /// Levels, services, instances.
@@ -163,7 +166,9 @@ pub fn changes(before: Option<&v1::Recovery>, now: &v1::Recovery) -> Vec<String>
         recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member).map(fencing::line).collect()
     };
     told.extend(lost(now).difference(&before.map(lost).unwrap_or_default()).cloned());
-    let far = |recovery: &v1::Recovery| (recovery.epoch, recovery.stage, recovery.level, recovery.waits.clone());
+    let far = |recovery: &v1::Recovery| {
+        (recovery.epoch, recovery.stage, recovery.level, recovery.waits.clone(), waits(recovery))
+    };
     if before.map(far) != Some(far(now)) {
         let first = before.is_some_and(|before| before.epoch != now.epoch || before.took.is_none());
         told.push(stage_line(now, first));
@@ -225,7 +230,9 @@ pub fn instance_line(one: &v1::ServiceInstance, was: Option<i32>) -> String {
 fn stage_line(now: &v1::Recovery, first: bool) -> String {
     let waits = waits(now);
     match (now.stage(), &now.took) {
-        (RecoveryStage::Recovered, Some(took)) if first => format!("recovered after {}", short(took)),
+        (RecoveryStage::Recovered, Some(took)) if first && waits.is_empty() => {
+            format!("recovered after {}", short(took))
+        }
         _ if waits.is_empty() => stage(now),
         _ => format!("{}: waits for {}", stage(now), waits.join(", ")),
     }
@@ -332,6 +339,24 @@ mod tests {
         let moving = v1::Recovery { since: seconds(300), took: seconds(2), ..at_level(vec![]) };
         let text = recovery(&moving, Paint::NONE);
         assert!(text.contains("Epoch        9, led by n1, for 5m; first recovered after 2.0 s\n"), "{text}");
+    }
+
+    #[test]
+    fn u4_recovery_is_incomplete_without_a_proof() {
+        let took = Some(prost_types::Duration { seconds: 2, nanos: 0 });
+        let done = v1::Recovery { stage: RecoveryStage::Recovered.into(), took, ..<_>::default() };
+        let lost = v1::NodeFencing {
+            node_name: "n1".into(),
+            stage: v1::FenceStage::Pending.into(),
+            instances: vec!["web/0".into()],
+            ..<_>::default()
+        };
+        let unplaced = vec![v1::UnplacedInstance { service: "web".into(), ..<_>::default() }];
+        let waiting = v1::Recovery { fencing: vec![lost], unplaced, ..done.clone() };
+        let last = |before, now| changes(Some(before), now).pop().unwrap_or_default();
+        assert_eq!(last(&at_level(vec![]), &waiting), "incomplete: waits for a proof for n1");
+        assert_eq!(last(&waiting, &done), "recovered");
+        assert!(!recovery(&waiting, Paint::NONE).contains("recovered"));
     }
 
     #[test]

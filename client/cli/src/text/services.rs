@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate::v1::{self, ChangeKind, OutputStream, ServiceIntent};
+use quorate::v1::{self, ChangeKind, InstanceState, OutputStream, ServiceIntent};
 
 use super::recovery::add_instance;
 use crate::output::{Paint, Tone, lines};
@@ -31,6 +31,9 @@ pub fn list(all: &Services, paint: Paint) -> String {
             }
             _ if !one.unfenced.is_empty() => "waits for a proof: see `quorate fence list`".to_owned(),
             _ if one.rollout.is_some() => one.rollout.map(crate::standing::rollout).unwrap_or_default(),
+            _ if let Some(old) = one.instances.iter().find(|one| is_leaving(one)) => {
+                format!("still runs on {}", old.node_name)
+            }
             _ if !blocked.is_empty() => format!("requires {blocked}"),
             _ if !one.unplaced.is_empty() => format!("{} can run nowhere", count(one.unplaced.len(), "instance")),
             _ => String::new(),
@@ -57,6 +60,11 @@ pub fn list(all: &Services, paint: Paint) -> String {
         text += &format!("{} is in maintenance: {}\n", scope(&one.node_name, &one.service), clean(&one.reason));
     }
     text
+}
+
+/// Returns whether an instance has yet to end on a node that it leaves.
+fn is_leaving(one: &v1::ServiceInstance) -> bool {
+    !one.wanted && matches!(one.state(), InstanceState::Ready | InstanceState::Stopping)
 }
 
 /// What maintenance is about.

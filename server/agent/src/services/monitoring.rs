@@ -170,7 +170,7 @@ impl Unit {
         match event {
             Event::Started { .. } if watch.looks.readiness == Ready::Started => self.ready(watch).await,
             Event::Ready if watch.looks.readiness == Ready::Told => self.ready(watch).await,
-            Event::Monitor(Health::NotRunning) => self.unwell("the program does not run".to_owned()).await,
+            Event::Monitor(Health::NotRunning) => self.unwell("its check finds that it does not run".to_owned()).await,
             Event::Monitor(Health::Good) | Event::Notify(Notice::Watchdog) => {
                 (watch.monitor_failures, watch.first_sign, watch.has_sign) = (0, None, true);
                 if watch.looks.health.is_none() {

@@ -133,7 +133,7 @@ impl Edit {
     pub fn summary(&self) -> String {
         match self {
             Self::Put(service) | Self::Refine(service) => alloc::format!("{} defined", service.name),
-            Self::Revert(service) => alloc::format!("{} rolled back", service.name),
+            Self::Revert(service) => alloc::format!("{} returned to its previous definition", service.name),
             Self::Retain(service) => alloc::format!("{} keeps its definition for a rollback", service.name),
             Self::Fencing(config) => alloc::format!("fence devices set: {}", config.devices.len()),
             Self::Remove(name) => alloc::format!("{name} removed"),

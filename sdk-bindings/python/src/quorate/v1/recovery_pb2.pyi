@@ -1674,7 +1674,9 @@ Global___RestartInstance: _TypeAlias = RestartInstance  # noqa: Y015
 
 @_typing.final
 class RollBackService(_message.Message):
-    """Returns a service to its previous definition. A second rollback undoes the first."""
+    """Returns a service to its previous definition. A second rollback undoes the first. Fails with CANNOT_MOVE if a service
+    with one instance would lose its node, and start on no other.
+    """
 
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -6,7 +6,7 @@ use quorate_core::{
     database::catalog::{Catalog, Edit},
     types::ServiceName,
 };
-use quorate_proto::v1::{ApplyServicesRequest, InstanceState};
+use quorate_proto::v1::{ApplyServicesRequest, InstanceState, Shift};
 
 use super::{ApiError, Recoveries};
 use crate::definition;
@@ -60,8 +60,21 @@ impl Recoveries {
             "the service has no previous definition"
         };
         let services = previous.collect::<Option<_>>().ok_or(ApiError::ClusterState { state: "unchanged", text })?;
-        Ok(self.apply(ApplyServicesRequest { services, expected_revision, ..<_>::default() }).await?.revision)
+        let request = ApplyServicesRequest { services, expected_revision, ..<_>::default() };
+        let plan = self.apply(ApplyServicesRequest { dry_run: true, ..request.clone() }).await?;
+        match plan.shifts.iter().find(|shift| ends_service(&catalog, shift)) {
+            Some(Shift { service, reason, .. }) => {
+                Err(ApiError::CannotMove(format!("{service} would run nowhere after the rollback: {reason}")))
+            }
+            None => Ok(self.apply(request).await?.revision),
+        }
     }
+}
+
+/// Returns whether a shift takes the only instance of a service away. Nobody sees the plan of a rollback.
+fn ends_service(catalog: &Catalog, shift: &Shift) -> bool {
+    let service = ServiceName::new(&shift.service).ok().and_then(|name| catalog.services.get(&name));
+    !shift.from_node.is_empty() && shift.to_node.is_empty() && service.is_some_and(|service| service.is_single())
 }
 
 /// Makes the return to the previous definition keep the instances that still have it (U8).

@@ -167,13 +167,13 @@ impl Lead {
         })
     }
 
-    /// Returns a goal in which the instances that have yet to leave these nodes, or fail to stop on their way to them, have not moved.
+    /// Returns a goal in which the instances that have yet to leave these nodes, or to reach them, have not moved.
     fn before_moves(&self, mut goal: Goal, nodes: &BTreeSet<NodeName>) -> Goal {
         for (node, post) in &self.posts {
             for unit in post.units.values().filter(|unit| unit.state.is_live()) {
                 let is_awaited = |(slot, at): &(Slot, NodeName)| {
                     *slot == unit.slot
-                        && (nodes.contains(node) || unit.safety.is_stuck && nodes.contains(at))
+                        && (nodes.contains(node) || nodes.contains(at))
                         && self.unit(slot, at).is_none_or(|other| !other.state.is_live())
                 };
                 let target = of_service(&goal.units, &unit.slot.service).find(|target| is_awaited(target)).cloned();
@@ -226,7 +226,7 @@ impl Lead {
         }
     }
 
-    /// Returns the instances that restart on their nodes although their definitions stay, or whose restart must wait.
+    /// Returns the instances that restart on their nodes although their definitions stay, or whose restart must wait or cannot succeed.
     fn restarts(mut self, has_transition: bool) -> Vec<Shift> {
         let services =
             self.catalog.services.values().filter(|one| has_transition && one.in_transition == InTransition::Restart);
@@ -236,11 +236,13 @@ impl Lead {
         }
         let ending = self.ending_units();
         let restart = |(slot, node): &(Slot, NodeName)| {
-            let why = if by_transition.contains(&slot.service) {
+            let obstacle = self.obstacle_after_stops(&slot.service, &ending);
+            let why = if let Some(obstacle) = &obstacle {
+                alloc::format!("it stops, and starts nowhere while {obstacle}")
+            } else if by_transition.contains(&slot.service) {
                 String::from("it restarts at each change of members")
             } else if !self.is_current(self.unit(slot, node)?) {
-                let obstacle = || Some(alloc::format!("nowhere while {}", self.restart_obstacle(&slot.service)?));
-                alloc::format!("it stops, and starts {}", self.start_condition(slot, node).or_else(obstacle)?)
+                alloc::format!("it stops, and starts {}", self.start_condition(slot, node)?)
             } else {
                 let mut required = self.catalog.requirements(self.catalog.services.get(&slot.service)?);
                 alloc::format!(
@@ -248,7 +250,12 @@ impl Lead {
                     required.find(|on| !self.serves(on, node, &ending))?
                 )
             };
-            Some(Shift { slot: slot.clone(), from: Some(node.clone()), to: Some(node.clone()), why })
+            Some(Shift {
+                slot: slot.clone(),
+                from: Some(node.clone()),
+                to: obstacle.is_none().then(|| node.clone()),
+                why,
+            })
         };
         let units = ending.intersection(&self.goal.units);
         units.filter(|(slot, node)| !self.catalog.is_finished(slot, node)).filter_map(restart).collect()

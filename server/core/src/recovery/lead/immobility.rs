@@ -1,10 +1,16 @@
 //! Running services that could not start again until an operator acts. Nothing stops them for a move (U9).
 
-use alloc::{collections::BTreeMap, format, string::String};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+    vec,
+};
 
 use super::Lead;
 use crate::{
-    types::{NodeName, ServiceName, Slot},
+    recovery::placement::of_service,
+    types::{NodeName, ServiceName, Slot, service::Units},
     wire::UnitState,
 };
 
@@ -38,6 +44,21 @@ impl Lead {
     /// Returns the reason why a running service, or a later member of its group, could not start again.
     pub(in crate::recovery) fn restart_obstacle(&self, name: &ServiceName) -> Option<String> {
         self.blocked_resources().into_iter().find_map(|(other, why)| self.catalog.follows(other, name).then_some(why))
+    }
+
+    /// Returns the reason why a service would stay down after these stops: it, or a service that it needs, could not start again.
+    pub(super) fn obstacle_after_stops(&self, name: &ServiceName, stops: &Units) -> Option<String> {
+        let mut reasons = self.blocked_resources();
+        reasons.retain(|other, _| of_service(stops, other).next().is_some());
+        let (mut open, mut seen) = (vec![name], BTreeSet::new());
+        while let Some(name) = open.pop().filter(|_| !reasons.is_empty()) {
+            if let Some(why) = reasons.remove(name) {
+                return Some(why);
+            }
+            let needs = self.catalog.services.get(name).into_iter().flat_map(|one| self.catalog.requirements(one));
+            open.extend(needs.filter(|other| seen.insert(*other)));
+        }
+        None
     }
 
     /// Returns the reason why the group of a running service could not start on another node.

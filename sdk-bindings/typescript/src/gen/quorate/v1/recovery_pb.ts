@@ -1438,7 +1438,8 @@ export const RestartInstanceSchema: GenMessage<RestartInstance> = /*@__PURE__*/
   messageDesc(file_quorate_v1_recovery, 27);
 
 /**
- * Returns a service to its previous definition. A second rollback undoes the first.
+ * Returns a service to its previous definition. A second rollback undoes the first. Fails with CANNOT_MOVE if a service
+ * with one instance would lose its node, and start on no other.
  *
  * @generated from message quorate.v1.RollBackService
  */
