@@ -353,7 +353,7 @@ mod tests {
         };
         let unplaced = vec![v1::UnplacedInstance { service: "web".into(), ..<_>::default() }];
         let waiting = v1::Recovery { fencing: vec![lost], unplaced, ..done.clone() };
-        let last = |before, now| changes(Some(before), now).pop().unwrap_or_default();
+        let last = |before: &v1::Recovery, now| changes(Some(before), now).pop().unwrap_or_default();
         assert_eq!(last(&at_level(vec![]), &waiting), "incomplete: waits for a proof for n1");
         assert_eq!(last(&waiting, &done), "recovered");
         assert!(!recovery(&waiting, Paint::NONE).contains("recovered"));
