@@ -27,7 +27,7 @@ use quorate_proto::{
 
 use self::fault::{Fault, span};
 pub use self::{
-    ocf::UNMOUNT,
+    ocf::{UNMOUNT, name as agent_name},
     program::{BUS, UNIT},
     storage::{device_path, resolve_links},
     warnings::warnings,

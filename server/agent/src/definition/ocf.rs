@@ -47,7 +47,7 @@ impl Times {
 }
 
 /// Provider and type of an agent, as in `heartbeat:IPaddr2`.
-pub(super) fn name(agent: &str) -> Result<(&str, &str), Fault> {
+pub fn name(agent: &str) -> Result<(&str, &str), Fault> {
     let plain = |text: &str| {
         !text.is_empty()
             && text.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_' | b'.'))

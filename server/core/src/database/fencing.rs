@@ -210,6 +210,12 @@ impl FenceState {
         self.tests.iter().any(|target| target.name == *node)
     }
 
+    /// Returns whether a device was asked to switch a node off, and not yet to switch it on.
+    #[must_use]
+    pub fn has_called_device(&self, node: &NodeName) -> bool {
+        self.outlets.iter().any(|(_, at)| at == node)
+    }
+
     /// Returns the levels that may fence a node: the trusted ones. A test on which no instance depends takes its own level,
     /// or else the others, if any.
     #[must_use]

@@ -199,7 +199,7 @@ pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Servi
     const DATABASES: [&str; 6] = ["db2", "galera", "mariadb", "mysql", "oracle", "pgsql"];
     let message = definition::message(service);
     let is_database = match &message.kind {
-        Some(Kind::Ocf(ocf)) => ocf.agent.rsplit(':').next().is_some_and(|kind| DATABASES.contains(&kind)),
+        Some(Kind::Ocf(ocf)) => definition::agent_name(&ocf.agent).is_ok_and(|(_, kind)| DATABASES.contains(&kind)),
         _ => false,
     };
     (is_database && message.loss_timeout.is_none() && after.requires_fencing(service)).then(|| {

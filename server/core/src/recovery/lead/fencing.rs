@@ -113,8 +113,7 @@ impl Lead {
 
     /// Returns the instances with fencing that must be ready elsewhere before a test calls the device of a member.
     fn starts_before_test(&self, post: &Post) -> impl Iterator<Item = Option<&UnitReport>> {
-        let has_called = self.catalog.fencing.outlets.iter().any(|(_, node)| *node == post.site.name);
-        let waits = !has_called && !self.asks_for_fencing(post);
+        let waits = !self.catalog.fencing.has_called_device(&post.site.name) && !self.asks_for_fencing(post);
         let is_awaited = move |(slot, node): &&(Slot, NodeName)| {
             waits
                 && self.catalog.services.get(&slot.service).is_some_and(|one| self.catalog.requires_fencing(one))
@@ -197,7 +196,7 @@ impl Lead {
             self.catalog.services.get(&slot.service).is_some_and(|one| one.safeguards.fence_on_stop_failure)
         };
         !self.posts.contains_key(node)
-            && state.outlets.iter().any(|(_, at)| at == node)
+            && state.has_called_device(node)
             && state.duties.iter().any(|(slot, duty)| duty.holder.name == *node && asks(slot))
     }
 
