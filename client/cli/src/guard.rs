@@ -23,7 +23,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::deadline::Receiver;
 use crate::failure::Failure;
-use crate::signals::{Signals, exit_code, keep_exit_codes};
+use crate::signals::{Signals, exit_code, keep_exit_codes, prevent_stops};
 
 /// The first argument of a guard.
 const WORD: &str = "__guard";
@@ -92,6 +92,8 @@ impl Guard {
         // The terminal sends it to the command, too.
         let _quit = signal(SignalKind::quit())?;
         keep_exit_codes()?;
+        // Beside a stopped guard, the command could run on after its deadline.
+        prevent_stops()?;
         // Otherwise the process has the name "exe", after the last part of the path that it was started by.
         let _ = std::fs::write("/proc/self/comm", env!("CARGO_BIN_NAME"));
         adopt_orphans()?;
@@ -107,8 +109,6 @@ impl Guard {
         }
         let mut child = tokio::process::Command::from(command).spawn()?;
         let pid = child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
-        // Job control, such as Ctrl-Z, must not stop the guard: the command could resume after its deadline.
-        let _stops = [Signal::TSTP, Signal::TTIN, Signal::TTOU].map(|stop| signal(SignalKind::from_raw(stop.as_raw())));
         let mut is_over = false;
         loop {
             tokio::select! {

@@ -20,11 +20,17 @@ pub fn keep_exit_codes() -> io::Result<()> {
     signal(SignalKind::child()).map(drop)
 }
 
-/// Returns whether this process ignores SIGHUP. A handler would end that, also for its commands.
-fn ignores_hang_up() -> bool {
+/// Keeps job control, such as Ctrl-Z, from stopping this process. It still stops the commands.
+pub fn prevent_stops() -> io::Result<()> {
+    let mut stops = [Signal::TSTP, Signal::TTIN, Signal::TTOU].into_iter().filter(|stop| !is_ignored(*stop));
+    stops.try_for_each(|stop| signal(SignalKind::from_raw(stop.as_raw())).map(drop))
+}
+
+/// Returns whether this process ignores a signal. A handler would end that, also for its commands.
+fn is_ignored(signal: Signal) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    mask.is_some_and(|mask| mask & (1 << (Signal::HUP.as_raw() - 1)) != 0)
+    mask.is_some_and(|mask| mask & (1 << (signal.as_raw() - 1)) != 0)
 }
 
 /// The signals that ask this program to end.
@@ -41,7 +47,7 @@ impl Signals {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hang_up: (!ignores_hang_up()).then(|| signal(SignalKind::hangup())).transpose()?,
+            hang_up: (!is_ignored(Signal::HUP)).then(|| signal(SignalKind::hangup())).transpose()?,
         })
     }
 
