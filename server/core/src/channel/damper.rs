@@ -26,7 +26,7 @@ const OUTAGE_CAP: Duration = Duration::from_secs(30);
 const RESET_STEP: Duration = Duration::from_secs(1);
 /// Longest hold after failures that do not count against the peer. All returning peers are connected before the first
 /// of them counts, so nodes that share a view join together (V6).
-const BRIEF: Duration = Duration::from_millis(300);
+pub const BRIEF: Duration = Duration::from_millis(300);
 /// Least good time after which failures are forgotten.
 const FORGET: Duration = Duration::from_secs(600);
 /// Most remembered pairs of peer and network. The one with the oldest failure is dropped first.
@@ -68,9 +68,9 @@ impl Damper {
         core::mem::replace(&mut self.urgent, urgent) != urgent
     }
 
-    /// The remaining hold when peers are needed urgently.
-    pub fn shorten(hold: Duration) -> Duration {
-        hold.min(BRIEF)
+    /// Returns the longest hold after a first failure.
+    pub fn first_hold_limit(&self) -> Duration {
+        OUTAGE_CAP.max(self.min)
     }
 
     /// The channel failed, having been up since `up`; of several on one network, the last one. Returns how long it
@@ -118,7 +118,7 @@ impl Damper {
         } else {
             RESET_STEP * 2u32.pow(doublings - 1)
         };
-        if record.failures == 0 { Self::shorten(hold) } else { hold.min(self.max) }
+        if record.failures == 0 { hold.min(BRIEF) } else { hold.min(self.max) }
     }
 
     /// Another machine has taken the name. Failures of its predecessor do not count against it.

@@ -1,15 +1,17 @@
 //! Periodic work, once per heartbeat: time limits, holds, answers, duplicate channels, dialling.
 
+use alloc::vec::Vec;
+
 use super::{
     Channels, Effect,
-    damper::Damper,
+    damper::BRIEF,
     effect::Out,
     freshen,
     pulse::{Pulse, Word},
     table::{Channel, ChannelId},
 };
 use crate::{
-    types::{Duration, Instant, Loss},
+    types::{Duration, Instant, Loss, NodeName},
     wire::{Beat, Frame, Goodbye},
 };
 
@@ -48,15 +50,29 @@ impl Channels {
         }
         self.dialer.set_urgent(now, urgent);
         if urgent {
-            self.table.ids().iter().for_each(|id| self.shorten(now, id, out));
+            self.table.ids().iter().for_each(|id| self.shorten(now, id, BRIEF, out));
+        }
+    }
+
+    /// Returns the peers whose hold is longer than any after a first failure.
+    pub fn long_holds(&self) -> Vec<NodeName> {
+        let peers = self.table.ids().into_iter().filter_map(|id| self.table.get(&id)?.peer());
+        let held = peers.filter(|peer| !peer.trusted && peer.hold > self.damper.first_hold_limit());
+        held.map(|peer| peer.hello.identity.name.clone()).collect()
+    }
+
+    /// Limits the hold of a peer to the longest one after a first failure.
+    pub fn limit_hold(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
+        for id in self.table.of_peer(peer).to_vec() {
+            self.shorten(now, &id, self.damper.first_hold_limit(), out);
         }
     }
 
     /// Shortens the hold of a channel. The time for which it has been stable already counts.
-    fn shorten(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
+    fn shorten(&mut self, now: Instant, id: &ChannelId, most: Duration, out: Out<'_>) {
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else { return };
         let Some(from) = peer.trusted_from.filter(|from| !peer.trusted && *from > now) else { return };
-        let hold = Damper::shorten(peer.hold);
+        let hold = peer.hold.min(most);
         let at = from - peer.hold + hold;
         (peer.hold, peer.trusted_from) = (hold, Some(at));
         out.push(Effect::Expected { peer: peer.hello.identity.name.clone(), at: at.max(now) });

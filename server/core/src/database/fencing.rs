@@ -210,6 +210,16 @@ impl FenceState {
         self.tests.iter().any(|target| target.name == *node)
     }
 
+    /// Returns whether services would wait for a lost node, and no device can give the proof in its place.
+    #[must_use]
+    pub fn needs_return_of(&self, node: &NodeName) -> bool {
+        let has_duty = self
+            .duties
+            .values()
+            .any(|duty| duty.holder.name == *node && matches!(duty.kind, DutyKind::Fencing | DutyKind::FailedStop));
+        has_duty && self.usable_levels(node).is_empty() || self.suspects.iter().any(|(_, at)| at == node)
+    }
+
     /// Returns whether a device was asked to switch a node off, and not yet to switch it on.
     #[must_use]
     pub fn has_called_device(&self, node: &NodeName) -> bool {

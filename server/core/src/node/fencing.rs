@@ -28,6 +28,12 @@ impl Node {
     pub(super) fn fence(&mut self, now: Now, out: &mut Vec<Effect>) {
         let (conditions, can_record, mut record) = (self.conditions(now), self.quorum.can_record(), None);
         let duties = conditions.duties;
+        let state = &self.recovery.catalog().fencing;
+        for peer in
+            self.channels.long_holds().into_iter().filter(|peer| state.needs_return_of(peer)).collect::<Vec<_>>()
+        {
+            self.channel(|channels, out| channels.limit_hold(now.at, &peer, out));
+        }
         self.recovery(now, out, |recovery, out| record = recovery.on_conditions(now.at, conditions, can_record, out));
         let record = match (record, duties) {
             (None, _) | (_, DutySupport::None) => return,

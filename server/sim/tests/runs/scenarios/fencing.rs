@@ -145,6 +145,20 @@ fn f5_a_node_that_is_connected_again_is_not_fenced_during_its_damping() {
 }
 
 #[test]
+fn f5_damping_delays_the_only_proof_by_30_s_at_most() {
+    let mut world = with_storage(1, 3, false, false);
+    for _ in 0..4 {
+        let host = world.instances()[0].0;
+        assert_eq!(host, 0, "the same link must fail each time");
+        Fault::Split(vec![host]).apply(&mut world);
+        world.run_for(S * 12);
+        world.heal();
+        expect(&mut world, "the proof", S * 40, |world| world.instances().len() == 2);
+        world.run_for(S * 5);
+    }
+}
+
+#[test]
 fn f6_duties_outlast_all_agents() {
     let mut world = with_storage(6, 3, true, false);
     cut_off_stuck(&mut world);
