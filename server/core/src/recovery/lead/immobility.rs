@@ -34,7 +34,7 @@ impl Lead {
     }
 
     /// Returns a member on which an instance of a service is ready.
-    fn ready_node(&self, name: &ServiceName) -> Option<&NodeName> {
+    pub(super) fn ready_node(&self, name: &ServiceName) -> Option<&NodeName> {
         let slot = |index| Slot { service: name.clone(), index };
         self.posts.iter().find_map(|(node, post)| {
             post.units.range(slot(0)..slot(u32::MAX)).any(|(_, unit)| unit.state == UnitState::Ready).then_some(node)

@@ -68,7 +68,7 @@ impl Lead {
             let is_stray = unit.safety.is_stray && unit.state == UnitState::Starting;
             // Finished tasks are not needed any more.
             let stays = self.catalog.is_maintained(&unit.slot.service, node)
-                || is_stray && self.probes.is_under_way(node)
+                || is_stray && (self.probes.is_under_way(node) || self.may_adopt(&unit.slot.service))
                 || is_wanted
                     && !self.restarts.contains(&unit_at)
                     && !self.catalog.is_finished(&unit.slot, node)

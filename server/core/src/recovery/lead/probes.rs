@@ -259,6 +259,16 @@ impl Lead {
             .is_some_and(|safety| safety.not_installed.contains(name))
     }
 
+    /// Returns whether a stray resource may yet be adopted with its group. It is ready nowhere, and the place of the group is still
+    /// open: not all members have probed it, or its record of maintenance names the former node.
+    pub(super) fn may_adopt(&self, name: &ServiceName) -> bool {
+        let first = |name: &ServiceName| Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name);
+        first(name).is_some_and(|own| {
+            self.probes.groups.contains_key(own)
+                || self.pending_takeovers().any(|(slot, _)| first(&slot.service) == Some(own))
+        }) && self.ready_node(name).is_none()
+    }
+
     /// Makes a stray resource stay on its node, unless the instance runs elsewhere already. With fencing, its group follows.
     pub(super) fn prefer_strays(&self, facts: &mut Facts) {
         let slots: BTreeSet<&Slot> = self.probes.strays.iter().map(|(slot, _)| slot).collect();
