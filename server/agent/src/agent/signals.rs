@@ -1,13 +1,18 @@
-//! The signals that end an agent.
+//! The signals that end an agent, and those that must not.
+
+use std::io::{IsTerminal, stderr};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::error::AgentError;
 
-/// SIGTERM and SIGINT.
+/// SIGTERM, SIGINT and SIGHUP.
 pub(super) struct Signals {
     terminate: Signal,
     interrupt: Signal,
+    hang_up: Signal,
+    /// Whether the agent has started on a terminal, whose end sends SIGHUP. Otherwise that signal asks for a reload.
+    is_on_terminal: bool,
 }
 
 impl Signals {
@@ -15,14 +20,25 @@ impl Signals {
     pub(super) fn new() -> Result<Self, AgentError> {
         let terminate = signal(SignalKind::terminate()).map_err(AgentError::runtime)?;
         let interrupt = signal(SignalKind::interrupt()).map_err(AgentError::runtime)?;
-        Ok(Self { terminate, interrupt })
+        let hang_up = signal(SignalKind::hangup()).map_err(AgentError::runtime)?;
+        // Tools that rotate logs send these. A handler stays after its stream is dropped.
+        for kind in [SignalKind::user_defined1(), SignalKind::user_defined2()] {
+            drop(signal(kind).map_err(AgentError::runtime)?);
+        }
+        Ok(Self { terminate, interrupt, hang_up, is_on_terminal: stderr().is_terminal() })
     }
 
-    /// The name of the next one.
+    /// Returns the name of the next signal that ends the agent.
     pub(super) async fn next(&mut self) -> &'static str {
-        tokio::select! {
-            _ = self.terminate.recv() => "SIGTERM",
-            _ = self.interrupt.recv() => "SIGINT",
+        loop {
+            tokio::select! {
+                _ = self.terminate.recv() => return "SIGTERM",
+                _ = self.interrupt.recv() => return "SIGINT",
+                _ = self.hang_up.recv() => match self.is_on_terminal {
+                    true => return "SIGHUP",
+                    false => tracing::warn!("SIGHUP has no effect: the agent reads its configuration when it starts"),
+                },
+            }
         }
     }
 }
