@@ -93,8 +93,8 @@ Examples:
   quorate drain n2 --reason 'kernel update' --wait=5m && ssh n2 reboot";
 
 pub const SHUTDOWN_EXAMPLES: &str = "\
-Returns when all services have stopped, or with 10 when one fails to stop. The agents then exit with
-code 6, and the machines stay on. The services run again when enough agents have started.
+Returns when all services have stopped and no endpoint answers, or with 10 when a service fails to stop.
+The agents exit with code 6, and the machines stay on. The services run again when enough agents have started.
 
 Examples:
   quorate shutdown

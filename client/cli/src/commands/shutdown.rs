@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use quorate::v1::{self, InstanceState, watch_recovery_response::Message};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::recovered::timed;
 use crate::app::App;
@@ -17,6 +17,10 @@ use crate::words::{clean, count};
 
 /// Time without news of the shutdown after which its result is unknown. It is longer than the time between two bookmarks.
 const SILENCE: Duration = Duration::from_secs(30);
+/// Longest wait for the agents to exit after the services have stopped. A supervisor may start them again at once.
+const EXIT_TIME: Duration = Duration::from_secs(10);
+/// Time without an answer after which the agents count as gone.
+const ANSWER_TIME: Duration = Duration::from_millis(500);
 
 pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
     let before = app.client.recovery().await?.recovery.unwrap_or_default();
@@ -39,8 +43,17 @@ pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
             "{agents} will exit, but {instances} may still run on {name}, which is lost"
         ))));
     }
+    // A start of the agents has no effect on those that still run.
+    let _ = timeout(EXIT_TIME, agents_are_gone(&app)).await;
     let decision = Decision { action: "shutdown", ..Decision::default() }.answered(&answer, None);
-    app.report(&decision, &format!("all services have stopped; {agents} will exit"))
+    app.report(&decision, "all services have stopped; the agents exit")
+}
+
+/// Returns when no endpoint answers.
+async fn agents_are_gone(app: &App) {
+    while timeout(ANSWER_TIME, app.client.agent()).await.is_ok_and(|answer| answer.is_ok()) {
+        sleep(ANSWER_TIME / 5).await;
+    }
 }
 
 /// Returns the first status in which all instances have ended or have failed to stop.
