@@ -259,6 +259,62 @@ test_plan_names_the_members_that_stay_down_and_rollback_is_refused() {
   runs_on web n
 }
 
+test_resource_that_was_moved_by_hand_is_not_restarted_in_place() {
+  start_cluster
+  # The records of these services delay the one that lets r leave its node.
+  { for name in a{1..15}; do echo "services.$name.command = ['sleep', '1d']"; done
+    echo "services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3'] }"; } | apply
+  q maintenance on --reason test
+  on n3 rm /run/resource
+  on n2 touch /run/resource
+  q maintenance off
+  await runs_on r n2
+  traced '^n3 resource starts$'
+}
+
+test_start_fails_while_a_later_member_lacks_a_proof() {
+  start_cluster
+  apply <<<"groups.g = ['db', 'r']
+    services = { db = { $(daemon db), fencing = 'required', placement.preferred = ['n1'] }, r.ocf.agent = 'lab:Resource' }"
+  q maintenance on --node n3 --reason test
+  signal_agent n3 TERM
+  await has_members 2
+  q service stop db --wait=90s
+  exits 10 'service why r' q service start db --wait=90s
+}
+
+test_status_does_not_deny_a_service_whose_agent_is_stopped_in_maintenance() {
+  start_cluster
+  apply <<<"groups.g = ['fs', 'db']
+    services = { fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }, db = { $(daemon db) } }"
+  q maintenance on --reason test
+  signal_agent n3 TERM
+  await says 'db runs on no member, and may run on n3' q service why db
+  not says 'does not run' q service why db
+}
+
+test_list_counts_the_instances_whose_change_waits_for_a_maintenance() {
+  start_cluster
+  apply <<<"services.web = { $(daemon web), placement.instances = 3 }"
+  q maintenance on --reason test
+  q service apply - --yes <<<"services.web = { $(daemon web 0.1), placement.instances = 3 }"
+  says 'web .* 3/3 ' q service list
+  says 'runs, but not as defined' q service why web
+}
+
+test_drain_names_the_instance_that_it_costs() {
+  start_cluster
+  apply <<<"services.web = { $(daemon web), placement.instances = 3 }"
+  exits 0 'drained, but web/. can run nowhere' q drain n3 --reason test --wait=90s
+}
+
+test_signals_for_a_reload_leave_the_agent_running() {
+  start_cluster
+  for signal in USR1 USR2 HUP; do signal_agent n1 $signal; done
+  await grep -q 'SIGHUP has no effect' "$R/n1.log"
+  has_members 3
+}
+
 test_list_and_forecast_name_the_node_that_a_group_has_not_left() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']

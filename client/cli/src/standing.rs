@@ -43,7 +43,7 @@ pub struct Standing<'a> {
     pub is_standby: bool,
     /// How many are to run.
     pub wanted: usize,
-    /// How many are ready, also those that wait for their turn in a rolling change.
+    /// How many are ready, also those that wait for their turn in a rolling change, or for the end of a maintenance.
     pub ready: usize,
 }
 
@@ -80,7 +80,8 @@ impl<'a> Standing<'a> {
         };
         let is_queued = |one: &v1::ServiceInstance| {
             one.state() == InstanceState::Ready
-                && standing.rollout.is_some_and(|rollout| rollout.queued_nodes.contains(&one.node_name))
+                && (one.unattended && one.wanted
+                    || standing.rollout.is_some_and(|rollout| rollout.queued_nodes.contains(&one.node_name)))
         };
         standing.ready = standing.instances.iter().filter(|one| standing.is_ready(one) || is_queued(one)).count();
         standing
@@ -274,10 +275,15 @@ fn explain<'a>(
     }
     let lacks = standing.lacks(services, recovery);
     for required in &lacks {
-        why.causes.push(cause("blocked", format!("{name} requires {required}, which does not run")));
-        let other = services.iter().find(|one| name_of(one) == *required);
+        let other = services.iter().find(|one| name_of(one) == *required).map(|one| Standing::new(one, recovery));
+        let state = if other.as_ref().is_some_and(|other| !other.unfenced.is_empty()) {
+            "runs on no member"
+        } else {
+            "does not run"
+        };
+        why.causes.push(cause("blocked", format!("{name} requires {required}, which {state}")));
         if let Some(other) = other.filter(|_| seen.insert(required)) {
-            explain(&Standing::new(other, recovery), services, recovery, seen, why);
+            explain(&other, services, recovery, seen, why);
         }
     }
     if !lacks.is_empty() {

@@ -37,7 +37,7 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
         _ if !answer.confirmed => Err(Failure::Unconfirmed(name)),
         0 => Ok(()),
         number => Err(Failure::Unsound(format!(
-            "{} failed to stop on {name}, and may still be in use there; with fencing, a device now switches {name} off: see `quorate fence list` on another node",
+            "{} failed to stop on {name}, and may still be in use there; `quorate fence list` on another node tells whether a device switches {name} off",
             count(number as usize, "instance")
         ))),
     }

@@ -195,7 +195,15 @@ pub fn check_still_running(before: &BTreeSet<String>, after: Option<&v1::Recover
 }
 
 fn unsound(up: &Up<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Option<String> {
-    let standings = defined.iter().map(|one| Standing::new(one, recovery)).filter(|one| up.has(one.name()));
+    let services = defined.iter().filter_map(|one| one.service.as_ref());
+    let earlier: BTreeMap<_, _> =
+        services.filter_map(|one| Some((one.name.as_str(), one.placement.as_ref()?.with.as_str()))).collect();
+    // A later member of the group that lacks a proof does not come back with the others.
+    let counts = |one: &Standing<'_>| {
+        let mut group = std::iter::successors(Some(one.name()), |name| earlier.get(name).copied());
+        up.has(one.name()) || !one.unfenced.is_empty() && group.any(|name| up.has(name))
+    };
+    let standings = defined.iter().map(|one| Standing::new(one, recovery)).filter(counts);
     let is_down = |one: &Standing<'_>| one.defined.intent() == v1::ServiceIntent::Run && !one.is_standby && !one.runs();
     let names: Vec<_> = standings.filter(is_down).map(|one| one.name().to_owned()).collect();
     let first = names.first()?;

@@ -153,6 +153,9 @@ pub async fn drain(mut app: App, args: DrainArgs) -> Result<(), Failure> {
     let outcome = check_still_running(&before, recovery.as_ref());
     let text = match &recovery {
         Some(_) if outcome.is_err() => format!("{name} is drained"),
+        Some(v1::Recovery { unplaced, .. }) if let Some(one) = unplaced.first() => {
+            format!("{name} is drained, but {}/{} can run nowhere", clean(&one.service), one.instance)
+        }
         Some(_) => format!("{name} is drained, and everything is recovered"),
         None => format!("{name} is drained; its services move to other nodes, see `quorate recovery`"),
     };

@@ -265,7 +265,7 @@ async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Fai
         let stops = args.names.iter().map(String::as_str).filter(|_| matches!(wish, Wish::Stop | Wish::Restart(None)));
         let goal = Goal::after(answer.revision, about.clone()).stops(stops.collect()).up(up.clone());
         let recovery = follow(&app, flags, goal).await?;
-        let text = format!("{} {done}{}", clean(name), hint(recovery.is_some()));
+        let text = format!("{} {done}{}", clean(name), hint(recovery.as_ref()));
         let decision = Decision { action, service: Some(name.clone()), ..Decision::default() };
         let decision = decision.answered(&answer, recovery.as_ref());
         // Several documents have one line each.
@@ -320,15 +320,19 @@ async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResp
     Ok(answer)
 }
 
-fn hint(recovered: bool) -> &'static str {
-    if recovered { "; recovery is complete" } else { "; see `quorate recovery`" }
+fn hint(recovery: Option<&v1::Recovery>) -> &'static str {
+    if recovery.is_some_and(|recovery| recovery.unplaced.is_empty()) {
+        "; recovery is complete"
+    } else {
+        "; see `quorate recovery`"
+    }
 }
 
 async fn disable(mut app: App, args: DisableArgs) -> Result<(), Failure> {
     let answer = app.client.disable_service(&args.name, &args.reason).await?;
     let goal = Goal::after(answer.revision, Up::These(vec![&args.name])).stops(vec![&args.name]);
     let recovery = follow(&app, args.follow, goal).await?;
-    let text = format!("{} is disabled{}", clean(&args.name), hint(recovery.is_some()));
+    let text = format!("{} is disabled{}", clean(&args.name), hint(recovery.as_ref()));
     let decision = Decision { action: "disable", service: Some(args.name), ..Decision::default() };
     app.report(&decision.answered(&answer, recovery.as_ref()), &text)
 }
@@ -344,7 +348,7 @@ async fn relocate(mut app: App, args: MoveArgs) -> Result<(), Failure> {
     let goal =
         Goal::after(answer.revision, Up::These(vec![&service])).there(&service, index, &args.node).restarted(&before);
     let recovery = follow(&app, args.follow, goal).await?;
-    let text = format!("{}/{index} moves to {}{}", clean(&service), clean(&args.node), hint(recovery.is_some()));
+    let text = format!("{}/{index} moves to {}{}", clean(&service), clean(&args.node), hint(recovery.as_ref()));
     let (service, instance, node_name) = (Some(service), Some(index), Some(args.node));
     let decision = Decision { action: "move", service, instance, node_name, ..Decision::default() };
     app.report(&decision.answered(&answer, recovery.as_ref()), &text)?;

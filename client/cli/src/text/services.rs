@@ -29,7 +29,9 @@ pub fn list(all: &Services, paint: Paint) -> String {
             _ if let Some(stuck) = one.other_failed_stops.first() => {
                 format!("still runs on {}, where {} fails to stop", stuck.node_name, stuck.service)
             }
-            _ if !one.unfenced.is_empty() => "waits for a proof: see `quorate fence list`".to_owned(),
+            _ if let Some(lost) = one.unfenced.first() => {
+                format!("may run on {}, and waits for a proof: see `quorate fence list`", lost.node_name)
+            }
             _ if one.rollout.is_some() => one.rollout.map(crate::standing::rollout).unwrap_or_default(),
             _ if let Some(old) = one.instances.iter().find(|one| is_leaving(one)) => {
                 format!("still runs on {}", old.node_name)
@@ -111,7 +113,13 @@ pub fn why(standing: &Standing<'_>, answer: &Why, paint: Paint) -> String {
         _ if standing.state() == "stopping" && !standing.is_standby => {
             paint.text(format!("{name} is to stop, and may still run"), Tone::Middling)
         }
+        (false, 0) if let Some(lost) = standing.unfenced.first() => {
+            paint.text(format!("{name} runs on no member, and may run on {}", clean(&lost.node_name)), Tone::Bad)
+        }
         (false, 0) => paint.text(format!("{name} does not run"), Tone::Bad),
+        (false, ready) if ready >= standing.wanted => {
+            paint.text(format!("{name} runs, but not as defined: {some} ready"), Tone::Middling)
+        }
         (false, _) => paint.text(format!("{name} runs in part: {some} ready"), Tone::Middling),
     };
     format!("{head}\n{}", causes(answer))
