@@ -267,9 +267,10 @@ test_resource_that_was_moved_by_hand_is_not_restarted_in_place() {
   q maintenance on --reason test
   on n3 rm /run/resource
   on n2 touch /run/resource
+  on n2 ln -s "$R/stops" /run/stop.log
   q maintenance off
   await runs_on r n2
-  traced '^n3 resource starts$'
+  not test -e "$R/stops"
 }
 
 test_start_fails_while_a_later_member_lacks_a_proof() {
