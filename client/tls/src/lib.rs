@@ -32,7 +32,7 @@ pub use client::ClientTls;
 pub use connect::Connector;
 pub use fault::Fault;
 pub use files::{FileError, Pair, certified, roots};
-pub use names::{dns_names, identities, validity};
+pub use names::{dns_names, has_extended_key_usage, identities, validity};
 pub use renewed::Renewed;
 pub use stream::{Faults, SPEAKS_TLS, Stream};
 

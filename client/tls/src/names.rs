@@ -32,3 +32,10 @@ pub fn validity(certificate: &CertificateDer<'_>) -> Option<RangeInclusive<i64>>
     let validity = parsed.validity();
     Some(validity.not_before.timestamp()..=validity.not_after.timestamp())
 }
+
+/// Returns whether a certificate names its purposes. One that names none passes the check for every purpose.
+#[must_use]
+pub fn has_extended_key_usage(certificate: &CertificateDer<'_>) -> bool {
+    x509_parser::parse_x509_certificate(certificate)
+        .is_ok_and(|(_, parsed)| matches!(parsed.extended_key_usage(), Ok(Some(_))))
+}

@@ -20,7 +20,9 @@ use std::{
 };
 
 use quorate_core::types::NodeName;
-use quorate_tls::{Fault, FileError, Pair, Renewed, certified, dns_names, provider, roots, validity};
+use quorate_tls::{
+    Fault, FileError, Pair, Renewed, certified, dns_names, has_extended_key_usage, provider, roots, validity,
+};
 use rustls::{
     ClientConfig, ServerConfig,
     client::Resumption,
@@ -112,9 +114,17 @@ impl ApiTls {
 }
 
 fn ends(pair: &Pair, ca: &Path, node: &NodeName, known: &Known) -> Result<Ends, FileError> {
-    let verifier = Arc::new(NodeVerifier::new(roots(ca)?, known.clone()).map_err(|why| unusable(ca, &why))?);
-    let certified = certified(pair)?;
+    let (roots, certified) = (roots(ca)?, certified(pair)?);
+    // A cluster whose certificates name no purposes goes on working.
+    let needs_usage = certified.cert.first().is_some_and(has_extended_key_usage);
+    let verifier = Arc::new(NodeVerifier::new(roots, known.clone(), needs_usage).map_err(|why| unusable(ca, &why))?);
     own(pair, ca, node, &certified, &verifier)?;
+    if !needs_usage {
+        tracing::warn!(
+            "{} has no extendedKeyUsage, so this node takes any such certificate of its CA for a node's: issue it for serverAuth and clientAuth",
+            pair.certificate.display()
+        );
+    }
     let own = Own::of(&pair.certificate, &certified);
     let mut accepting = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])

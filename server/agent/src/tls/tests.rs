@@ -9,8 +9,9 @@ use std::{
 };
 
 use quorate_core::types::NodeName;
-use quorate_tls::{Authority, Pair, Subject};
-use rustls::pki_types::UnixTime;
+use quorate_tls::{Authority, Fault, Pair, Subject};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+use rustls::{RootCertStore, pki_types::UnixTime};
 use tempfile::TempDir;
 
 use super::{ApiTls, Known, PeerTls, verify::NodeVerifier};
@@ -83,7 +84,8 @@ fn who_was_known_by_a_certificate_stays_known_after_it_expired() {
     let (first, second, unseen) = (issue(100), issue(200), issue(50));
     let (now, later) =
         (UnixTime::now(), UnixTime::since_unix_epoch(Duration::from_secs(UnixTime::now().as_secs() + 300)));
-    let verifier = |known: &Known| NodeVerifier::new(quorate_tls::roots(&folder.ca()).unwrap(), known.clone()).unwrap();
+    let verifier =
+        |known: &Known| NodeVerifier::new(quorate_tls::roots(&folder.ca()).unwrap(), known.clone(), true).unwrap();
     let known = Known::default();
     verifier(&known).check(&first, &[], now).unwrap();
     verifier(&known).check(&first, &[], later).expect("it was known");
@@ -94,6 +96,25 @@ fn who_was_known_by_a_certificate_stays_known_after_it_expired() {
     verifier(&known).check(&second, &[], now).unwrap();
     verifier(&known).check(&first, &[], later).expect_err("it has been replaced");
     verifier(&known).check(&second, &[], later).unwrap();
+}
+
+#[test]
+fn a15_certificate_without_purposes_admits_no_new_node() {
+    let mut params = CertificateParams::default();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    let laptop = CertificateParams::new(["laptop".to_owned()]).unwrap();
+    let laptop = laptop.signed_by(&KeyPair::generate().unwrap(), &ca).unwrap();
+    let mut roots = RootCertStore::empty();
+    roots.add(ca.der().clone()).unwrap();
+    let known = Known::default();
+    let check = |needs_usage| {
+        let verifier = NodeVerifier::new(roots.clone(), known.clone(), needs_usage).unwrap();
+        verifier.check(laptop.der(), &[], UnixTime::now()).map_err(|why| Fault::of(&why))
+    };
+    assert_eq!(check(true), Err(Fault::WrongUsage));
+    assert_eq!(check(false), Ok(()), "the own certificate names none either");
+    assert_eq!(check(true), Ok(()), "the node is known by now");
 }
 
 #[test]

@@ -5,9 +5,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_tls::{Fault, provider, validity};
+use quorate_tls::{Fault, has_extended_key_usage, provider, validity};
 use rustls::{
-    DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
     client::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_cert_signed_by_trust_anchor,
@@ -29,13 +29,15 @@ pub(super) struct NodeVerifier {
     as_client: Arc<dyn ClientCertVerifier>,
     algorithms: WebPkiSupportedAlgorithms,
     known: Known,
+    /// Whether a new certificate must name its purposes. Otherwise a client's certificate without any would admit a node (A15).
+    needs_usage: bool,
 }
 
 impl NodeVerifier {
-    pub(super) fn new(roots: RootCertStore, known: Known) -> Result<Self, VerifierBuilderError> {
+    pub(super) fn new(roots: RootCertStore, known: Known, needs_usage: bool) -> Result<Self, VerifierBuilderError> {
         let roots = Arc::new(roots);
         let as_client = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider()).build()?;
-        Ok(Self { roots, as_client, algorithms: provider().signature_verification_algorithms, known })
+        Ok(Self { roots, as_client, algorithms: provider().signature_verification_algorithms, known, needs_usage })
     }
 
     /// Checks a certificate and what is between it and the authority. One that has expired is good if it was known before.
@@ -67,7 +69,9 @@ impl NodeVerifier {
     ) -> Result<(), Error> {
         let parsed = ParsedCertificate::try_from(certificate)?;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, between, now, self.algorithms.all)?;
-        self.as_client.verify_client_cert(certificate, between, now).map(drop)
+        self.as_client.verify_client_cert(certificate, between, now)?;
+        let is_for_nodes = !self.needs_usage || has_extended_key_usage(certificate) || self.known.has(certificate);
+        if is_for_nodes { Ok(()) } else { Err(CertificateError::InvalidPurpose.into()) }
     }
 }
 
