@@ -108,6 +108,11 @@ pub fn clean(text: &str) -> String {
     text.chars().map(escape).collect()
 }
 
+/// Returns the lines of a text from elsewhere, safe to write to a terminal. TOML leaves the control characters above 127 as they are.
+pub fn clean_lines(text: &str) -> String {
+    text.lines().map(|line| clean(line) + "\n").collect()
+}
+
 /// The text, or a dash when there is none.
 pub fn or_dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { clean(text) }

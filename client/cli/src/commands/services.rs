@@ -18,7 +18,7 @@ use crate::json::{self, Decision};
 use crate::output::Paint;
 use crate::standing::{Services, Standing, why as explain};
 use crate::text::services::{self as text, Fields};
-use crate::words::{clean, count};
+use crate::words::{clean, clean_lines, count};
 
 pub async fn run(app: App, action: ServiceAction) -> Result<(), Failure> {
     match action {
@@ -188,7 +188,8 @@ async fn show(mut app: App, args: ShowArgs) -> Result<(), Failure> {
     if args.toml {
         let answer = app.client.services().await?;
         let toml = toml_of(find(&answer.services, &args.name)?)?;
-        return Ok(app.out.text(&toml)?);
+        let text = if app.out.is_terminal() { clean_lines(&toml) } else { toml };
+        return Ok(app.out.text(&text)?);
     }
     let Services { defined: answer, recovery } = read(&app).await?;
     let defined = find(&answer.services, &args.name)?;

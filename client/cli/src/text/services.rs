@@ -7,7 +7,7 @@ use quorate::v1::{self, ChangeKind, InstanceState, OutputStream, ServiceIntent};
 use super::recovery::add_instance;
 use crate::output::{Paint, Tone, lines};
 use crate::standing::{Services, Standing, Why};
-use crate::words::{clean, count, or_dash, short, time, word};
+use crate::words::{clean, clean_lines, count, or_dash, short, time, word};
 
 /// Fields of a definition with their values, by their paths.
 pub type Fields = BTreeMap<String, String>;
@@ -101,7 +101,7 @@ pub fn one(standing: &Standing<'_>, toml: &str, answer: &Why, paint: Paint) -> S
     if !answer.runs {
         text += &format!("\n{}", causes(answer));
     }
-    text + &format!("\n{toml}")
+    text + "\n" + &clean_lines(toml)
 }
 
 /// Why a service does not run.
