@@ -1098,8 +1098,9 @@ pub enum AccessMode {
     Unspecified = 0,
     /// Everybody may do everything. Agents note what the rules would refuse.
     Open = 1,
-    /// Like ACCESS_MODE_OPEN, but calls that require `root` or `define` need local root, the agent's own user, a client
-    /// certificate or an access key.
+    /// The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
+    /// `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
+    /// have no account.
     Guarded = 2,
     /// The rules decide.
     Enforced = 3,
@@ -8047,7 +8048,8 @@ pub struct LogLimits {
 /// A service that is defined in the cluster.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DefinedService {
-    /// Definition of the service.
+    /// Definition of the service. For a caller that may not define it, the values of `environment` and `parameters` are
+    /// "(hidden by access rules)". ApplyServices takes such a copy for the present definition, unless it is changed.
     #[prost(message, optional, tag = "1")]
     pub service: ::core::option::Option<Service>,
     /// Revision at which this definition last changed.
@@ -8768,7 +8770,7 @@ pub struct Participant {
     /// Services that must be ready before the program recovers: at most 64.
     #[prost(string, repeated, tag = "3")]
     pub requires: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Maximum time for each phase: 100 ms to 1 h; 30 s if unset.
+    /// Maximum time for each phase: 100 ms to 1 h; 30 s if unset. More than 30 s needs the right `operate`.
     #[prost(message, optional, tag = "4")]
     pub deadline: ::core::option::Option<::prost_types::Duration>,
     /// What happens if the program misses this deadline.
@@ -9228,7 +9230,7 @@ pub enum LatePolicy {
     /// Recovery continues without the participant, which gets an `isolated` message. When it confirms the phase, it takes
     /// part again.
     Isolate = 1,
-    /// Recovery waits for the participant.
+    /// Recovery waits for the participant. Needs the right `operate`.
     Wait = 2,
 }
 impl LatePolicy {

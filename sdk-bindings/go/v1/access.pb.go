@@ -33,8 +33,9 @@ const (
 	AccessMode_ACCESS_MODE_UNSPECIFIED AccessMode = 0
 	// Everybody may do everything. Agents note what the rules would refuse.
 	AccessMode_ACCESS_MODE_OPEN AccessMode = 1
-	// Like ACCESS_MODE_OPEN, but calls that require `root` or `define` need local root, the agent's own user, a client
-	// certificate or an access key.
+	// The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
+	// `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
+	// have no account.
 	AccessMode_ACCESS_MODE_GUARDED AccessMode = 2
 	// The rules decide.
 	AccessMode_ACCESS_MODE_ENFORCED AccessMode = 3

@@ -624,7 +624,7 @@ const (
 	// Recovery continues without the participant, which gets an `isolated` message. When it confirms the phase, it takes
 	// part again.
 	LatePolicy_LATE_POLICY_ISOLATE LatePolicy = 1
-	// Recovery waits for the participant.
+	// Recovery waits for the participant. Needs the right `operate`.
 	LatePolicy_LATE_POLICY_WAIT LatePolicy = 2
 )
 
@@ -2067,7 +2067,8 @@ func (x *LogLimits) GetFiles() uint32 {
 // A service that is defined in the cluster.
 type DefinedService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Definition of the service.
+	// Definition of the service. For a caller that may not define it, the values of `environment` and `parameters` are
+	// "(hidden by access rules)". ApplyServices takes such a copy for the present definition, unless it is changed.
 	Service *Service `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Revision at which this definition last changed.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
@@ -5370,7 +5371,7 @@ type Participant struct {
 	Level uint32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
 	// Services that must be ready before the program recovers: at most 64.
 	Requires []string `protobuf:"bytes,3,rep,name=requires,proto3" json:"requires,omitempty"`
-	// Maximum time for each phase: 100 ms to 1 h; 30 s if unset.
+	// Maximum time for each phase: 100 ms to 1 h; 30 s if unset. More than 30 s needs the right `operate`.
 	Deadline *durationpb.Duration `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	// What happens if the program misses this deadline.
 	Late          LatePolicy `protobuf:"varint,5,opt,name=late,proto3,enum=quorate.v1.LatePolicy" json:"late,omitempty"`

@@ -135,8 +135,8 @@ pub(crate) fn client_sections(api: SocketAddr) -> String {
     format!(
         "# Clients call the agent here. The command `quorate` uses the socket.\n\
          [api]\nlisten = \"{api}\"\nsocket = \"/run/quorate/api.sock\"\n\n\
-         # Only root, and clients with a key or a certificate, may define services. All other calls are open to\n\
-         # everybody who reaches the API, until you run `quorate access enforce`.\n\
+         # Only root, and accounts with the right to, may define services. All other calls are open to callers\n\
+         # without an account, until you run `quorate access enforce`.\n\
          [access]\nmode = \"guarded\"\n\n"
     )
 }

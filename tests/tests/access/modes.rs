@@ -136,6 +136,23 @@ async fn a_trial_ends_although_the_leader_that_started_it_is_gone() {
     fails(other.confirm_access_mode().await, Reason::ClusterState);
 }
 
+#[tokio::test]
+async fn a15_guarded_holds_a_key_to_the_rights_of_its_account() {
+    let cluster = form(Plan::new(1).quorate().flags(&["--access-mode=guarded"])).await;
+    let n1 = cluster.agent("n1");
+    apply(n1, &format!("{RULES}accounts.monitor.may = ['see']")).await;
+    client(n1, "alice").await.put_value("secret/a", "1").await.unwrap();
+    let monitor = client(n1, "monitor").await;
+    monitor.view().await.unwrap();
+    denied(monitor.backup().await);
+    denied(monitor.apply_services(<_>::default()).await);
+    denied(monitor.create_access_key("admin", Duration::from_secs(60)).await);
+    denied(monitor.drain_node("n1", "test").await);
+    denied(monitor.put_value("a", "1").await);
+    assert!(!format!("{:?}", monitor.values("").await.unwrap()).contains("secret/a"));
+    client(n1, "admin").await.backup().await.unwrap();
+}
+
 /// Tests that call as another user.
 mod as_root {
     use super::*;

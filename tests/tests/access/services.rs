@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::MetadataExt};
 
 use prost::Message;
 use quorate::{
-    Client, Error,
+    Client, Error, Reason,
     v1::{self, service::Kind},
 };
 use quorate_tests::{LIMIT, Plan, services::Stage, wait_for, wait_until, web::grpc_web};
@@ -80,6 +80,50 @@ async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_a
     denied(dev.maintain(<_>::default()).await);
     dev.stop_service("web").await.unwrap();
     wait_until("the key ends with the service", async || itself.view().await.is_err()).await;
+}
+
+#[tokio::test]
+async fn a15_only_authors_read_the_environment_and_a_redacted_copy_replaces_nothing() {
+    let stage = Stage::default();
+    let cluster = enforced(1, "accounts.dev.may = ['see', 'use', 'define:nobody']").await;
+    let n1 = cluster.agent("n1");
+    let (root, dev) = (root(n1), client(n1, "dev").await);
+    for (name, user) in [("db", "daemon"), ("web", "nobody")] {
+        let mut service = service(&stage, name, user, "");
+        if let Some(Kind::Program(program)) = &mut service.kind {
+            program.environment.insert("PASSWORD".into(), format!("password-of-{name}"));
+        }
+        define(&root, service, false).await.unwrap();
+    }
+    let seen = dev.services().await.unwrap().services;
+    let text = format!("{seen:?}");
+    assert!(text.contains("password-of-web") && !text.contains("password-of-db"), "{text}");
+
+    let db = seen[0].service.clone().unwrap();
+    let changed = v1::Service { description: "changed".into(), ..db.clone() };
+    assert!(fails(define(&root, changed, false).await, Reason::ServiceInvalid).contains("hidden by access rules"));
+    define(&dev, db, true).await.unwrap();
+    let text = format!("{:?}", root.services().await.unwrap().services);
+    assert!(text.contains("password-of-db") && !text.contains("password-of-web"), "{text}");
+}
+
+#[tokio::test]
+async fn a15_participant_needs_operate_to_make_recovery_wait() {
+    let cluster = enforced(1, "accounts.app.may = ['use']\naccounts.ops.may = ['use', 'operate']").await;
+    let n1 = cluster.agent("n1");
+    let status = async |account, late: v1::LatePolicy, seconds| {
+        let deadline = Some(prost_types::Duration { seconds, nanos: 0 });
+        let participant = v1::Participant { name: "app".into(), late: late.into(), deadline, ..<_>::default() };
+        let message = Some(v1::participate_request::Message::Participant(participant));
+        let headers = [("Host", "localhost"), ("Authorization", &format!("Bearer {}", key(n1, account).await))];
+        let request = v1::ParticipateRequest { message }.encode_to_vec();
+        grpc_web(n1.api(), "quorate.v1.RecoveryService/Participate", &headers, &request).await.status()
+    };
+    let denied = Some(tonic::Code::PermissionDenied as u32);
+    assert_eq!(status("app", v1::LatePolicy::Wait, 1).await, denied);
+    assert_eq!(status("app", v1::LatePolicy::Isolate, 31).await, denied);
+    assert_eq!(status("app", v1::LatePolicy::Isolate, 30).await, Some(0));
+    assert_eq!(status("ops", v1::LatePolicy::Wait, 3600).await, Some(0));
 }
 
 #[tokio::test]

@@ -72,7 +72,7 @@ pub enum AccessAction {
     },
     /// End the trial and keep the rules enforced
     Confirm,
-    /// Switch to the mode guarded: only calls that need root or define are checked
+    /// Switch to the mode guarded: the rules decide about accounts, and about calls that need root or define
     Guard,
     /// Switch to the mode open: everybody may do everything
     Open,

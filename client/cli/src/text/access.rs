@@ -41,7 +41,9 @@ pub fn whoami(answer: &v1::GetCallerResponse) -> String {
 pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
     match (v1::AccessMode::try_from(mode), trial_end) {
         (Ok(v1::AccessMode::Open), _) => "open: everybody may do everything".to_owned(),
-        (Ok(v1::AccessMode::Guarded), _) => "guarded: only calls that need root or define are checked".to_owned(),
+        (Ok(v1::AccessMode::Guarded), _) => {
+            "guarded: the rules decide about accounts, and about calls that need root or define".to_owned()
+        }
         (_, Some(_)) => format!("enforced on trial until {}; to keep it, run: quorate access confirm", when(trial_end)),
         _ => word::<v1::AccessMode>(mode),
     }

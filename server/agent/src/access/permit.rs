@@ -116,6 +116,15 @@ impl Permit {
         self.with(|call| call.require(need)).unwrap_or(Ok(()))
     }
 
+    /// Returns whether [`Self::require`] would succeed. Records nothing.
+    #[must_use]
+    pub fn allows(&self, need: &Need) -> bool {
+        let is_refused = |Call { gate, rules, credentials, subject, .. }: &mut Call| {
+            rules.lacks(subject, need).is_some_and(|lack| rules.refuses(gate.mode(rules), credentials, subject, &lack))
+        };
+        !self.with(is_refused).unwrap_or(false)
+    }
+
     /// Checks that the caller still owns a session, whatever else it has lost (A7).
     ///
     /// # Errors
@@ -142,7 +151,7 @@ impl Permit {
     /// Whether the caller may see the rules and the credentials of other callers.
     #[must_use]
     pub fn sees_rules(&self) -> bool {
-        self.with(|call| call.rules.mode != AccessMode::Enforced || call.rules.is_root(&call.subject)).unwrap_or(true)
+        self.with(|call| call.mode() != AccessMode::Enforced || call.rules.is_root(&call.subject)).unwrap_or(true)
     }
 
     /// Counts a change of a space. Each one goes into the history, which a caller without `root` must not flood.
@@ -173,14 +182,16 @@ impl Permit {
     /// The paths that the caller may see.
     #[must_use]
     pub fn sight(&self) -> Sight {
-        let sight = |call: &mut Call| {
-            let Call { rules, subject, sight, .. } = call;
-            sight
-                .get_or_insert_with(|| {
-                    if rules.mode == AccessMode::Enforced { rules.sight(subject) } else { Sight::default() }
-                })
-                .clone()
-        };
+        let sight =
+            |call: &mut Call| {
+                let mode = call.mode();
+                let Call { rules, subject, sight, .. } = call;
+                sight
+                    .get_or_insert_with(|| {
+                        if mode == AccessMode::Enforced { rules.sight(subject) } else { Sight::default() }
+                    })
+                    .clone()
+            };
         self.with(sight).unwrap_or_default()
     }
 
@@ -254,6 +265,11 @@ impl Permit {
 }
 
 impl Call {
+    /// Returns the mode that holds for the caller.
+    fn mode(&self) -> AccessMode {
+        self.subject.mode(self.gate.mode(&self.rules), &self.credentials)
+    }
+
     fn identify(&mut self) -> Result<(), AccessError> {
         self.subject = self.rules.identify(&self.credentials, wall()).map_err(|why| self.refuse_key(why))?;
         Ok(())
@@ -284,7 +300,7 @@ impl Call {
     fn on_lack(&mut self, rules: &AccessState, subject: &Subject, need: &Need, lack: &Need) -> Result<(), AccessError> {
         let (author, mode) = (self.gate.author(&self.credentials, subject), self.gate.mode(rules));
         self.gate.report.note((author.clone(), &self.method.name, lack.to_string()), &self.credentials, need);
-        if !self.credentials.is_refused(mode, lack) {
+        if !rules.refuses(mode, &self.credentials, subject, lack) {
             self.decision = self.decision.max(Decision::Reported);
             return Ok(());
         }
@@ -294,7 +310,8 @@ impl Call {
         self.decision = Decision::Refused;
         self.gate.audit.refusal(author, format!("{} without {lack}", self.method.name));
         let is_privileged = matches!(lack, Need::Right(Right::Root | Right::Define(_)) | Need::AnyDefine);
-        let hint = match mode {
+        let hint = match subject.mode(mode, &self.credentials) {
+            AccessMode::Guarded if self.credentials.proven => "; the rules give this certificate no account",
             AccessMode::Guarded if !self.credentials.strict => {
                 "; run it as root on a member, or show an access key or a certificate"
             }

@@ -41,17 +41,6 @@ impl Credentials {
     pub fn is_superuser(&self) -> bool {
         self.owner && self.socket
     }
-
-    /// Whether a call is refused that lacks this.
-    #[must_use]
-    pub fn is_refused(&self, mode: AccessMode, lack: &Need) -> bool {
-        self.strict
-            || match mode {
-                AccessMode::Open => false,
-                AccessMode::Guarded => lack.is_guarded() && !self.owner && !self.proven,
-                AccessMode::Enforced => true,
-            }
-    }
 }
 
 /// A caller under one revision of the rules.
@@ -66,6 +55,21 @@ pub struct Subject {
     /// Whether only the user of a TCP connection identified it. A local proxy lends that user to its clients, so it
     /// is not enough for `root`.
     pub weak: bool,
+}
+
+impl Subject {
+    /// Returns the mode that holds for this caller. In `guarded`, the rules decide about a caller with an account (A15), except for
+    /// the owner of the agent who is known only by its user or its service.
+    #[must_use]
+    pub fn mode(&self, mode: AccessMode, credentials: &Credentials) -> AccessMode {
+        let is_local = ["os:", SERVICE].iter().any(|kind| self.credential.starts_with(kind));
+        let is_owner = credentials.owner && (is_local || !credentials.proven || self.superuser);
+        if mode == AccessMode::Guarded && *self.account != *ANONYMOUS && !is_owner {
+            AccessMode::Enforced
+        } else {
+            mode
+        }
+    }
 }
 
 /// Why an access key does not count.
@@ -114,6 +118,21 @@ impl AccessState {
         }
         let credential = credentials.shows.first().cloned().unwrap_or_default();
         Ok(Subject { account: if superuser { ROOT } else { ANONYMOUS }.into(), credential, superuser, weak: false })
+    }
+
+    /// Returns whether a call is refused that lacks something, at an agent in this mode.
+    #[must_use]
+    pub fn refuses(&self, mode: AccessMode, credentials: &Credentials, subject: &Subject, lack: &Need) -> bool {
+        // Once there are accounts, the removal of one must not make its certificate stronger.
+        let is_trusted = credentials.owner || credentials.proven && self.rules.accounts().is_empty();
+        // The token of a proxy is no wrong key until the rules are enforced.
+        let mode = if *lack == Need::Key { mode } else { subject.mode(mode, credentials) };
+        credentials.strict
+            || match mode {
+                AccessMode::Open => false,
+                AccessMode::Guarded => lack.is_guarded() && !is_trusted,
+                AccessMode::Enforced => true,
+            }
     }
 
     /// What a caller lacks of a need; none if it has everything. A missing path is named by its space.

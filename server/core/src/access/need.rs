@@ -128,7 +128,7 @@ impl Need {
         text.strip_prefix(RIGHT)?.parse().ok()
     }
 
-    /// Whether the mode `guarded` checks it.
+    /// Whether the mode `guarded` checks it for a caller without an account.
     #[must_use]
     pub fn is_guarded(&self) -> bool {
         matches!(

@@ -41,6 +41,31 @@ fn allows(state: &AccessState, who: &Credentials, need: &Need) -> bool {
 }
 
 #[test]
+fn a15_guarded_holds_a_caller_with_an_account_to_its_rights() {
+    let refused = |state: &AccessState, who: &Credentials| {
+        let subject = state.identify(who, WallTime(0)).unwrap();
+        [Right::Operate, Right::Root].map(|right| {
+            let lack = state.lacks(&subject, &Need::Right(right));
+            lack.is_some_and(|lack| state.refuses(AccessMode::Guarded, who, &subject, &lack))
+        })
+    };
+    let caller = |credential, owner, proven| Credentials { owner, proven, socket: false, ..shown(credential) };
+    for (who, expected) in [
+        (caller("key:k", false, true), [true, true]),
+        (caller("os:bob", false, false), [true, true]),
+        (caller("service:web", false, false), [true, true]),
+        (caller("uri:spiffe://x/admin", false, true), [false, false]),
+        (caller("dns:removed", false, true), [false, true]),
+        (caller("os:nobody", false, false), [false, true]),
+        (caller("os:bob", true, false), [false, false]),
+        (caller("service:web", true, false), [false, false]),
+    ] {
+        assert_eq!(refused(&state(), &who), expected, "{who:?}");
+    }
+    assert_eq!(refused(&AccessState::default(), &caller("dns:any", false, true)), [false, false]);
+}
+
+#[test]
 fn the_longest_space_decides_by_whole_segments() {
     let may = |who, at, reach| allows(&state(), &shown(who), &Need::Path(path(at), reach));
     assert!(may("service:db", "db/x", Reach::Use) && may("os:alice", "db", Reach::Use));

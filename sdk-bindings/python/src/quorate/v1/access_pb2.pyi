@@ -33,8 +33,9 @@ class _AccessModeEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_AccessMode
     ACCESS_MODE_OPEN: _AccessMode.ValueType  # 1
     """Everybody may do everything. Agents note what the rules would refuse."""
     ACCESS_MODE_GUARDED: _AccessMode.ValueType  # 2
-    """Like ACCESS_MODE_OPEN, but calls that require `root` or `define` need local root, the agent's own user, a client
-    certificate or an access key.
+    """The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
+    `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
+    have no account.
     """
     ACCESS_MODE_ENFORCED: _AccessMode.ValueType  # 3
     """The rules decide."""
@@ -47,8 +48,9 @@ ACCESS_MODE_UNSPECIFIED: AccessMode.ValueType  # 0
 ACCESS_MODE_OPEN: AccessMode.ValueType  # 1
 """Everybody may do everything. Agents note what the rules would refuse."""
 ACCESS_MODE_GUARDED: AccessMode.ValueType  # 2
-"""Like ACCESS_MODE_OPEN, but calls that require `root` or `define` need local root, the agent's own user, a client
-certificate or an access key.
+"""The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
+`define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
+have no account.
 """
 ACCESS_MODE_ENFORCED: AccessMode.ValueType  # 3
 """The rules decide."""

@@ -348,7 +348,7 @@ class _LatePolicyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_LatePolicy
     part again.
     """
     LATE_POLICY_WAIT: _LatePolicy.ValueType  # 2
-    """Recovery waits for the participant."""
+    """Recovery waits for the participant. Needs the right `operate`."""
 
 class LatePolicy(_LatePolicy, metaclass=_LatePolicyEnumTypeWrapper):
     """What happens if a participant misses its deadline."""
@@ -360,7 +360,7 @@ LATE_POLICY_ISOLATE: LatePolicy.ValueType  # 1
 part again.
 """
 LATE_POLICY_WAIT: LatePolicy.ValueType  # 2
-"""Recovery waits for the participant."""
+"""Recovery waits for the participant. Needs the right `operate`."""
 Global___LatePolicy: _TypeAlias = LatePolicy  # noqa: Y015
 
 @_typing.final
@@ -1161,7 +1161,9 @@ class DefinedService(_message.Message):
     """Human-readable reason why the service is disabled."""
     @_builtins.property
     def service(self) -> Global___Service:
-        """Definition of the service."""
+        """Definition of the service. For a caller that may not define it, the values of `environment` and `parameters` are
+        "(hidden by access rules)". ApplyServices takes such a copy for the present definition, unless it is changed.
+        """
 
     def __init__(
         self,
@@ -2763,7 +2765,7 @@ class Participant(_message.Message):
 
     @_builtins.property
     def deadline(self) -> _duration_pb2.Duration:
-        """Maximum time for each phase: 100 ms to 1 h; 30 s if unset."""
+        """Maximum time for each phase: 100 ms to 1 h; 30 s if unset. More than 30 s needs the right `operate`."""
 
     def __init__(
         self,

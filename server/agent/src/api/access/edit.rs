@@ -91,7 +91,9 @@ impl Context {
         let has_root = |state: &AccessState| {
             let mode = self.gate.mode(state);
             match state.identify(&credentials, wall()) {
-                Ok(subject) => state.is_root(&subject) || !credentials.is_refused(mode, &Need::Right(Right::Root)),
+                Ok(subject) => {
+                    state.is_root(&subject) || !state.refuses(mode, &credentials, &subject, &Need::Right(Right::Root))
+                }
                 Err(_) => mode == AccessMode::Open,
             }
         };

@@ -32,7 +32,8 @@ use crate::{consensus, definition, services::metadata};
 
 impl Recoveries {
     /// Applies definitions, or says what that would do.
-    pub(super) async fn apply(&self, request: ApplyServicesRequest) -> Result<ApplyServicesResponse, ApiError> {
+    pub(super) async fn apply(&self, mut request: ApplyServicesRequest) -> Result<ApplyServicesResponse, ApiError> {
+        self.restore_redacted(&mut request.services).await?;
         let services = read(&request.services)?;
         suit_level(services.values(), self.0.about.level)?;
         let has_duties = self.0.about.level == 0;

@@ -4,6 +4,7 @@ mod apply;
 mod control;
 mod output;
 mod participate;
+mod redaction;
 mod rights;
 mod rollback;
 mod safeguards;
@@ -42,7 +43,7 @@ use super::shared::{
     page::{self, Listing},
     watch::stream,
 };
-use crate::{definition, services::metadata};
+use crate::services::metadata;
 
 /// How often a change is tried when other clients make changes at the same time.
 const TRIES: usize = 5;
@@ -91,7 +92,7 @@ impl Recoveries {
                 Some(Intent::Disabled(reason)) => (ServiceIntent::Disabled, reason.clone()),
             };
             DefinedService {
-                service: Some(definition::message(service)),
+                service: Some(redaction::visible(service)),
                 version: service.version,
                 level: levels.get(&service.name).copied().unwrap_or_default(),
                 intent: intent.into(),

@@ -4,6 +4,7 @@ use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use futures_util::{Stream, stream::try_unfold};
 use quorate_core::{
+    access::{Need, Right},
     recovery::{About, Call},
     types::{
         Epoch, ServiceName,
@@ -20,7 +21,12 @@ use tonic::{Status, Streaming};
 
 use crate::{
     access::Permit,
-    api::shared::{context::Context, error::ApiError, request::span, watch::QUIET},
+    api::shared::{
+        context::Context,
+        error::ApiError,
+        request::{require, span},
+        watch::QUIET,
+    },
     driver::Participation,
     recovery_status::phase_out,
 };
@@ -50,6 +56,10 @@ impl Program {
             return Err(ApiError::bad_request("participant", "must be the first message").into());
         };
         let about = about(participant)?;
+        // Recovery of all services waits for this program (A15).
+        if !about.isolate || about.deadline > DEADLINE {
+            require(Need::Right(Right::Operate))?;
+        }
         let joined = context.handle.join(about).await;
         let part = joined.map_err(|why| match ApiError::from(why) {
             ApiError::LimitReached { limit, .. } => ApiError::LimitReached { what: "participants", limit },

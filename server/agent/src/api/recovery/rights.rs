@@ -10,6 +10,7 @@ use quorate_core::{
 use quorate_proto::v1::control_service_request::Action;
 
 use crate::{
+    access::Permit,
     api::shared::{error::ApiError, request::require},
     definition,
 };
@@ -36,6 +37,12 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
     let mut neighbours =
         catalog.services.values().filter(|other| !users.is_empty() && users.contains(&to_define(other)));
     neighbours.try_for_each(|other| require(Need::Service(other.name.to_string())))
+}
+
+/// Returns whether the caller has the rights to replace the definition of a service.
+pub(super) fn may_define(service: &Service) -> bool {
+    let permit = Permit::current();
+    permit.allows(&Need::Right(to_define(service))) && permit.allows(&Need::Service(service.name.to_string()))
 }
 
 fn to_define(service: &Service) -> Right {

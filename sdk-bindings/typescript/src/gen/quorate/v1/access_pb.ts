@@ -936,8 +936,9 @@ export enum AccessMode {
   OPEN = 1,
 
   /**
-   * Like ACCESS_MODE_OPEN, but calls that require `root` or `define` need local root, the agent's own user, a client
-   * certificate or an access key.
+   * The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
+   * `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
+   * have no account.
    *
    * @generated from enum value: ACCESS_MODE_GUARDED = 2;
    */

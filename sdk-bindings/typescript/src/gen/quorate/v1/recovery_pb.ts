@@ -815,7 +815,8 @@ export const LogLimitsSchema: GenMessage<LogLimits> = /*@__PURE__*/
  */
 export type DefinedService = Message<"quorate.v1.DefinedService"> & {
   /**
-   * Definition of the service.
+   * Definition of the service. For a caller that may not define it, the values of `environment` and `parameters` are
+   * "(hidden by access rules)". ApplyServices takes such a copy for the present definition, unless it is changed.
    *
    * @generated from field: quorate.v1.Service service = 1;
    */
@@ -2655,7 +2656,7 @@ export type Participant = Message<"quorate.v1.Participant"> & {
   requires: string[];
 
   /**
-   * Maximum time for each phase: 100 ms to 1 h; 30 s if unset.
+   * Maximum time for each phase: 100 ms to 1 h; 30 s if unset. More than 30 s needs the right `operate`.
    *
    * @generated from field: google.protobuf.Duration deadline = 4;
    */
@@ -3270,7 +3271,7 @@ export enum LatePolicy {
   ISOLATE = 1,
 
   /**
-   * Recovery waits for the participant.
+   * Recovery waits for the participant. Needs the right `operate`.
    *
    * @generated from enum value: LATE_POLICY_WAIT = 2;
    */

@@ -1,0 +1,61 @@
+//! Hides the environment and the parameters of a service from callers that could not define it: they may hold passwords (A15).
+
+use quorate_core::{
+    database::catalog::Catalog,
+    types::{ServiceName, service::Service},
+};
+use quorate_proto::v1::{self, service::Kind};
+
+use super::{ApiError, Recoveries, rights};
+use crate::definition;
+
+/// The text in place of a hidden value.
+const HIDDEN: &str = "(hidden by access rules)";
+
+/// Returns a definition as the caller may see it.
+pub(super) fn visible(service: &Service) -> v1::Service {
+    let message = definition::message(service);
+    if rights::may_define(service) { message } else { redact(message) }
+}
+
+fn redact(mut service: v1::Service) -> v1::Service {
+    values(&mut service).for_each(|value| HIDDEN.clone_into(value));
+    service
+}
+
+fn values(service: &mut v1::Service) -> impl Iterator<Item = &mut String> {
+    let table = match &mut service.kind {
+        Some(Kind::Program(program) | Kind::Task(program)) => Some(&mut program.environment),
+        Some(Kind::Ocf(agent)) => Some(&mut agent.parameters),
+        Some(Kind::Systemd(_) | Kind::SiteGroup(_)) | None => None,
+    };
+    table.into_iter().flat_map(|table| table.values_mut())
+}
+
+fn is_redacted(service: &mut v1::Service) -> bool {
+    values(service).any(|value| value == HIDDEN)
+}
+
+impl Recoveries {
+    /// Puts the present definitions in place of their redacted copies. A client that removes one service sends all others back.
+    pub(super) async fn restore_redacted(&self, services: &mut [v1::Service]) -> Result<(), ApiError> {
+        let mut redacted: Vec<_> = services.iter_mut().filter_map(|one| is_redacted(one).then_some(one)).collect();
+        if redacted.is_empty() {
+            return Ok(());
+        }
+        let catalog = self.catalog().await?;
+        redacted.iter_mut().try_for_each(|service| restore(&catalog, service))
+    }
+}
+
+fn restore(catalog: &Catalog, service: &mut v1::Service) -> Result<(), ApiError> {
+    let present = ServiceName::new(&service.name).ok().and_then(|name| catalog.services.get(&name));
+    let present = present.map(|present| definition::message(present));
+    *service = present.filter(|present| redact(present.clone()) == *service).ok_or_else(|| {
+        ApiError::ServiceInvalid(format!(
+            "service {:?} has the value {HIDDEN:?}: read its definition with an account that may define it",
+            service.name
+        ))
+    })?;
+    Ok(())
+}
