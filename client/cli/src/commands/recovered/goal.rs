@@ -9,7 +9,7 @@ use crate::standing::{failed_stop, has_unrecorded_end};
 use crate::text::recovery as text;
 use crate::words::{clean, count};
 
-/// What must be so for the wait to be over, besides that all is recovered.
+/// The conditions that end a wait, besides a complete recovery.
 #[derive(Debug, Default)]
 pub struct Goal<'a> {
     /// The revision that recovery goes by, at least.
@@ -20,7 +20,7 @@ pub struct Goal<'a> {
     empty: Option<&'a str>,
     /// An instance that is ready on a node.
     there: Option<(&'a str, u32, &'a str)>,
-    /// What is in maintenance: all of it that is ready runs on without its agent.
+    /// The scope of a maintenance. Each ready instance in it must run on without its agent.
     pub(super) unattended: Option<&'a ScopeArgs>,
     /// The services with a ticket, which maintenance does not cover.
     pub(super) uncovered: Vec<String>,
@@ -30,7 +30,7 @@ pub struct Goal<'a> {
     ran: Option<&'a BTreeSet<String>>,
     /// The services of which each instance has to stop, for good or for a restart.
     pub(super) stops: Vec<&'a str>,
-    /// What has to stay up.
+    /// The services that must stay up.
     pub(super) up: Up<'a>,
 }
 
@@ -57,7 +57,7 @@ impl Up<'_> {
 }
 
 impl<'a> Goal<'a> {
-    /// What follows from a decision about services: all is recovered by it, and what of them is to end has ended.
+    /// Returns the goal after a decision about services: recovery has its revision, and their unwanted instances have ended.
     pub fn after(revision: u64, about: Up<'a>) -> Self {
         Self { revision, decided: Some(about), ..Self::default() }
     }
@@ -82,7 +82,7 @@ impl<'a> Goal<'a> {
         Self { stops: services, ..self }
     }
 
-    /// What is in maintenance by a decision runs on without its agents.
+    /// Returns the goal after the start of a maintenance: its instances run on without their agents.
     pub fn unattended(revision: u64, scope: &'a ScopeArgs) -> Self {
         Self { revision, unattended: Some(scope), ..Self::default() }
     }
@@ -139,7 +139,7 @@ impl<'a> Goal<'a> {
         self.ran.is_some_and(|all| !all.is_subset(&ready_services(recovery)))
     }
 
-    /// What it still waits for, in a few words.
+    /// Describes the missing condition in a few words.
     pub(super) fn waits_for(&self, recovery: &v1::Recovery) -> String {
         let more = |number: usize| if number > 0 { format!(" and {}", count(number, "other")) } else { String::new() };
         if let [first, others @ ..] = recovery.waits.as_slice() {
@@ -162,7 +162,7 @@ impl<'a> Goal<'a> {
         }
     }
 
-    /// What became of a move, if all is recovered and the instance is not where it was sent.
+    /// Describes the outcome of a move, if recovery is complete and the instance is not on its target.
     pub(super) fn missed(&self, recovery: &v1::Recovery) -> Option<String> {
         let (service, index, node) = self.there?;
         let is_it = |one: &&v1::ServiceInstance| one.service == service && one.instance == index;
