@@ -8,11 +8,20 @@
 groups:
   - name: quorate
     rules:
-      # The last quorate_build_info of an agent that does not answer says which cluster it belongs to.
+      # When each agent last answered, and with which cluster. The rule reads its own result, so it remembers an agent that is
+      # down for as long as that is a target. The range bridges the time in which Prometheus itself is down.
+      - record: instance:quorate_build_info:timestamp
+        expr: |
+          topk by (job, instance) (1,
+            max by (job, instance, cluster) (timestamp(quorate_build_info))
+            or last_over_time(instance:quorate_build_info:timestamp[1d])
+          )
+          and on (job, instance) up
+
       - alert: QuorateNoQuorum
         expr: |
           max by (cluster) (
-            group by (job, instance, cluster) (last_over_time(quorate_build_info[1d]))
+            group by (job, instance, cluster) (instance:quorate_build_info:timestamp)
             * on (job, instance) group_left () (quorate_quorum or up{job=~".*quorate.*"})
           ) == 0
         for: 1m
