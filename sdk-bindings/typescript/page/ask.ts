@@ -72,5 +72,6 @@ export class Asking {
       const time = records.at(-1)?.time;
       if (time) this.#since = new Date(timestampDate(time).getTime() - OVERLAP_MS);
     }
+    this.#cluster.timeline.isRead = true;
   }
 }

@@ -9,7 +9,7 @@ import type * as v1 from "../src/v1.js";
 import { NameKind, NameMode } from "../src/v1.js";
 import { badge, put, table } from "./elements.js";
 import { type Cluster, isOwn, nameOf } from "./model.js";
-import { byName } from "./words.js";
+import { byName, emptyText } from "./words.js";
 
 const MODE: Readonly<Record<number, string>> = {
   [NameMode.EXCLUSIVE]: "exclusive",
@@ -44,7 +44,8 @@ function sessions(cluster: Cluster): Node {
       .map((binding) => binding.path)
       .join(", "),
   ]);
-  return table(["label", "session", "account", "lives", "last at", "holds"], rows, "No session is open.");
+  const none = emptyText(cluster.knowsCoordination, "No session is open.");
+  return table(["label", "session", "account", "lives", "last at", "holds"], rows, none);
 }
 
 function held(cluster: Cluster, bindings: readonly v1.Binding[]): Node {
@@ -55,7 +56,8 @@ function held(cluster: Cluster, bindings: readonly v1.Binding[]): Node {
     MODE[binding.mode] ?? "",
     preview(binding.value),
   ]);
-  return table(["path", "held by", "token", "mode", "value"], rows, "None is held.");
+  const none = emptyText(cluster.knowsCoordination, "None is held.");
+  return table(["path", "held by", "token", "mode", "value"], rows, none);
 }
 
 /** The start of a value, if the value is text. */
@@ -80,7 +82,8 @@ function barriers(cluster: Cluster): Node {
         .join(", "),
       barrier.inside || isEmpty(barrier) ? "" : String(barrier.missing),
     ]);
-  return table(["path", "generation", "state", "there", "missing"], rows, "Nobody waits at a barrier.");
+  const none = emptyText(cluster.knowsCoordination, "Nobody waits at a barrier.");
+  return table(["path", "generation", "state", "there", "missing"], rows, none);
 }
 
 /** Whether nobody has entered the current generation. */

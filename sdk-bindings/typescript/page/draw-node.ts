@@ -14,6 +14,7 @@ import { age, idText } from "./words.js";
 /** The state of a node, its connections and its services. */
 export function nodeDetails(
   { name, tone, state, why, roles, running, node, isSelf }: PicturedNode,
+  knowsRunning: boolean,
   actions: readonly Node[],
 ): HTMLElement {
   const rows: [string, Cell][] = [["state", [badge(state, tone), why]]];
@@ -29,7 +30,11 @@ export function nodeDetails(
       ...actions,
       facts(rows),
       ...(isSelf ? [] : [channels(node)]),
-      table(["service", "state", "note"], instances, "No service runs on this node."),
+      table(
+        ["service", "state", "note"],
+        instances,
+        knowsRunning ? "No service runs on this node." : "Its services are not known yet.",
+      ),
     ],
     { class: "details", "data-key": "details", role: "region", "aria-label": `Details of ${name}` },
   );

@@ -18,7 +18,7 @@ const MOST_SERVICES = 4;
 
 /** Draws the nodes within a width, with details and actions of the selected one. */
 export function drawNodes(
-  { networks, nodes }: Picture,
+  { networks, nodes, knowsRunning }: Picture,
   width: number,
   selected: string | undefined,
   actions: readonly Node[],
@@ -28,14 +28,14 @@ export function drawNodes(
   const { columns, isCompact } = layout(width, names);
   const dead = networks.filter((network) => isDead(network, nodes));
   return rowsOf(nodes, columns).flatMap((row, index) => {
-    const cards = row.map((node) => make("li", [card(node, isCompact, node.name === selected)]));
+    const cards = row.map((node) => make("li", [card(node, knowsRunning, isCompact, node.name === selected)]));
     while (cards.length < columns) cards.push(make("li", [], { "aria-hidden": "true" }));
     const shown = make("div", [rails(networks, dead, row, columns, isCompact), make("ul", cards, { class: "cards" })], {
       class: isCompact ? "row compact" : "row",
       "data-key": `row ${index}`,
     });
     const open = row.find(({ name }) => name === selected);
-    return open ? [shown, nodeDetails(open, actions)] : [shown];
+    return open ? [shown, nodeDetails(open, knowsRunning, actions)] : [shown];
   });
 }
 
@@ -85,9 +85,11 @@ function stub({ state }: Connection, x: number, y: number, height: number): SVGE
   return [line, draw("path", { d: cross, class: "halo" }), draw("path", { d: cross, class: "cross" })];
 }
 
-function card(node: PicturedNode, isCompact: boolean, isSelected: boolean): HTMLElement {
+function card(node: PicturedNode, knowsRunning: boolean, isCompact: boolean, isSelected: boolean): HTMLElement {
   const { name, tone, state, why, roles, running, connections, isSelf } = node;
-  const about = [name, state, why, ...roles, count(running.length, "service")].filter(Boolean).join(", ");
+  const about = [name, state, why, ...roles, knowsRunning && count(running.length, "service")]
+    .filter(Boolean)
+    .join(", ");
   const isAway = !isSelf && connections.every((one) => one.state === "down");
   const isHurt = running.some((one) => one.tone === "bad") || connections.some((one) => one.state === "down");
   return make("button", isCompact ? short(node) : full(node), {

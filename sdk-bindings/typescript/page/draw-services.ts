@@ -34,7 +34,7 @@ import {
   stateOf,
   waitText,
 } from "./services.js";
-import { age, byName, listing, span } from "./words.js";
+import { age, byName, emptyText, listing, span, UNKNOWN } from "./words.js";
 
 /** Text while recovery has no leader. */
 const PAST = "What is shown of services and programs was so before.";
@@ -82,7 +82,7 @@ function recovery(services: Services, standings: readonly Standing[], now: Date)
     const nobody = make("p", [`${NOBODY_LEADS}${lasts}`], { class: "bad" });
     return make("div", recovery ? [nobody, make("p", [PAST])] : [nobody]);
   }
-  if (!recovery) return make("p", ["Nothing is known yet."]);
+  if (!recovery) return make("p", [UNKNOWN]);
   const took = recovery.took ? `recovered after ${span(durationMs(recovery.took))}` : "not recovered yet";
   const rows: [string, Cell][] = [
     ["stage", [steps(recovery, standings), lasts && make("small", [lasts.slice(2)])]],
@@ -116,8 +116,8 @@ function steps({ stage, level, nodes }: v1.Recovery, standings: readonly Standin
   return make("ol", shown, { class: "steps" });
 }
 
-function tree({ recovery, isLed }: Services, standings: readonly Standing[], access: Access): Node {
-  if (standings.length === 0) return make("p", ["No service is defined."]);
+function tree({ recovery, isLed, isListed }: Services, standings: readonly Standing[], access: Access): Node {
+  if (standings.length === 0) return make("p", [emptyText(isListed, "No service is defined.")]);
   const kept = standings.length > MOST_ROWS ? foremost(standings) : standings;
   const levels = [...new Set(kept.map(({ level }) => level))];
   const bodies = levels.map((level) => {
@@ -209,7 +209,11 @@ function programs(recovery: v1.Recovery | undefined): Node {
   const rows = (recovery?.nodes ?? []).flatMap(({ nodeName, participants }) =>
     participants.map((one) => [one.name, nodeName, String(one.level), badge(...progress(one))]),
   );
-  return table(["program", "node", "level", "phase"], rows, "No program takes part.");
+  return table(
+    ["program", "node", "level", "phase"],
+    rows,
+    emptyText(recovery !== undefined, "No program takes part."),
+  );
 }
 
 function progress({ phase, done, isolated }: v1.ParticipantStatus): [string, Tone] {

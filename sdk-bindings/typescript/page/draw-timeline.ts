@@ -7,7 +7,7 @@
 import { causes, type Phase, phases } from "./changes.js";
 import { type Cell, draw, facts, make } from "./elements.js";
 import type { Entry, Timeline, Topic } from "./timeline.js";
-import { clock, count, day, idText, span } from "./words.js";
+import { clock, count, day, idText, span, UNKNOWN } from "./words.js";
 
 /** The part of the timeline that the user has chosen. */
 export interface Shown {
@@ -30,13 +30,18 @@ export function drawTimeline(timeline: Timeline, { topics, most, selected }: Sho
     rows.push(row(entry, entry.key === selected));
   }
   const older = all.length - most;
-  const end = timeline.isCut ? "Older entries were dropped: 4,096 are kept." : "This is the beginning of the history.";
   return [
     make("ol", rows),
     older > 0
       ? make("button", [`Show older entries (${older})`], { type: "button", id: "older" })
-      : make("p", [all.length > 0 ? end : "No entries about the selected topics."]),
+      : make("p", [endText(timeline, all.length === 0)]),
   ];
+}
+
+function endText({ isRead, isCut }: Timeline, isEmpty: boolean): string {
+  if (!isRead) return isEmpty ? UNKNOWN : "Older entries are not known yet.";
+  if (isEmpty) return "No entries about the selected topics.";
+  return isCut ? "Older entries were dropped: 4,096 are kept." : "This is the beginning of the history.";
 }
 
 function row(entry: Entry, isSelected: boolean): HTMLElement {

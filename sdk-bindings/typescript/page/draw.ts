@@ -16,7 +16,7 @@ import { drawValues } from "./draw-values.js";
 import { badge, make, part, put, type Tone } from "./elements.js";
 import type { Cluster } from "./model.js";
 import { picture } from "./picture.js";
-import { allIsWell, problems } from "./problems.js";
+import { allIsWell, knowsProblems, problems } from "./problems.js";
 import { drawAccess } from "./sign-in.js";
 import { idText, zone } from "./words.js";
 
@@ -41,14 +41,15 @@ export function draw(cluster: Cluster, choice: Choice): void {
   document.title = `${grave > 0 ? `(${grave}) ` : ""}${cluster.clusterId || "Quorate"} - ${cluster.teller || "?"}`;
   put("cluster", cluster.clusterId || "…");
   put("teller", `seen from ${cluster.teller || "…"}`);
-  put(
-    "view",
-    badge(`view ${idText(cluster.view?.id)}, ${STATE[cluster.state] ?? "unknown"}`, stateTone(cluster.state)),
-  );
+  put("view", viewBadge(cluster));
   put("quorum", quorumBadge(cluster.quorum));
   const texts = wrong.map(({ tone, text }) => make("li", [text], { class: `sign ${tone}` }));
-  if (grave + texts.length === 0 && cluster.teller)
-    texts.push(make("li", [allIsWell(cluster)], { class: "sign good" }));
+  if (texts.length === 0) {
+    const [text, tone] = knowsProblems(cluster)
+      ? [allIsWell(cluster), "good"]
+      : ["Problems are not known yet", "plain"];
+    texts.push(make("li", [text], { class: `sign ${tone}` }));
+  }
   put("problems", make("ul", texts));
   const nodes = part("nodes");
   put(
@@ -78,6 +79,11 @@ const STATE: Readonly<Record<number, string>> = {
   [ViewState.INSTALLED]: "installed",
   [ViewState.STABLE]: "stable",
 };
+
+function viewBadge({ nodes, view, state }: Cluster): Node {
+  if (nodes.size === 0) return badge("view unknown", "plain");
+  return badge(`view ${idText(view?.id)}, ${STATE[state] ?? "unknown"}`, stateTone(state));
+}
 
 function stateTone(state: ViewState): Tone {
   return state === ViewState.STABLE ? "good" : state === ViewState.FORMING ? "bad" : "busy";

@@ -55,6 +55,12 @@ export class Cluster {
 
   /** Whether more messages of a coordination snapshot follow. */
   #more = false;
+  #hasSnapshot = false;
+
+  /** Whether a whole snapshot of sessions, names and barriers has arrived. */
+  get knowsCoordination(): boolean {
+    return this.#hasSnapshot && !this.#more;
+  }
 
   /** Handles a message of the membership watch. */
   hearMembership({ header, message }: v1.WatchMembershipResponse, at: Date): void {
@@ -152,6 +158,7 @@ export class Cluster {
   #hearCoordination(snapshot: v1.CoordinationSnapshot): void {
     if (!this.#more) for (const known of [this.sessions, this.bindings, this.barriers]) known.clear();
     this.#more = snapshot.more;
+    this.#hasSnapshot = true;
     for (const session of snapshot.sessions) this.sessions.set(session.sessionId, session);
     for (const binding of snapshot.bindings) this.bindings.set(keyOf(binding), binding);
     for (const barrier of snapshot.barriers) this.barriers.set(barrier.path, barrier);

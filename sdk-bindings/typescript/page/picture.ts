@@ -50,15 +50,19 @@ export interface PicturedNode {
 export interface Picture {
   readonly networks: readonly string[];
   readonly nodes: readonly PicturedNode[];
+  /** Whether it is known which services run where. */
+  readonly knowsRunning: boolean;
 }
 
 /** All nodes, sorted by name, so that each keeps its place. */
 export function picture(cluster: Cluster): Picture {
   const networks = networksOf([...cluster.nodes.values()]);
   const running = runningOn(cluster);
-  const names = new Set([...cluster.nodes.keys(), ...cluster.voters.map(({ nodeName }) => nodeName)]);
+  // The voters may arrive before the nodes, which always include the agent itself. They are not "never seen" then.
+  const voters = cluster.nodes.size > 0 ? cluster.voters : [];
+  const names = new Set([...cluster.nodes.keys(), ...voters.map(({ nodeName }) => nodeName)]);
   const nodes = [...names].sort(byName).map((name) => pictured(cluster, name, networks, running.get(name) ?? []));
-  return { networks, nodes };
+  return { networks, nodes, knowsRunning: cluster.services.recovery !== undefined };
 }
 
 /** The networks in the order of the agent's configuration, followed by any others. */

@@ -28,6 +28,11 @@ export function problems(cluster: Cluster, picture: Picture): Problem[] {
   return found.sort((a, b) => rank(a) - rank(b));
 }
 
+/** Whether all has arrived that {@link problems} needs, so that an empty list means that there are none. */
+export function knowsProblems({ view, quorum, outlook, services }: Cluster): boolean {
+  return Boolean(view && quorum && outlook) && services.recovery !== undefined && services.isListed;
+}
+
 /** The text if there are no problems. */
 export function allIsWell({ members, outlook, services }: Cluster): string {
   const defined = services.standings().filter(({ wanted }) => wanted > 0).length;
@@ -40,8 +45,9 @@ export function allIsWell({ members, outlook, services }: Cluster): string {
   ].join("; ");
 }
 
-function quorum({ state, quorum, voters, outlook, teller, view }: Cluster): Problem[] {
-  if (!teller) return [];
+function quorum({ state, quorum, voters, outlook, teller, view, nodes }: Cluster): Problem[] {
+  // Another watch may name the agent before the membership has arrived.
+  if (nodes.size === 0) return [];
   if (!view) return [{ tone: "bad", text: `${teller} has not joined a cluster yet: it looks for other nodes` }];
   const found: Problem[] = [];
   const missing = voters.filter(({ present }) => !present).map(({ nodeName }) => nodeName);

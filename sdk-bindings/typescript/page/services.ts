@@ -79,6 +79,11 @@ export class Services {
     return this.recovery !== undefined && this.recovery.revision !== this.#listed;
   }
 
+  /** Whether a listing of the definitions has arrived. */
+  get isListed(): boolean {
+    return this.#listed !== undefined;
+  }
+
   /** How long recovery has been in its epoch, in milliseconds. */
   inEpochMs(now: Date): number {
     const then = this.recovery?.since ? durationMs(this.recovery.since) : 0;

@@ -62,6 +62,8 @@ interface Recovering {
 export class Timeline {
   /** Whether older records were removed from the cluster database. */
   isCut = false;
+  /** Whether the history of the cluster database was read to its end. */
+  isRead = false;
 
   readonly #kept = new Map<string, Entry>();
   readonly #views = new Map<string, ViewChange>();

@@ -72,3 +72,11 @@ export function zone(at: Date): string {
   );
   return `UTC${minutes < 0 ? "-" : "+"}${parts.join(":")}`;
 }
+
+/** Text in place of something that the agent has not reported yet. */
+export const UNKNOWN = "Not known yet.";
+
+/** The text for an empty list, which says that there is nothing only if that is known. */
+export function emptyText(isKnown: boolean, none: string): string {
+  return isKnown ? none : UNKNOWN;
+}

@@ -11,9 +11,10 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { chromium, type Page } from "playwright-core";
+import { type Browser, chromium, type Page } from "playwright-core";
 import { Client, type v1 } from "quorate";
 import { checkAccess } from "./access.js";
+import { checkEmptyTexts } from "./empty.js";
 import { Program } from "./program.js";
 
 /** Generous: machines are busy. How long it took is printed. */
@@ -24,6 +25,12 @@ const endpoints = (process.env.QUORATE_ENDPOINTS ?? "").split(",");
 assert.equal(endpoints.length, 3, "QUORATE_ENDPOINTS must name three agents");
 const [first, , third] = await Promise.all(endpoints.map(agentAt));
 assert.ok(first && third);
+
+// The cluster is still empty.
+{
+  await using browser = await launch();
+  await checkEmptyTexts(() => newPage(browser), `http://${first.httpAddress}/`);
+}
 
 await using client = new Client(endpoints);
 await using own = new Client([endpoints[0] ?? ""]);
@@ -60,20 +67,15 @@ for (let minutes = 10; minutes < 70; minutes++) {
   await client.call(({ admin }, how) => admin.setSetting(setting, how));
 }
 
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: ARGUMENTS,
-});
+const browser = await launch();
 try {
-  const page = await browser.newPage({ viewport: { width: 1280, height: 1000 } });
-  page.setDefaultTimeout(LIMIT_MS);
+  const page = await newPage(browser);
   const refused: string[] = [];
   page.on("request", (request) => {
     const isOwn = request.url().startsWith(`http://${first.httpAddress}/`) || request.url().startsWith("data:");
     if (!isOwn) refused.push(request.url());
   });
   page.on("pageerror", (error) => refused.push(String(error)));
-  if (process.env.QUORATE_PAGE) await servePage(page, process.env.QUORATE_PAGE);
   await page.goto(`http://${first.httpAddress}/`);
   const shows = (part: string, text: string | RegExp) => page.locator(`#${part}`, { hasText: text }).waitFor();
   await shows("view", "stable");
@@ -207,6 +209,17 @@ try {
   assert.deepEqual(refused, [], "the page needs nothing from elsewhere, and has no errors");
 } finally {
   await browser.close();
+}
+
+function launch(): Promise<Browser> {
+  return chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ARGUMENTS });
+}
+
+async function newPage(browser: Browser): Promise<Page> {
+  const page = await browser.newPage({ viewport: { width: 1280, height: 1000 } });
+  page.setDefaultTimeout(LIMIT_MS);
+  if (process.env.QUORATE_PAGE) await servePage(page, process.env.QUORATE_PAGE);
+  return page;
 }
 
 /** Has the page come from a folder, with all that the agent says of it. */
