@@ -65,6 +65,29 @@ impl Client {
         self.call(Safety::AtMostOnce, create).await
     }
 
+    /// Issues a client certificate of the cluster's own CA, for the key of a signing request (PKCS #10 in PEM form, ECDSA P-256).
+    /// It is valid for `ttl` (1 s to 3,660 days). Never repeated. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`, `LIMIT_REACHED`.
+    pub async fn create_certificate(
+        &self,
+        account: &str,
+        signing_request: &str,
+        ttl: Duration,
+    ) -> Result<v1::CreateCertificateResponse, Error> {
+        let create = |a: Attempt| async move {
+            let (account, signing_request) = (account.to_owned(), signing_request.to_owned());
+            let request = v1::CreateCertificateRequest { account, ttl: Some(span(ttl)), signing_request };
+            a.access().create_certificate(a.request(request)).await
+        };
+        self.call(Safety::AtMostOnce, create).await
+    }
+
+    /// Renews the client certificate that has the key of this signing request. The client must show it, or have `root`.
+    /// Repeated when needed. Reasons: `BAD_REQUEST`, `BAD_KEY`, `ACCESS_DENIED`, `CLUSTER_STATE`.
+    pub async fn renew_certificate(&self, signing_request: &str) -> Result<v1::RenewCertificateResponse, Error> {
+        let request = v1::RenewCertificateRequest { signing_request: signing_request.to_owned() };
+        self.ask(request, |a, r| async move { a.access().renew_certificate(r).await }).await
+    }
+
     /// Revokes a key. Repeated when needed. Reasons: `CLUSTER_STATE` when this client would lose `root`.
     pub async fn revoke_access_key(&self, key_id: &str) -> Result<v1::RevokeAccessKeyResponse, Error> {
         let request = v1::RevokeAccessKeyRequest { key_id: key_id.to_owned() };

@@ -210,7 +210,7 @@ impl BackupReader {
     }
 
     fn lost(&self, status: &Status) -> Error {
-        match self.pool.cause(self.index, status) {
+        match self.pool.cause(self.index, u64::MAX, status) {
             Cause::Refused(refusal) if !may_pass(&refusal) => Error::Refused(refusal),
             cause => {
                 // The endpoint may begin each backup, and finish none.

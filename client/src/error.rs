@@ -259,6 +259,17 @@ fn to_millis(duration: Duration) -> Duration {
 pub(crate) struct TriedList(Vec<Tried>);
 
 impl TriedList {
+    /// Returns the refusal of a client that cannot send its key to any of so many endpoints.
+    pub(crate) fn exposed_key(&self, endpoints: usize) -> Option<Refusal> {
+        let faults = self.0.iter().filter_map(|Tried { endpoint, cause }| match cause {
+            Cause::Untrusted(fault @ Fault::ExposedKey(_)) => Some((endpoint, fault)),
+            _ => None,
+        });
+        let (endpoint, fault) = faults.clone().next().filter(|_| faults.count() == endpoints)?;
+        let (code, reason) = (Code::Unauthenticated, Some(Reason::BadKey));
+        Some(Refusal { endpoint: endpoint.clone(), code, reason, message: fault.to_string() })
+    }
+
     pub(crate) fn note(&mut self, tried: Tried) {
         match self.0.iter_mut().find(|known| known.endpoint == tried.endpoint) {
             Some(known) => *known = tried,

@@ -4,6 +4,8 @@ use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use tonic::metadata::AsciiMetadataValue;
 
@@ -11,6 +13,10 @@ use crate::error::OptionsError;
 
 /// The variable that names a key file. Agents set it for their services.
 const VARIABLE: &str = "QUORATE_KEY_FILE";
+/// The variable that allows a key in plain text to another machine, for a proxy that encrypts the connection.
+const ALLOW_PLAIN_TEXT: &str = "QUORATE_ALLOW_PLAINTEXT_KEY";
+/// Time after which a key file is read again.
+pub(crate) const REREAD: Duration = Duration::from_secs(1);
 /// Most bytes of a key.
 const MAX_KEY: usize = 512;
 /// Most bytes that are read from a file.
@@ -25,9 +31,38 @@ pub(crate) enum KeySource {
     Text(String),
 }
 
+/// The present key of a client. A key from a file is read again, and the last good one stays (A16).
+pub(crate) struct Key {
+    source: KeySource,
+    /// The last good key, and the time of the last reading.
+    last: Mutex<(Option<AsciiMetadataValue>, Instant)>,
+}
+
+impl Key {
+    pub(crate) fn new(source: KeySource) -> Result<Self, OptionsError> {
+        Ok(Self { last: Mutex::new((source.load()?, Instant::now())), source })
+    }
+
+    /// Returns the value of the metadata `authorization`, as the file had it at most `age` ago.
+    pub(crate) fn get(&self, age: Duration) -> Option<AsciiMetadataValue> {
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.1.elapsed() >= age {
+            *last = (self.source.load().ok().flatten().or_else(|| last.0.take()), Instant::now());
+        }
+        last.0.clone()
+    }
+}
+
+/// Returns whether a key must not reach another machine in plain text. That of a service is worthless there, and a token of
+/// another form is meant for a proxy.
+pub(crate) fn needs_tls(key: Option<&AsciiMetadataValue>) -> bool {
+    key.is_some_and(|key| key.as_encoded_bytes().starts_with(b"Bearer qk."))
+        && std::env::var_os(ALLOW_PLAIN_TEXT).is_none_or(|value| value != "1")
+}
+
 impl KeySource {
     /// The value of the metadata `authorization`; none without a key.
-    pub(crate) fn load(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
+    fn load(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
         let path = match (self, std::env::var_os(VARIABLE)) {
             (Self::Text(text), _) => {
                 return bearer(text.as_bytes()).map(Some).map_err(|why| OptionsError::Key(why.into()));
@@ -84,6 +119,17 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    #[test]
+    fn a16_last_good_key_stays_until_the_file_has_another_one() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "qk.1").unwrap();
+        let key = Key::new(KeySource::File(file.path().into())).unwrap();
+        for (content, expected) in [("", "Bearer qk.1"), ("qk.2", "Bearer qk.2")] {
+            std::fs::write(&file, content).unwrap();
+            assert_eq!(key.get(Duration::ZERO).unwrap(), expected);
+        }
+    }
 
     #[test]
     fn a_key_is_read_as_editors_save_it_and_is_never_shown() {

@@ -1,13 +1,21 @@
 //! What a program sees of its calls: spans and events of [`tracing`], and an observer for metrics.
 
+use std::collections::HashMap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use prost::Message;
+use prost_types::FileDescriptorSet;
+use quorate_proto::FILE_DESCRIPTOR_SET;
+use tonic::Code;
 use tracing::{Span, debug, debug_span, field};
 
 use crate::error::Cause;
+
+/// The Protobuf package of the API.
+const PACKAGE: &str = "quorate.v1";
 
 /// One attempt of a call at one agent. See [`ClientOptions::observer`](crate::ClientOptions::observer).
 #[derive(Debug, Clone, Copy)]
@@ -52,16 +60,32 @@ pub(crate) fn method<T>() -> &'static str {
     name.rsplit("::").next().and_then(|name| name.strip_suffix("Response")).unwrap_or("call")
 }
 
-/// The span of one attempt, with the names that OpenTelemetry has for its parts.
+/// Returns the full name of the service that has a method, such as `quorate.v1.LockService`.
+fn service(method: &str) -> &'static str {
+    static SERVICES: LazyLock<HashMap<String, String>> = LazyLock::new(|| {
+        let files = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).unwrap_or_default().file;
+        let services = files.iter().filter(|file| file.package() == PACKAGE).flat_map(|file| &file.service);
+        let methods = services.flat_map(|service| service.method.iter().map(move |method| (method, service)));
+        methods.map(|(method, service)| (method.name().to_owned(), format!("{PACKAGE}.{}", service.name()))).collect()
+    });
+    SERVICES.get(method).map_or(PACKAGE, String::as_str)
+}
+
+/// Returns the span of one attempt, by OpenTelemetry's conventions for gRPC.
 pub(crate) fn span<T>(endpoint: &str) -> Span {
+    let address = || endpoint.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<i64>().ok()?)));
     debug_span!(
         "quorate",
-        otel.name = method::<T>(),
+        otel.name = format!("{}/{}", service(method::<T>()), method::<T>()),
         otel.kind = "client",
         otel.status_code = field::Empty,
         rpc.system = "grpc",
+        rpc.service = service(method::<T>()),
         rpc.method = method::<T>(),
-        server.address = endpoint,
+        rpc.grpc.status_code = field::Empty,
+        server.address =
+            address().map_or(endpoint.trim_start_matches("unix:"), |(host, _)| host.trim_matches(['[', ']'])),
+        server.port = address().map(|(_, port)| port),
         error = field::Empty,
     )
 }
@@ -74,6 +98,13 @@ pub(crate) fn attempted<T>(
     took: Duration,
     failure: Option<&Cause>,
 ) {
+    let code = match failure {
+        None => Code::Ok,
+        Some(Cause::Refused(refusal)) => refusal.code,
+        Some(Cause::Silent(_)) => Code::DeadlineExceeded,
+        Some(_) => Code::Unavailable,
+    };
+    span.record("rpc.grpc.status_code", i32::from(code));
     if let Some(cause) = failure {
         span.record("otel.status_code", "ERROR");
         span.record("error", field::display(cause));
@@ -112,5 +143,10 @@ mod tests {
     fn a_method_is_known_by_its_answer() {
         assert_eq!(method::<v1::AcquireLockResponse>(), "AcquireLock");
         assert_eq!(method::<Vec<u8>>(), "call");
+    }
+
+    #[test]
+    fn span_names_the_service_of_its_method() {
+        assert_eq!(super::service(super::method::<quorate_proto::v1::AcquireLockResponse>()), "quorate.v1.LockService");
     }
 }

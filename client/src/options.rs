@@ -93,7 +93,7 @@ impl ClientOptions {
         self
     }
 
-    /// Shows this access key. Agents on other machines accept it only over TLS. Default: the key in the file that the
+    /// Shows this access key. The client sends it to other machines only over TLS. Default: the key in the file that the
     /// variable `QUORATE_KEY_FILE` names, if that file exists and may be read.
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> Self {
@@ -101,7 +101,7 @@ impl ClientOptions {
         self
     }
 
-    /// Shows the access key in this file, which is read when the client is made.
+    /// Shows the access key in this file, which is read when the client is made, and again every second while calls are made.
     #[must_use]
     pub fn key_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.key = KeySource::File(path.into());

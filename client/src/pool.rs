@@ -12,7 +12,9 @@ use tonic::transport::{Channel, Endpoint};
 use crate::address::Address;
 use crate::attempt::Attempt;
 use crate::error::{Cause, OptionsError, Tried};
+use crate::key::{Key, REREAD, needs_tls};
 use crate::options::ClientOptions;
+use crate::reason::Reason;
 use crate::rotation::Rotation;
 use crate::streamed::Streams;
 
@@ -28,7 +30,7 @@ pub(crate) struct Pool {
     /// The level that all calls name.
     at: Option<AsciiMetadataValue>,
     /// The access key that all calls show.
-    key: Option<AsciiMetadataValue>,
+    key: Arc<Key>,
 }
 
 /// One endpoint and its connection, made when it is first used and replaced when it is found stuck.
@@ -47,12 +49,14 @@ struct Slot {
 struct Connection {
     generation: u64,
     open: Option<(Channel, Arc<Streams>)>,
+    /// The key of its calls, and the first generation that had it.
+    key: (Option<AsciiMetadataValue>, u64),
 }
 
 impl Pool {
     pub(crate) fn new(options: ClientOptions) -> Result<Self, OptionsError> {
         let addresses = options.check()?;
-        let (tls, at, key) = (options.load_tls()?, options.level()?, options.key.load()?);
+        let (tls, at, key) = (options.load_tls()?, options.level()?, Arc::new(Key::new(options.key.clone())?));
         let slots = addresses
             .iter()
             .map(|address| Slot::new(address, &options, tls.as_ref()).map(Arc::new))
@@ -99,14 +103,14 @@ impl Pool {
 
     /// What one attempt at this endpoint needs. It connects when the first request is sent.
     pub(crate) fn attempt(&self, index: usize, limit: Option<Duration>) -> Attempt {
-        let (generation, (channel, streams)) = self.slots[index].connect();
+        let (generation, (channel, streams), key) = self.slots[index].connect(&self.key, REREAD);
         Attempt {
             channel,
             streams,
             generation,
             limit,
             at: self.at.clone(),
-            key: self.key.clone(),
+            key,
             max_message_size: self.options.max_message_size,
             require_quorum: false,
             age: None,
@@ -131,9 +135,15 @@ impl Pool {
     }
 
     /// What went wrong with an attempt at this endpoint. That an end was not trusted is known to the connection alone
-    /// when it showed only after the handshake.
-    pub(crate) fn cause(&self, index: usize, status: &Status) -> Cause {
+    /// when it showed only after the handshake. The refusal of a key that was replaced since `generation` is not final.
+    pub(crate) fn cause(&self, index: usize, generation: u64, status: &Status) -> Cause {
         let cause = Cause::of(status, self.name(index));
+        if cause.reason() == Some(&Reason::BadKey) {
+            self.slots[index].connect(&self.key, Duration::ZERO);
+            if generation < self.slots[index].lock().key.1 {
+                return Cause::Connect("the access key was replaced".to_owned());
+            }
+        }
         match (&cause, self.slots[index].faults.last()) {
             (Cause::Connect(_) | Cause::Lost(_), Some(fault)) => Cause::Untrusted(fault),
             _ => cause,
@@ -166,17 +176,24 @@ impl Slot {
         Ok(Self { name: address.to_string(), endpoint, connector, faults, is_stale, connection })
     }
 
-    fn connect(&self) -> (u64, (Channel, Arc<Streams>)) {
+    /// Returns the connection with its generation, and a key of at most this age. Another key gets another connection.
+    fn connect(&self, key: &Key, age: Duration) -> (u64, (Channel, Arc<Streams>), Option<AsciiMetadataValue>) {
         let mut connection = self.lock();
+        let key = key.get(age);
+        if key != connection.key.0 {
+            (connection.open, connection.key) = (None, (key.clone(), connection.generation + 1));
+        }
         if let Some(open) = &connection.open {
-            return (connection.generation, open.clone());
+            return (connection.generation, open.clone(), key);
         }
         let channel = match &self.connector {
-            Some(connector) => self.endpoint.connect_with_connector_lazy(connector.clone()),
+            Some(connector) => {
+                self.endpoint.connect_with_connector_lazy(connector.clone().with_secret(needs_tls(key.as_ref())))
+            }
             None => self.endpoint.connect_lazy(),
         };
         connection.generation += 1;
-        (connection.generation, connection.open.insert((channel, Arc::default())).clone())
+        (connection.generation, connection.open.insert((channel, Arc::default())).clone(), key)
     }
 
     /// Nothing under the lock can leave it half changed, so a panic elsewhere does no harm.

@@ -227,7 +227,7 @@ impl Call<'_> {
                     if status.metadata().contains_key(STALE) && status.code() == Code::NotFound {
                         self.pool.note_staleness(index, true);
                     }
-                    return Err(Failure::Failed(self.pool.cause(index, &status)));
+                    return Err(Failure::Failed(self.pool.cause(index, generation, &status)));
                 }
                 Err(_) => limit,
             },
@@ -272,7 +272,7 @@ impl Call<'_> {
             _ => {}
         }
         self.tried.note(tried);
-        None
+        self.tried.exposed_key(self.pool.len()).map(Error::Refused)
     }
 
     fn out_of_attempts<T>(mut self, index: usize) -> Outcome<T> {

@@ -23,7 +23,7 @@ use clap_complete::Shell;
 use quorate::v1::{EventKind, HistoryKind};
 
 use self::access::ACCESS_EXAMPLES;
-pub use self::access::{AccessAction, AccessArgs, KeyAction, SpaceAction};
+pub use self::access::{AccessAction, AccessArgs, CertificateAction, KeyAction, SpaceAction};
 use self::admission::NODE_EXAMPLES;
 pub use self::admission::{NodeAction, NodeArgs};
 use self::coordination::{
@@ -91,7 +91,7 @@ fn without_variables(line: impl IntoIterator<Item = OsString>, error: clap::Erro
 }
 
 /// Flags of every command.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Global {
     /// Agents to ask; the first one that answers is used; may be repeated or a comma-separated list; unix:PATH

@@ -5,6 +5,7 @@ mod admission;
 mod agent;
 mod backup;
 mod barrier;
+mod certificate;
 mod change;
 mod completions;
 mod elect;
@@ -56,7 +57,8 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         }
         _ => {}
     }
-    let app = match cli.command {
+    cli.global.at.iter().for_each(|level| crate::hints::set_level(level));
+    let mut app = match cli.command {
         Command::Status(_)
         | Command::Top(_)
         | Command::Links(_)
@@ -65,9 +67,31 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         | Command::ForceNewCluster(_) => App::without_warnings(&cli.global)?,
         _ => App::new(&cli.global)?,
     };
+    // The other commands print the data of users, which must stay as it is.
+    if matches!(
+        cli.command,
+        Command::Status(_)
+            | Command::Top(_)
+            | Command::Quorum
+            | Command::Voters(_)
+            | Command::Explain(_)
+            | Command::Links(_)
+            | Command::Access(_)
+            | Command::ForceNewCluster(_)
+            | Command::Free(_)
+            | Command::Service(_)
+            | Command::Recovery(_)
+            | Command::Drain(_)
+            | Command::Undrain(_)
+            | Command::Maintenance(_)
+            | Command::Fence(_)
+            | Command::Agent(_)
+    ) {
+        app.out.qualify_hints();
+    }
     match cli.command {
-        Command::Status(args) => status::run(app, args).await,
-        Command::Top(args) => top::run(app, args).await,
+        Command::Status(args) => status::run(app, args, &cli.global).await,
+        Command::Top(args) => top::run(app, args, &cli.global).await,
         Command::Members => members::run(app).await,
         Command::Sites => sites::run(app, cli.global).await,
         Command::Quorum => quorum::run(app).await,

@@ -167,7 +167,7 @@ impl Failure {
             Format::Json => self.to_json(),
         };
         // Nothing can be said when even standard error is closed; the exit code still tells.
-        let _ = io::Write::write_all(&mut io::stderr(), format!("{line}\n").as_bytes());
+        let _ = io::Write::write_all(&mut io::stderr(), format!("{}\n", crate::hints::qualified(&line)).as_bytes());
         ExitCode::from(self.exit_code())
     }
 

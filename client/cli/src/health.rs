@@ -2,12 +2,14 @@
 //!
 //! Everything here is computed from the answers. An endpoint that does not answer is unknown: nothing is concluded from it.
 
+mod above;
 mod agent;
 mod find;
 mod links;
 mod problem;
 mod services;
 
+pub use self::above::{Level, LevelView};
 pub use self::agent::{AgentView, Report, short_error};
 pub use self::problem::Problem;
 
@@ -23,6 +25,10 @@ pub struct Health {
     pub problems: Vec<Problem>,
     /// The services; none without quorum.
     pub services: Option<Services>,
+    /// The clusters of clusters above, the next one first.
+    pub levels: Vec<Level>,
+    /// The end of a trial of access rules.
+    pub trial_end: Option<prost_types::Timestamp>,
     /// The answer to take the summary from, with its endpoint.
     best: (String, AgentView),
 }
@@ -38,14 +44,27 @@ impl Health {
         let Some((endpoint, view)) = best else { return Err(agent::joined_error(reports)) };
         let problems = find::problems(endpoint, view, &reports);
         let best = (endpoint.to_owned(), view.clone());
-        Ok(Self { reports, problems, services: None, best })
+        Ok(Self { reports, problems, services: None, levels: Vec::new(), trial_end: None, best })
     }
 
     /// Adds the services, and the problems of those that should run and do not.
     pub fn look_at_services(&mut self, all: Services) {
         self.problems.extend(services::down(&self.best.0, &all.defined.services, &all.recovery));
         self.problems.extend(services::fencing(&self.best.0, &all.recovery));
+        self.problems.extend(services::participants(&self.best.0, &all.recovery));
         self.services = Some(all);
+    }
+
+    /// Adds a cluster of clusters and its problems, unless an agent has told them already.
+    pub fn look_above(&mut self, name: &str, view: Result<&LevelView, &str>) {
+        self.levels.push(Level::new(name, view.ok()));
+        for new in above::problems(name, view, &self.best.0) {
+            let text = new.text.split_once(": ").map_or("", |(_, text)| text);
+            // A site's report cuts long texts.
+            if !self.problems.iter().any(|known| known.text.contains(text)) {
+                self.problems.push(new);
+            }
+        }
     }
 
     /// The nodes on which operators let no service run.

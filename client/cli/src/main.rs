@@ -6,6 +6,7 @@
 //! | [`commands`] | one file for each command |
 //! | [`output`], [`text`], [`json`] | standard output; texts and tables; the shapes of JSON |
 //! | [`health`] | what is wrong with a cluster |
+//! | [`hints`] | the commands that the output suggests |
 //! | [`standing`] | the state of services |
 //! | [`definition`] | services as TOML |
 //! | [`job`], [`guard`], [`deadline`] | runs a command while something is held |
@@ -26,8 +27,10 @@ mod fences;
 mod files;
 mod guard;
 mod health;
+mod hints;
 mod job;
 mod json;
+mod keyboard;
 mod output;
 mod rules;
 mod signals;

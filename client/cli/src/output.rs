@@ -9,6 +9,7 @@ use rustix::termios::tcgetwinsize;
 use serde::Serialize;
 
 use crate::args::{Color, Format};
+use crate::hints::qualified;
 use crate::words::clean;
 
 /// Goes to the top left corner of the screen; clears the rest of a line, and the rest of the screen.
@@ -22,13 +23,20 @@ pub struct Output {
     format: Format,
     paint: Paint,
     terminal: bool,
+    /// Whether the output may suggest commands.
+    has_hints: bool,
 }
 
 impl Output {
     pub fn new(format: Format, color: Color) -> Self {
         let terminal = io::stdout().is_terminal();
         let paint = Paint::new(color, terminal, std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty()));
-        Self { writer: BufWriter::new(io::stdout()), format, paint, terminal }
+        Self { writer: BufWriter::new(io::stdout()), format, paint, terminal, has_hints: false }
+    }
+
+    /// Adds `--at` to the commands that the output suggests from now on.
+    pub fn qualify_hints(&mut self) {
+        self.has_hints = true;
     }
 
     pub fn paint(&self) -> Paint {
@@ -65,12 +73,16 @@ impl Output {
 
     /// Writes a text that ends with a line break, in every format.
     pub fn text(&mut self, text: &str) -> io::Result<()> {
+        let text = if self.has_hints { qualified(text) } else { text.into() };
         self.writer.write_all(text.as_bytes())?;
         self.writer.flush()
     }
 
     /// Writes one JSON document over several lines.
     pub fn json(&mut self, value: &impl Serialize) -> io::Result<()> {
+        if self.has_hints {
+            return self.text(&(serde_json::to_string_pretty(value)? + "\n"));
+        }
         serde_json::to_writer_pretty(&mut self.writer, value)?;
         self.text("\n")
     }
@@ -98,7 +110,8 @@ impl Output {
 
 /// Warns on standard error. JSON has these fields beside the message.
 pub fn warn(format: Format, message: &str, mut fields: serde_json::Value) {
-    fields["message"] = message.into();
+    let message = qualified(message);
+    fields["message"] = message.as_ref().into();
     let line = match format {
         Format::Table => format!("warning: {message}"),
         Format::Json => serde_json::json!({"warning": fields}).to_string(),

@@ -126,6 +126,7 @@ impl<'a> Standing<'a> {
             _ if self.rollout.is_some_and(|one| one.halted) => "degraded",
             _ if self.runs() => "ready",
             _ if any(&[InstanceState::Frozen]) => "frozen",
+            _ if self.instances.iter().any(|one| self.is_degraded_ticket(one)) => "degraded",
             _ if self.ready > 0 && (!self.unplaced.is_empty() || fails) => "degraded",
             _ if fails => "failed",
             _ if any(&[InstanceState::Starting, InstanceState::Claiming]) => "starting",
@@ -143,6 +144,14 @@ impl<'a> Standing<'a> {
         let required = self.defined.service.iter().flat_map(|service| &service.requires);
         let other = |name: &String| services.iter().find(|one| name_of(one) == *name);
         required.filter_map(other).filter(|one| !Standing::new(one, recovery).runs()).map(name_of).collect()
+    }
+
+    /// Returns whether an instance is a ticket whose services do not work in its site. Only then does a start have a reason.
+    fn is_degraded_ticket(&self, one: &v1::ServiceInstance) -> bool {
+        let kind = self.defined.service.as_ref().and_then(|service| service.kind.as_ref());
+        matches!(kind, Some(v1::service::Kind::SiteGroup(_)))
+            && one.state() == InstanceState::Starting
+            && !one.reason.is_empty()
     }
 
     fn is_ready(&self, one: &v1::ServiceInstance) -> bool {
@@ -343,6 +352,7 @@ fn instance(one: &v1::ServiceInstance, standing: &Standing<'_>) -> Cause {
     let doing = match one.state() {
         InstanceState::Waiting => "waits for its turn",
         InstanceState::Claiming => "waits for its lock: another instance may still be running",
+        InstanceState::Starting if standing.is_degraded_ticket(one) => "does not work",
         InstanceState::Starting => "is starting",
         InstanceState::Ready if one.version != standing.defined.version => "still runs with its earlier definition",
         InstanceState::Ready => "is about to stop",

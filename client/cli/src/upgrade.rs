@@ -29,6 +29,8 @@ pub struct Step {
     pub kept_services: BTreeSet<String>,
     /// Services that move to another node, since maintenance does not cover those with a ticket.
     pub moved_services: BTreeSet<String>,
+    /// Services that run nowhere in this cluster until the agent is back.
+    pub stopped_services: BTreeSet<String>,
     #[serde(skip)]
     pub boot_id: String,
 }
@@ -79,18 +81,34 @@ impl Plan {
     }
 }
 
+impl Step {
+    /// Notes services that stop during this restart.
+    pub fn stop(&mut self, services: &BTreeSet<String>) {
+        self.moved_services.retain(|name| !services.contains(name));
+        self.stopped_services.extend(services.iter().cloned());
+    }
+}
+
 impl Facts<'_> {
+    /// Returns the services with a ticket that run in the cluster. They stop without quorum, also in maintenance.
+    pub fn running_with_ticket(&self) -> BTreeSet<String> {
+        let services = self.defined.iter().filter_map(|defined| defined.service.as_ref());
+        let runs = |service: &&v1::Service| self.instances.iter().any(|one| one.wanted && one.service == service.name);
+        services.filter(|service| !service.ticket.is_empty()).filter(runs).map(|service| service.name.clone()).collect()
+    }
+
     fn step(&self, program: &v1::NodeProgram, restarts: bool) -> Step {
         let voter = self.voters.iter().find(|voter| voter.node_name == program.node_name);
-        let has_ticket = |name: &String| {
-            let mut services = self.defined.iter().filter_map(|defined| defined.service.as_ref());
-            services.any(|service| service.name == *name && !service.ticket.is_empty())
-        };
+        let with_ticket = self.running_with_ticket();
         let runs_here = |one: &&v1::ServiceInstance| {
             restarts && one.node_name == program.node_name && one.state() == v1::InstanceState::Ready
         };
-        let (moved_services, kept_services) =
-            self.instances.iter().filter(runs_here).map(|one| one.service.clone()).partition(has_ticket);
+        let (moved_services, kept_services) = self
+            .instances
+            .iter()
+            .filter(runs_here)
+            .map(|one| one.service.clone())
+            .partition(|name| with_ticket.contains(name));
         let known = |text: &String| (!text.is_empty()).then(|| text.clone());
         Step {
             node_name: program.node_name.clone(),
@@ -100,6 +118,7 @@ impl Facts<'_> {
             restarts,
             kept_services,
             moved_services,
+            stopped_services: BTreeSet::new(),
             boot_id: program.boot_id.clone(),
         }
     }

@@ -7,7 +7,7 @@ use quorate_proto::v1::{
 };
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::{Status, Streaming};
+use tonic::Streaming;
 
 use super::program::{Notice, ParticipantOptions};
 use super::work::{Event, Order};
@@ -103,7 +103,7 @@ impl Link {
         let limit = self.pool.options().call_timeout;
         match timeout(limit, attempt.recovery().participate(request)).await {
             Ok(opened) => {
-                let told = opened.map_err(|status| self.cause(index, &status))?.into_inner();
+                let told = opened.map_err(|status| self.pool.cause(index, generation, &status))?.into_inner();
                 Ok(Stream { index, generation, says, told })
             }
             Err(_) => {
@@ -118,16 +118,12 @@ impl Link {
         match timeout(idle, stream.told.message()).await {
             Ok(Ok(Some(told))) => Ok(told),
             Ok(Ok(None)) => Err(Cause::Ended),
-            Ok(Err(status)) => Err(self.cause(stream.index, &status)),
+            Ok(Err(status)) => Err(self.pool.cause(stream.index, stream.generation, &status)),
             Err(_) => {
                 self.pool.renew(stream.index, stream.generation);
                 Err(Cause::Silent(idle))
             }
         }
-    }
-
-    fn cause(&self, index: usize, status: &Status) -> Cause {
-        self.pool.cause(index, status)
     }
 
     /// The other end goes only together with this one.

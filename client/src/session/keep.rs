@@ -35,6 +35,8 @@ pub(super) struct Keeper {
 /// A stream of signs of life at one agent.
 struct Pulse {
     index: usize,
+    /// The generation of its connection.
+    generation: u64,
     signs: mpsc::Sender<KeepAliveRequest>,
     answers: Streaming<KeepAliveResponse>,
 }
@@ -57,7 +59,7 @@ impl Keeper {
                 () = sleep(self.pace()) => Some(pulse),
                 // Nothing was asked: the agent says that the session is over, or that it is stopping.
                 unasked = pulse.answers.message() => {
-                    let cause = unasked.map_or_else(|status| self.pool.cause(pulse.index, &status), |_| Cause::Ended);
+                    let cause = unasked.map_or_else(|status| self.pool.cause(pulse.index, pulse.generation, &status), |_| Cause::Ended);
                     self.check(pulse.index, cause)?;
                     None
                 }
@@ -91,12 +93,14 @@ impl Keeper {
     async fn renew_at(&self, step: Step, open: Option<Pulse>) -> Result<Pulse, (usize, Cause)> {
         sleep(step.pause.min(self.pace())).await;
         let (sent, index) = (Moment::now(), step.index);
+        let generation =
+            open.as_ref().map_or_else(|| self.pool.attempt(index, None).generation, |pulse| pulse.generation);
         match timeout(self.pace(), self.beat(index, open)).await {
             Ok(Ok(pulse)) => {
                 self.standing.send_replace(Standing::Until(sent.after(self.ttl)));
                 Ok(pulse)
             }
-            Ok(Err(status)) => Err((index, self.pool.cause(index, &status))),
+            Ok(Err(status)) => Err((index, self.pool.cause(index, generation, &status))),
             Err(_) => Err((index, Cause::Silent(self.pace()))),
         }
     }
@@ -126,7 +130,7 @@ impl Keeper {
                 let attempt = self.pool.attempt(index, None);
                 let request = attempt.request(poll_fn(move |cx| receiver.poll_recv(cx)));
                 let answers = attempt.sessions().keep_alive(request).await?.into_inner();
-                Pulse { index, signs, answers }
+                Pulse { index, generation: attempt.generation, signs, answers }
             }
         };
         pulse.answers.message().await?.ok_or_else(stream_ended)?;

@@ -107,7 +107,7 @@ impl Session {
                     let (index, opened) = (step.index, Instant::now());
                     return Ok(Inbound { index, generation, opened, stream, silence, is_waiting: false, search: None });
                 }
-                Ok(Err(status)) => self.pool.cause(step.index, &status),
+                Ok(Err(status)) => self.pool.cause(step.index, generation, &status),
                 Err(_) => {
                     self.pool.renew(step.index, generation);
                     Cause::Silent(limit)
@@ -129,7 +129,7 @@ impl Session {
             inbound.is_waiting = false;
             return Poll::Ready(match message {
                 Some(Ok(message)) => Ok(message),
-                Some(Err(status)) => Err(End::Failed(self.pool.cause(inbound.index, &status))),
+                Some(Err(status)) => Err(End::Failed(self.pool.cause(inbound.index, inbound.generation, &status))),
                 None => Err(End::Failed(Cause::Ended)),
             });
         }

@@ -113,6 +113,7 @@ impl Authority {
             Usage::Node => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
             Usage::Client => vec![ExtendedKeyUsagePurpose::ClientAuth],
         };
+        params.use_authority_key_identifier_extension = true;
         params.not_before = subject.from.into();
         params.not_after = subject.until.into();
         let key = KeyPair::generate()?;

@@ -22,6 +22,7 @@ pub struct Connector {
     http: HttpConnector,
     tls: Option<ClientTls>,
     faults: Faults,
+    has_secret: bool,
 }
 
 impl Connector {
@@ -32,7 +33,13 @@ impl Connector {
         http.enforce_http(false);
         http.set_nodelay(true);
         http.set_connect_timeout(connect_timeout);
-        Self { http, tls, faults }
+        Self { http, tls, faults, has_secret: false }
+    }
+
+    /// Refuses plain text to another machine if the requests have a secret.
+    #[must_use]
+    pub fn with_secret(self, has_secret: bool) -> Self {
+        Self { has_secret, ..self }
     }
 }
 
@@ -47,18 +54,26 @@ impl Service<Uri> for Connector {
 
     fn call(&mut self, uri: Uri) -> Self::Future {
         let host = uri.host().unwrap_or_default().to_owned();
+        let (name, has_secret) = (uri.authority().map(ToString::to_string).unwrap_or_default(), self.has_secret);
         let connecting = self.http.call(uri);
         let (tls, faults) = (self.tls.clone(), self.faults.clone());
         Box::pin(async move {
             faults.note(None);
             let tcp = connecting.await?.into_inner();
             let stream = match tls {
+                None if has_secret && !is_local(&tcp)? => return Err(Fault::ExposedKey(name).into()),
                 None => Stream::plain(tcp, faults),
                 Some(tls) => secure(&tls, &host, tcp, faults).await?,
             };
             Ok(TokioIo::new(stream))
         })
     }
+}
+
+/// Returns whether the other end is on this machine.
+fn is_local(tcp: &TcpStream) -> io::Result<bool> {
+    let remote = tcp.peer_addr()?.ip();
+    Ok(remote.to_canonical().is_loopback() || remote == tcp.local_addr()?.ip())
 }
 
 async fn secure(tls: &ClientTls, host: &str, tcp: TcpStream, faults: Faults) -> Result<Stream<TcpStream>, BoxError> {

@@ -5,6 +5,10 @@ use std::io;
 use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 use thiserror::Error as ThisError;
 
+/// The kinds of keys that the TLS library takes.
+pub(crate) const ALGORITHMS: &str =
+    "supported are RSA of 2048 bits or more, ECDSA P-256 and P-384, and Ed25519, but not P-521 or SHA-1";
+
 /// Why a connection was not taken. The words are about the other end ("it").
 #[derive(Debug, Clone, PartialEq, Eq, ThisError)]
 #[non_exhaustive]
@@ -58,6 +62,12 @@ pub enum Fault {
     /// It did not take the certificate of this end, and said why.
     #[error("it refused this side's certificate: {0}")]
     Refused(&'static str),
+    /// It is on another machine, and this end would have to send an access key without TLS.
+    #[error(
+        "the access key is not sent to {0}, because that is another machine and the connection has no TLS; use TLS, or set \
+         QUORATE_ALLOW_PLAINTEXT_KEY=1 if a proxy encrypts the connection"
+    )]
+    ExposedKey(String),
     /// The two do not understand each other.
     #[error("TLS failed: {0}")]
     Protocol(String),
@@ -92,6 +102,7 @@ impl Fault {
             Self::PlainText => "PlainText",
             Self::SpeaksTls => "SpeaksTls",
             Self::Refused(_) => "Refused",
+            Self::ExposedKey(_) => "ExposedKey",
             Self::Protocol(_) => "Protocol",
         }
     }
@@ -120,6 +131,10 @@ impl Fault {
                 wanted: expected.to_str().into_owned(),
                 names: presented.iter().map(|name| bare(name)).collect(),
             },
+            CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+                Self::BadCertificate(format!("its CA has signed it with an unsupported algorithm; {ALGORITHMS}"))
+            }
             other => Self::BadCertificate(other.to_string()),
         }
     }

@@ -17,7 +17,7 @@ use rustls::{
 };
 use thiserror::Error;
 
-use crate::provider;
+use crate::{fault::ALGORITHMS, provider};
 
 /// Largest file that is read, in bytes: a bundle of a few hundred certificates.
 const MAX_BYTES: u64 = 1 << 20;
@@ -95,13 +95,17 @@ pub fn certified(pair: &Pair) -> Result<Arc<CertifiedKey>, FileError> {
             FileError::Mismatch { certificate: pair.certificate.clone(), key: pair.key.clone() }
         }
         rustls::Error::InvalidCertificate(why) => unusable(&pair.certificate, &why),
-        why => unusable(&pair.key, &why),
+        why => unusable(&pair.key, &format_args!("{why}; {ALGORITHMS}")),
     })?;
     warn_when_exposed(&pair.key);
     Ok(Arc::new(certified))
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileError> {
+/// Returns the certificates in a PEM file.
+///
+/// # Errors
+/// [`FileError`] when it cannot be read, or holds none.
+pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileError> {
     let text = read(path)?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     match found {
@@ -121,7 +125,13 @@ fn read(path: &Path) -> Result<Vec<u8>, FileError> {
     if size > MAX_BYTES {
         return Err(failed(format!("it has {size} bytes, allowed are {MAX_BYTES}")));
     }
-    fs::read(path).map_err(|why| failed(why.to_string()))
+    let bytes = fs::read(path).map_err(|why| failed(why.to_string()))?;
+    match bytes.as_slice() {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(unusable(path, &"it is UTF-16: save it as UTF-8")),
+        [0x30, 0x77 | 0x81 | 0x82, ..] => Err(unusable(path, &"it is DER or PKCS #12: convert it to PEM")),
+        // Files that were joined have a byte order mark each.
+        _ => Ok(String::from_utf8_lossy(&bytes).replace('\u{feff}', "").into_bytes()),
+    }
 }
 
 fn not_pem(path: &Path, what: &'static str, why: &pem::Error) -> FileError {

@@ -31,8 +31,8 @@ pub use authority::{Authority, Issued, Subject, Usage};
 pub use client::ClientTls;
 pub use connect::Connector;
 pub use fault::Fault;
-pub use files::{FileError, Pair, certified, roots};
-pub use names::{dns_names, has_extended_key_usage, identities, validity};
+pub use files::{FileError, Pair, certificates, certified, roots};
+pub use names::{dns_names, has_extended_key_usage, identities, is_issuer, key_hash, validity};
 pub use renewed::Renewed;
 pub use stream::{Faults, SPEAKS_TLS, Stream};
 

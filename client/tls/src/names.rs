@@ -18,11 +18,17 @@ pub fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
 #[must_use]
 pub fn identities(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(parsed) = EndEntityCert::try_from(certificate) else { return Vec::new() };
-    let hash = ring::digest::digest(&ring::digest::SHA256, &parsed.subject_public_key_info());
-    let fingerprint: Vec<_> = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let fingerprint: Vec<_> = key_hash(certificate).iter().flatten().map(|byte| format!("{byte:02x}")).collect();
     let uris = parsed.valid_uri_names().map(|uri| format!("uri:{uri}"));
     let names = dns_names(certificate).into_iter().map(|name| format!("dns:{name}"));
     uris.chain(names).chain([format!("sha256:{}", fingerprint.concat())]).collect()
+}
+
+/// Returns the SHA-256 of a certificate's public key; none when it cannot be read.
+#[must_use]
+pub fn key_hash(certificate: &CertificateDer<'_>) -> Option<[u8; 32]> {
+    let key = EndEntityCert::try_from(certificate).ok()?.subject_public_key_info();
+    ring::digest::digest(&ring::digest::SHA256, &key).as_ref().try_into().ok()
 }
 
 /// From when until when a certificate is valid, in seconds of Unix time; none when it cannot be read.
@@ -38,4 +44,11 @@ pub fn validity(certificate: &CertificateDer<'_>) -> Option<RangeInclusive<i64>>
 pub fn has_extended_key_usage(certificate: &CertificateDer<'_>) -> bool {
     x509_parser::parse_x509_certificate(certificate)
         .is_ok_and(|(_, parsed)| matches!(parsed.extended_key_usage(), Ok(Some(_))))
+}
+
+/// Returns whether a certificate names this authority as its issuer. Checks no signature.
+#[must_use]
+pub fn is_issuer(authority: &CertificateDer<'_>, certificate: &CertificateDer<'_>) -> bool {
+    let parse = |bytes| x509_parser::parse_x509_certificate(bytes).ok().map(|(_, parsed)| parsed);
+    parse(authority).zip(parse(certificate)).is_some_and(|(authority, issued)| authority.subject() == issued.issuer())
 }

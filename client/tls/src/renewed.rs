@@ -5,9 +5,13 @@ use std::{
     os::unix::fs::MetadataExt,
     path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
 };
 
 use crate::FileError;
+
+/// Pause before files that cannot be used are read again. A certificate may become valid meanwhile.
+const RETRY: Duration = Duration::from_secs(1);
 
 type Load<T> = dyn Fn() -> Result<T, FileError> + Send + Sync;
 
@@ -22,6 +26,8 @@ pub struct Renewed<T> {
 
 struct State<T> {
     seen: Vec<Stamp>,
+    /// The time of the last reading.
+    read_at: Instant,
     value: T,
     /// Why the files as they were seen last cannot be used.
     fault: Option<FileError>,
@@ -43,7 +49,11 @@ impl<T: Clone> Renewed<T> {
         // Looked at before they are read: what changes in between is seen as a change next time.
         let seen = stamps(&files);
         let value = load()?;
-        Ok(Self { files, load: Arc::new(load), state: Arc::new(Mutex::new(State { seen, value, fault: None })) })
+        Ok(Self {
+            files,
+            load: Arc::new(load),
+            state: Arc::new(Mutex::new(State { seen, read_at: Instant::now(), value, fault: None })),
+        })
     }
 
     /// The value as the files have it now, or the last good one.
@@ -57,15 +67,18 @@ impl<T: Clone> Renewed<T> {
     pub fn look(&self) -> (T, Option<FileError>) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let now = stamps(&self.files);
-        if now != state.seen {
-            state.seen = now;
+        let is_new = now != state.seen;
+        if is_new || state.fault.is_some() && state.read_at.elapsed() >= RETRY {
+            (state.seen, state.read_at) = (now, Instant::now());
             match (self.load)() {
                 Ok(value) => {
                     tracing::info!(files = ?self.files, "certificate files have changed: new connections use them");
                     (state.value, state.fault) = (value, None);
                 }
                 Err(why) => {
-                    tracing::warn!(%why, "certificate files have changed and cannot be used: the last good ones stay");
+                    if is_new {
+                        tracing::warn!(%why, "certificate files have changed and cannot be used: the last good ones stay");
+                    }
                     state.fault = Some(why);
                 }
             }

@@ -2073,6 +2073,12 @@ pub struct TicketLease {
     /// Milliseconds after that within which its services must have stopped.
     #[prost(uint64, tag = "3")]
     pub stop_within_millis: u64,
+    /// Epoch of the ticket's fencing token; 0 if that is unknown.
+    #[prost(uint64, tag = "4")]
+    pub token_epoch: u64,
+    /// Counter of this token.
+    #[prost(uint64, tag = "5")]
+    pub token_counter: u64,
 }
 impl ::prost::Name for TicketLease {
     const NAME: &'static str = "TicketLease";
@@ -2212,6 +2218,9 @@ pub struct UnitReport {
     /// Further details.
     #[prost(message, optional, tag = "13")]
     pub safety: ::core::option::Option<UnitSafety>,
+    /// Ticket of the definition with which the instance runs.
+    #[prost(string, optional, tag = "14")]
+    pub ticket: ::core::option::Option<::prost::alloc::string::String>,
 }
 impl ::prost::Name for UnitReport {
     const NAME: &'static str = "UnitReport";
@@ -2535,6 +2544,9 @@ pub struct NodeSafety {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// State of its site, if it is a seat.
+    #[prost(message, optional, tag = "15")]
+    pub site: ::core::option::Option<SiteState>,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";
@@ -2544,6 +2556,55 @@ impl ::prost::Name for NodeSafety {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.NodeSafety".into()
+    }
+}
+/// The services of a site.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SiteState {
+    /// Names of the services that have a ready instance.
+    #[prost(string, repeated, tag = "1")]
+    pub ready: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The tickets that services name.
+    #[prost(message, repeated, tag = "2")]
+    pub tickets: ::prost::alloc::vec::Vec<SiteTicket>,
+}
+impl ::prost::Name for SiteState {
+    const NAME: &'static str = "SiteState";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.SiteState".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.SiteState".into()
+    }
+}
+/// The services of one ticket in a site.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SiteTicket {
+    /// Name of the ticket.
+    #[prost(string, tag = "1")]
+    pub ticket: ::prost::alloc::string::String,
+    /// Name of the service with the longest `loss_timeout`.
+    #[prost(string, tag = "2")]
+    pub slowest_service: ::prost::alloc::string::String,
+    /// That time, in nanoseconds.
+    #[prost(uint64, tag = "3")]
+    pub loss_timeout_nanos: u64,
+    /// Reason to prefer another site.
+    #[prost(enumeration = "Trouble", tag = "4")]
+    pub trouble: i32,
+    /// That reason as text.
+    #[prost(string, tag = "5")]
+    pub why: ::prost::alloc::string::String,
+}
+impl ::prost::Name for SiteTicket {
+    const NAME: &'static str = "SiteTicket";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.SiteTicket".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.SiteTicket".into()
     }
 }
 /// A finished probe.
@@ -2850,6 +2911,43 @@ impl Stage {
             "STAGE_LEVEL" => Some(Self::Level),
             "STAGE_RESUME" => Some(Self::Resume),
             "STAGE_RECOVERED" => Some(Self::Recovered),
+            _ => None,
+        }
+    }
+}
+/// A reason to prefer another site for a ticket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Trouble {
+    /// There is none.
+    Unspecified = 0,
+    /// A service kept failing when the site last had the ticket, a while ago.
+    EarlierFailure = 1,
+    /// A service keeps failing, or did so a moment ago.
+    Failure = 2,
+    /// A service can run on no node.
+    NoNode = 3,
+}
+impl Trouble {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "TROUBLE_UNSPECIFIED",
+            Self::EarlierFailure => "TROUBLE_EARLIER_FAILURE",
+            Self::Failure => "TROUBLE_FAILURE",
+            Self::NoNode => "TROUBLE_NO_NODE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "TROUBLE_UNSPECIFIED" => Some(Self::Unspecified),
+            "TROUBLE_EARLIER_FAILURE" => Some(Self::EarlierFailure),
+            "TROUBLE_FAILURE" => Some(Self::Failure),
+            "TROUBLE_NO_NODE" => Some(Self::NoNode),
             _ => None,
         }
     }
@@ -3745,6 +3843,12 @@ pub struct Report {
     /// Features that its cluster uses, one bit each. Only voters report them.
     #[prost(uint64, tag = "17")]
     pub features_used: u64,
+    /// Ability to hold the seat of its site: 0 unknown, 1 not configured, 2 broken, 3 able.
+    #[prost(uint32, tag = "18")]
+    pub seat_ability: u32,
+    /// If it is able: a number that nodes share which would be the same member above.
+    #[prost(uint64, tag = "19")]
+    pub seat_identity: u64,
 }
 impl ::prost::Name for Report {
     const NAME: &'static str = "Report";

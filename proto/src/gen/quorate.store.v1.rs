@@ -66,6 +66,9 @@ pub struct StoredKey {
     /// When it expires.
     #[prost(uint64, tag = "4")]
     pub expire_unix_millis: u64,
+    /// Time for which it was made; 0 if that is unknown.
+    #[prost(uint64, tag = "5")]
+    pub lifetime_millis: u64,
 }
 impl ::prost::Name for StoredKey {
     const NAME: &'static str = "StoredKey";
@@ -930,7 +933,7 @@ pub struct AdmissionRequest {
     #[prost(message, optional, tag = "8")]
     pub author: ::core::option::Option<Author>,
     /// Content of the request.
-    #[prost(oneof = "admission_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "admission_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 9")]
     pub kind: ::core::option::Option<admission_request::Kind>,
 }
 /// Nested message and enum types in `AdmissionRequest`.
@@ -959,6 +962,9 @@ pub mod admission_request {
         /// From a voter to a holder, only directly and in TLS: asks for the key of the CA with this number.
         #[prost(uint64, tag = "7")]
         AuthorityKey(u64),
+        /// To the leader: asks for a certificate that admits no node.
+        #[prost(message, tag = "9")]
+        Certify(super::CertifyRequest),
     }
 }
 impl ::prost::Name for AdmissionRequest {
@@ -969,6 +975,35 @@ impl ::prost::Name for AdmissionRequest {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.AdmissionRequest".into()
+    }
+}
+/// Asks for the certificate of an agent's API, or of a client.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CertifyRequest {
+    /// PKCS #10 (DER). Only its key is used.
+    #[prost(bytes = "vec", tag = "1")]
+    pub signing_request: ::prost::alloc::vec::Vec<u8>,
+    /// Common name: the node or the account.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// For the API: its DNS names and IP addresses.
+    #[prost(string, repeated, tag = "3")]
+    pub hosts: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// For a client: the id of its access key.
+    #[prost(string, tag = "4")]
+    pub key_id: ::prost::alloc::string::String,
+    /// For a client: the end of its validity.
+    #[prost(uint64, tag = "5")]
+    pub expire_unix_millis: u64,
+}
+impl ::prost::Name for CertifyRequest {
+    const NAME: &'static str = "CertifyRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.CertifyRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.CertifyRequest".into()
     }
 }
 /// Spends an invitation.
@@ -1038,6 +1073,9 @@ pub struct AdmissionAnswer {
     /// The key of the CA (PKCS #8).
     #[prost(bytes = "vec", tag = "5")]
     pub authority_key: ::prost::alloc::vec::Vec<u8>,
+    /// In the answer to `read`: the certificate of the current CA, signed by itself (DER).
+    #[prost(bytes = "vec", tag = "6")]
+    pub root: ::prost::alloc::vec::Vec<u8>,
 }
 impl ::prost::Name for AdmissionAnswer {
     const NAME: &'static str = "AdmissionAnswer";
@@ -1102,6 +1140,12 @@ pub struct NodeCredentials {
     /// SHA-256 of the secret of that invitation.
     #[prost(bytes = "vec", tag = "5")]
     pub joining_secret_hash: ::prost::alloc::vec::Vec<u8>,
+    /// The certificate of its API, followed by those of the CAs (DER).
+    #[prost(bytes = "vec", repeated, tag = "6")]
+    pub api_chain: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// The hosts for which that certificate was requested.
+    #[prost(string, repeated, tag = "7")]
+    pub api_hosts: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for NodeCredentials {
     const NAME: &'static str = "NodeCredentials";

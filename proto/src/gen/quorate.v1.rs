@@ -869,6 +869,12 @@ pub struct GetCallerResponse {
     /// The mode at the answering agent.
     #[prost(enumeration = "AccessMode", tag = "6")]
     pub mode: i32,
+    /// When the trial of that mode ends; unset without a trial.
+    #[prost(message, optional, tag = "7")]
+    pub trial_end_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// When the caller's access key expires; unset without one.
+    #[prost(message, optional, tag = "8")]
+    pub expire_time: ::core::option::Option<::prost_types::Timestamp>,
 }
 /// Request of GetAccess.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1002,6 +1008,52 @@ pub struct CreateAccessKeyResponse {
     /// The text that callers show. No other call returns it.
     #[prost(string, tag = "3")]
     pub secret: ::prost::alloc::string::String,
+}
+/// Request of CreateCertificate.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CreateCertificateRequest {
+    /// An account of the rules.
+    #[prost(string, tag = "1")]
+    pub account: ::prost::alloc::string::String,
+    /// How long the certificate is valid: 1 s to 3,660 days; unset means 90 days.
+    #[prost(message, optional, tag = "2")]
+    pub ttl: ::core::option::Option<::prost_types::Duration>,
+    /// Signing request (PKCS #10, PEM) with an ECDSA P-256 key and SHA-256. Only its key is used.
+    #[prost(string, tag = "3")]
+    pub signing_request: ::prost::alloc::string::String,
+}
+/// Response of CreateCertificate.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CreateCertificateResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The new access key.
+    #[prost(message, optional, tag = "2")]
+    pub key: ::core::option::Option<AccessKey>,
+    /// The certificate (PEM).
+    #[prost(string, tag = "3")]
+    pub certificate: ::prost::alloc::string::String,
+}
+/// Request of RenewCertificate.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenewCertificateRequest {
+    /// Signing request with the key of the present certificate, as for CreateCertificate.
+    #[prost(string, tag = "1")]
+    pub signing_request: ::prost::alloc::string::String,
+}
+/// Response of RenewCertificate.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenewCertificateResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The access key, with its present end.
+    #[prost(message, optional, tag = "2")]
+    pub key: ::core::option::Option<AccessKey>,
+    /// The certificate (PEM).
+    #[prost(string, tag = "3")]
+    pub certificate: ::prost::alloc::string::String,
 }
 /// Request of RevokeAccessKey.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1454,6 +1506,66 @@ pub mod access_service_client {
                 .insert(GrpcMethod::new("quorate.v1.AccessService", "CreateAccessKey"));
             self.inner.unary(req, path, codec).await
         }
+        /// Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+        /// RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+        ///
+        /// Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+        /// CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn create_certificate(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CreateCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateCertificateResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/CreateCertificate",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("quorate.v1.AccessService", "CreateCertificate"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+        /// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+        ///
+        /// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+        /// BAD_KEY if the key was revoked; ACCESS_DENIED.
+        pub async fn renew_certificate(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RenewCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RenewCertificateResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/RenewCertificate",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "RenewCertificate"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Revokes an access key. Streams that were opened with it end. Safe to retry.
         ///
         /// Errors: CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -1615,6 +1727,30 @@ pub mod access_service_server {
             request: tonic::Request<super::CreateAccessKeyRequest>,
         ) -> std::result::Result<
             tonic::Response<super::CreateAccessKeyResponse>,
+            tonic::Status,
+        >;
+        /// Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+        /// RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+        ///
+        /// Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+        /// CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn create_certificate(
+            &self,
+            request: tonic::Request<super::CreateCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateCertificateResponse>,
+            tonic::Status,
+        >;
+        /// Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+        /// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+        ///
+        /// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+        /// BAD_KEY if the key was revoked; ACCESS_DENIED.
+        async fn renew_certificate(
+            &self,
+            request: tonic::Request<super::RenewCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RenewCertificateResponse>,
             tonic::Status,
         >;
         /// Revokes an access key. Streams that were opened with it end. Safe to retry.
@@ -2034,6 +2170,98 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateAccessKeySvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/CreateCertificate" => {
+                    #[allow(non_camel_case_types)]
+                    struct CreateCertificateSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::CreateCertificateRequest>
+                    for CreateCertificateSvc<T> {
+                        type Response = super::CreateCertificateResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateCertificateRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::create_certificate(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateCertificateSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/RenewCertificate" => {
+                    #[allow(non_camel_case_types)]
+                    struct RenewCertificateSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::RenewCertificateRequest>
+                    for RenewCertificateSvc<T> {
+                        type Response = super::RenewCertificateResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RenewCertificateRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::renew_certificate(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RenewCertificateSvc(inner);
                         let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -16354,6 +16582,10 @@ pub struct GetAdmissionResponse {
     /// Members whose key is not recorded. They can only speak plain text.
     #[prost(string, repeated, tag = "6")]
     pub members_without_key: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Certificate of the current CA (PEM), by which clients check an API with `tls.api.authority = "cluster"`. Empty while
+    /// the leader lacks the key of the CA.
+    #[prost(string, tag = "7")]
+    pub authority_certificate: ::prost::alloc::string::String,
 }
 /// The recorded key of a node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16971,7 +17203,8 @@ pub struct SiteReport {
     /// Number of services that the site has defined.
     #[prost(uint32, tag = "6")]
     pub service_count: u32,
-    /// Tickets whose services run in the site, at most 20.
+    /// Tickets whose services run in the site, at most 20. Empty for a site that is no member, and while the answering site has
+    /// no quorum.
     #[prost(string, repeated, tag = "7")]
     pub tickets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// What is wrong in the site, in plain words: missing voters, services that are not ready, and problems of the agent

@@ -23,7 +23,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use quorate_core::{
     Node,
     coordination::{Patience, Reply},
-    types::{Identity, NodeId},
+    types::{Identity, NodeId, SeatAbility},
     wire::{Act, Answer},
 };
 use tokio::{
@@ -42,7 +42,7 @@ use self::{
     signals::Signals,
 };
 use crate::{
-    above::{Above, Below, http_address},
+    above::{Above, Below, SeatTls, http_address},
     access::keys::ServiceKeys,
     admission,
     api::{self, AllowedHosts, AtLayer, IntakeLayer, Passage},
@@ -128,6 +128,9 @@ impl Agent {
         if !bootstrap::may_form(config, tls.peer.as_ref(), &durable, &listeners.peers).await? {
             Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
         }
+        let seat_tls = config.above.as_deref().map(SeatTls::new);
+        Arc::make_mut(&mut settings.profile).seat =
+            seat_tls.as_ref().map_or(SeatAbility::Unconfigured, SeatTls::ability);
         let mut node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
         node.set_machine(services::machine(), services::former_ids(&config.data_dir, identity.id));
         node.set_known_starts(store.known_starts());
@@ -173,7 +176,7 @@ impl Agent {
         if let Some((admission, calls)) = admission.zip(admissions) {
             admission.start(&context, calls, serving, &cancel);
         }
-        let above = config.above.as_deref().map(|above| {
+        let above = config.above.as_deref().zip(seat_tls).map(|(above, seat_tls)| {
             let (serving, consensus) = (serving.clone(), runtimes.consensus.clone());
             let below = Below {
                 name: config.node_name.clone(),
@@ -186,7 +189,7 @@ impl Agent {
                 http_address: http_address(config.http_listen, &context.about.api_address),
                 api_address: context.about.api_address.clone(),
             };
-            Above::start(above.clone(), below, tunnels, &cancel)
+            Above::start(above.clone(), seat_tls, below, tunnels, &cancel)
         });
         let at = AtLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
         serving.spawn(end_holders(ended, context.clone()));
@@ -387,8 +390,25 @@ struct Tls {
 /// Reads the files for TLS, before anything is changed.
 fn tls(config: &Config, known: &Known) -> Result<Tls, AgentError> {
     let peer = PeerTls::configured(&config.tls, &config.node_name, &config.data_dir, known)?;
+    let files = config.tls.api.as_ref().map(ApiTls::load).transpose();
+    let files = files.map_err(|source| AgentError::Tls { key: "tls.api", source })?;
+    let issued = peer.as_ref().and_then(PeerTls::credentials).filter(|_| config.tls.api_authority).cloned();
+    Ok(Tls { peer, api: files.or(issued.map(ApiTls::issued)) })
+}
+
+/// Checks the TLS files of all levels as a start would. Writes nothing.
+///
+/// # Errors
+/// [`AgentError::Tls`] for the first file that cannot be used.
+pub fn check_tls_files(config: &Config) -> Result<(), AgentError> {
+    let levels = std::iter::successors(Some(config), |level| level.above.as_deref());
+    for (level, files) in levels.filter_map(|level| Some((level, level.tls.peer.as_ref()?))) {
+        let key = if level.level == 0 { "tls.peer" } else { "above.tls.peer" };
+        let loaded = PeerTls::load(files, &level.node_name, &Known::load(&level.data_dir));
+        loaded.map_err(|source| AgentError::Tls { key, source })?;
+    }
     let api = config.tls.api.as_ref().map(ApiTls::load).transpose();
-    Ok(Tls { peer, api: api.map_err(|source| AgentError::Tls { key: "tls.api", source })? })
+    api.map(drop).map_err(|source| AgentError::Tls { key: "tls.api", source })
 }
 
 /// The supervisor of services, and the instances that earlier starts of the agent have left running.

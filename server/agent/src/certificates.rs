@@ -11,7 +11,7 @@ use crate::{
     clock::wall,
     metrics::Metrics,
     problems::{Problems, Subject},
-    tls::{ApiTls, Known, Own, PeerTls},
+    tls::{ApiTls, Expiry, Known, Own, PeerTls},
 };
 
 /// How often the files are looked at.
@@ -54,38 +54,56 @@ impl Caretaker {
     }
 
     fn look(&self) {
-        let now = i64::try_from(wall().0 / 1000).unwrap_or(i64::MAX);
         if let Some((own, fault)) = self.peer.as_ref().and_then(PeerTls::look) {
-            self.tell(now, &own, fault, "peer", "other nodes accept it only as long as they know it");
+            self.tell(&own, fault, "peer", "other nodes accept it only as long as they know it");
         }
-        if let Some(api) = &self.api {
-            let (own, fault) = api.look();
-            self.tell(now, &own, fault, "api", "clients refuse it");
+        if let Some((own, fault)) = self.api.as_ref().and_then(ApiTls::look) {
+            self.tell(&own, fault, "api", "clients refuse it");
         }
         // Without it a restart after they expired would be refused; it is tried again.
         let _ = self.known.0.save(&self.known.1);
     }
 
-    fn tell(&self, now: i64, own: &Own, fault: Option<FileError>, whose: &str, then: &str) {
-        let (file, (from, until)) = (own.file.display(), own.valid);
-        self.metrics.expires(&own.file, until);
-        let renewal = format!("{whose} renewal");
-        match fault {
-            Some(why) => {
-                let text =
-                    format!("a renewed certificate cannot be used, and the one before it is still in use: {why}");
-                self.problems.begin(Subject::Certificate, &renewal, text);
+    fn tell(&self, own: &Own, fault: Option<FileError>, end: &str, then: &str) {
+        let set = |part: &str, text: Option<String>| {
+            let which = format!("{end} {} {part}", own.certificate.file.display());
+            match text {
+                Some(text) => self.problems.begin(Subject::Certificate, &which, text),
+                None => self.problems.end(Subject::Certificate, &which),
             }
-            None => self.problems.end(Subject::Certificate, &renewal),
-        }
-        if until - now > AHEAD.min((until - from) / 5) {
-            return self.problems.end(Subject::Certificate, whose);
-        }
-        let text = match until - now {
-            ..0 => format!("the certificate {file} has expired, and {then}: renew it"),
-            left @ 0..DAY => format!("the certificate {file} expires in less than {} h: renew it", left / HOUR + 1),
-            left => format!("the certificate {file} expires in {} days: renew it", left / DAY),
         };
-        self.problems.begin(Subject::Certificate, whose, text);
+        let kept = |why| format!("a renewed certificate cannot be used, and the one before it is still in use: {why}");
+        set("renewal", fault.map(kept));
+        let Own { certificate, intermediate, root } = own;
+        self.metrics
+            .expires(&certificate.file, intermediate.iter().fold(certificate.valid.1, |end, one| end.min(one.valid.1)));
+        root.iter().for_each(|root| self.metrics.expires(&root.file, root.valid.1));
+        let parts = [
+            ("the certificate", Some(certificate), then),
+            ("a CA certificate in", intermediate.as_ref(), then),
+            ("the root certificate in", root.as_ref(), "many TLS clients refuse it"),
+        ];
+        for (part, expiry, then) in parts {
+            let warning =
+                |Expiry { file, valid }: &Expiry| warning(&format!("{part} {}", file.display()), *valid, then);
+            set(part, expiry.and_then(warning));
+        }
     }
+}
+
+/// Returns the time before its end at which a credential with this lifetime should have been renewed, in seconds.
+#[must_use]
+pub fn renewal_time(lifetime: i64) -> i64 {
+    AHEAD.min(lifetime / 5)
+}
+
+/// Returns the warning about a certificate that is due for renewal. `then` says what follows from its expiry.
+#[must_use]
+pub fn warning(what: &str, (from, until): (i64, i64), then: &str) -> Option<String> {
+    let left = until - i64::try_from(wall().0 / 1000).unwrap_or(i64::MAX);
+    (left <= renewal_time(until - from)).then(|| match left {
+        ..0 => format!("{what} has expired, and {then}: renew it"),
+        0..DAY => format!("{what} expires in less than {} h: renew it", left / HOUR + 1),
+        _ => format!("{what} expires in {} days: renew it", left / DAY),
+    })
 }

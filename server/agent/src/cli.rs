@@ -92,7 +92,7 @@ pub struct InitArgs {
     /// Let programs on other machines call the agent, too: anyone who can reach port 7401 can then change the cluster
     #[arg(long)]
     pub open_api: bool,
-    /// Give the cluster its own CA, for TLS between nodes. Name only this machine: the others join by invitation
+    /// Give the cluster its own CA, for TLS between nodes and with clients. Name only this machine: the others join by invitation
     #[arg(long)]
     pub tls: bool,
     /// Print the configuration, and write nothing

@@ -127,7 +127,7 @@ impl Reporter {
         }
         let node = NodeName::new(&self.node).map_err(|why| why.to_string())?;
         let Self { peer_mode, own_authority, .. } = *self;
-        let tls = TlsConfig { peer: self.tls.clone(), peer_mode, own_authority, api: None };
+        let tls = TlsConfig { peer: self.tls.clone(), peer_mode, own_authority, ..TlsConfig::default() };
         let tls = PeerTls::configured(&tls, &node, &self.data_dir, &Known::load(&self.data_dir));
         let connector = Connector { tls: tls.map_err(|why| why.to_string())?, dns: Dns::new(&self.dns_servers) };
         let mut peers: Vec<_> = peers::load(&self.data_dir).into_iter().collect();

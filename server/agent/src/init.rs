@@ -12,8 +12,8 @@ use crate::{cli::InitArgs, config::Config, error::AgentError};
 pub(crate) const API_PORT: u16 = 7401;
 pub(crate) const PEER_PORT: u16 = 7501;
 /// The end of a configuration with the cluster's own CA.
-pub(crate) const OWN_AUTHORITY: &str =
-    "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n";
+pub(crate) const OWN_AUTHORITY: &str = "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n\n\
+     # So do clients on other machines.\n[tls.api]\nauthority = \"cluster\"\n";
 /// Most nodes that `bootstrap_expect` can wait for.
 const MOST_EXPECTED: usize = 7;
 /// Nodes that may vote when so many are expected: fewer than half of them are missing then.

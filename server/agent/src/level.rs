@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use quorate_core::{
     Node,
+    status::Standing,
+    types::NodeName,
     types::{Address, Identity, Network},
 };
 use tokio::{
@@ -19,10 +21,12 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, Span};
 
 use crate::{
+    access::ApiTrust,
     access::{Gate, GateOptions, keys::ServiceKeys},
     api::{About, Context},
     clock::{Clock, wall},
     config::Config,
+    config::TlsConfig,
     consensus::Council,
     discovery::{self, Sink},
     driver::{Driver, Ended, Handle, Keep, Parts},
@@ -30,6 +34,7 @@ use crate::{
     problems::Problems,
     scheduling,
     services::{Ways, record_failures},
+    transport::check_trust,
     transport::{AdmissionCall, Connector, EndedHolder, Entrance, Traffic, Transport, Tunnel},
     upgrade,
 };
@@ -103,7 +108,7 @@ impl Level {
     pub fn start(from: Beginning<'_>, cancel: &CancellationToken, stopping: &CancellationToken) -> Self {
         let Beginning { config, node, identity, problems, metrics, .. } = from;
         let open_timeout = config.settings(identity.clone()).open_timeout();
-        let mut transport = Transport::start(from.listeners, open_timeout, &from.entrance, from.connector);
+        let mut transport = Transport::start(from.listeners, open_timeout, &from.entrance, from.connector.clone());
         let (ended, tunnels, traffic) = (transport.ended(), transport.tunnels(), transport.traffic());
         let admissions = transport.admissions();
         let (findings, discovered) = mpsc::channel(FINDINGS);
@@ -127,6 +132,12 @@ impl Level {
             least_mode: config.access.mode,
             folder: (config.level == 0).then(|| config.data_dir.as_path().into()),
             service_keys: from.service_keys,
+            api_tls: match &config.tls {
+                TlsConfig { api: Some(_), .. } => ApiTrust::Files,
+                TlsConfig { api_authority: true, .. } => ApiTrust::OwnAuthority,
+                _ => ApiTrust::PlainText,
+            },
+            problems: problems.clone(),
         };
         let gate = Gate::new(handle.clone(), options, metrics.clone());
         from.serving.spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_questions())));
@@ -146,13 +157,24 @@ impl Level {
         };
         // Its tasks end with `cancel`, or when the driver no longer takes their findings.
         discovery::spawn(&config.discovery, me, findings.clone(), cancel.clone(), &problems);
+        let (cluster, own) = (handle.clone(), config.node_name.clone());
+        let trust =
+            check_trust(from.connector, move || member_addresses(cluster.clone(), own.clone()), problems.clone());
+        from.serving.spawn(cancel.clone().run_until_cancelled_owned(trust));
         let about = about(config, identity, from.starts);
         let context = Context::new(handle.clone(), gate, about, metrics, config.limits.max_watchers, stopping.clone());
         let context = Arc::new(context.with(problems));
         let restart = CancellationToken::new();
-        from.serving.spawn(upgrade::serve(context.clone(), program_questions, restart.clone()));
+        from.serving.spawn(upgrade::serve(context.clone(), config.into(), program_questions, restart.clone()));
         Self { handle, driver, context, traffic, ended, tunnels, admissions, findings, restart }
     }
+}
+
+/// Returns the first address of each other member.
+async fn member_addresses(handle: Handle, me: NodeName) -> Vec<(NodeName, Address)> {
+    let nodes = handle.nodes().await.unwrap_or_default().into_iter();
+    let others = nodes.filter(|node| node.standing == Standing::Member && node.name != me);
+    others.filter_map(|node| Some((node.name, node.endpoints.into_iter().next()?.1))).collect()
 }
 
 fn about(config: &Config, identity: Identity, starts: u64) -> About {

@@ -19,6 +19,7 @@ use quorate_agent::{
     upgrade::installed::{self, Description},
 };
 use quorate_processes::UNAVAILABLE;
+use quorate_tls::FileError;
 use rustix::process::{getpriority_process, setpriority_process};
 use tokio::runtime::Builder;
 
@@ -88,7 +89,9 @@ fn unit() -> ExitCode {
 
 fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     if args.describe {
-        let description = Description::of(&Config::load(given)?);
+        let config = Config::load(given)?;
+        agent::check_tls_files(&config)?;
+        let description = Description::of(&config);
         println!("{}", serde_json::to_string(&description).map_err(AgentError::runtime)?);
         return Ok(());
     }
@@ -168,7 +171,14 @@ fn check(file: &Path) -> Result<(), AgentError> {
     for warning in config.warnings() {
         eprintln!("{}: warning: {warning}", file.display());
     }
-    println!("{}: good", file.display());
+    match agent::check_tls_files(&config) {
+        // The check may run on another machine, or as another user.
+        Err(why @ AgentError::Tls { source: FileError::Read { .. }, .. }) => {
+            eprintln!("{}: warning: {why}; the agent needs this file", file.display());
+            println!("{}: good, but its TLS files were not checked", file.display());
+        }
+        checked => checked.map(|()| println!("{}: good", file.display()))?,
+    }
     Ok(())
 }
 

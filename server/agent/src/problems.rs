@@ -33,11 +33,13 @@ pub enum Subject {
     Peer,
     /// The cluster cannot take part in the cluster above.
     Above,
+    /// An access key expires soon.
+    AccessKey,
 }
 
 impl Subject {
     /// All there are.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::DataFolder,
         Self::Database,
         Self::Certificate,
@@ -47,6 +49,7 @@ impl Subject {
         Self::Refused,
         Self::Peer,
         Self::Above,
+        Self::AccessKey,
     ];
 
     /// Its name for programs; it does not change.
@@ -62,6 +65,7 @@ impl Subject {
             Self::Refused => "refused",
             Self::Peer => "peer",
             Self::Above => "above",
+            Self::AccessKey => "access_key",
         }
     }
 }

@@ -8,6 +8,7 @@ mod entry;
 mod recovery;
 mod request;
 mod safety;
+mod site;
 pub mod snapshot;
 
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
@@ -22,6 +23,7 @@ pub use request::{
     Plan, RangeKind, Request,
 };
 pub use safety::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafety, UnitSafety, Watchdog};
+pub use site::{SiteState, SiteTicket, Trouble};
 
 use crate::types::{
     Address, ClusterUid, Duration, Epoch, Features, Grant, Identity, Incarnation, Loss, Members, Network, NodeName,

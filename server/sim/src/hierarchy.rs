@@ -9,10 +9,13 @@
 
 pub mod faults;
 mod reports;
+mod ticket_check;
+mod tickets;
 
 use std::sync::Arc;
 
 use quorate_core::{
+    Node,
     seat::{LONGEST_PAUSE, continues},
     types::{Candidacy, Duration, Epoch, Profile},
 };
@@ -24,6 +27,8 @@ use crate::{
     world::{Traffic, World},
 };
 use reports::Reports;
+use ticket_check::TicketCheck;
+use tickets::Tickets;
 
 /// How often the primary of each site is looked up.
 const TICK: Duration = Duration::from_millis(10);
@@ -46,6 +51,7 @@ pub struct Hierarchy {
     pub sites: Vec<World>,
     seats: Vec<Seat>,
     reports: Option<Reports>,
+    tickets: Option<(Tickets, TicketCheck)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -89,7 +95,8 @@ impl Hierarchy {
         above.represent();
         let local = Network::new(1, Duration::from_micros(200), Duration::from_micros(600));
         let sites = sizes.iter().map(|&size| World::new(above.dice.number(), size, local.clone(), |_| ())).collect();
-        let mut hierarchy = Self { above, sites, seats: vec![Seat::default(); sizes.len()], reports: None };
+        let mut hierarchy =
+            Self { above, sites, seats: vec![Seat::default(); sizes.len()], reports: None, tickets: None };
         hierarchy.worlds_mut().for_each(name_voters);
         hierarchy
     }
@@ -102,6 +109,12 @@ impl Hierarchy {
     /// From here on each seat publishes the report of its site, as the agent does.
     pub fn publish_reports(&mut self) {
         self.reports = Some(Reports::new(self.sites.len()));
+    }
+
+    /// From here on the sites run the services of their tickets, and a checker watches those processes. Call it before `start`.
+    pub fn run_tickets(&mut self) {
+        self.above.ticket_orders = Some(Vec::new());
+        self.tickets = Some((Tickets::new(self.sites.len()), TicketCheck::default()));
     }
 
     /// Whether each seat that runs has the reports of all sites.
@@ -193,6 +206,16 @@ impl Hierarchy {
         if let Some(reports) = &mut self.reports {
             reports.publish(&mut self.above);
         }
+        if let Some((tickets, check)) = &mut self.tickets {
+            for (site, world) in self.sites.iter_mut().enumerate() {
+                if let Some((machine, _)) = self.seats[site].reign {
+                    tickets.step(&mut self.above, site, world, machine);
+                }
+            }
+            if let Some((invariant, what)) = check.violation(&self.sites) {
+                self.above.check.fail(self.above.time, invariant, what);
+            }
+        }
     }
 
     /// Ends the seat of a site with the reign of its primary, and starts it at the next one.
@@ -220,12 +243,18 @@ impl Hierarchy {
             }
         }
         let is_ready = |(machine, _): &Reign| seat.pause.is_none_or(|(last, until)| last != *machine || until <= now);
-        seat.reign = reign.filter(is_ready);
+        let knows_names = |(machine, _): &Reign| {
+            self.tickets.is_none() || self.sites[site].hosts[*machine].node.as_ref().is_some_and(Node::is_served)
+        };
+        seat.reign = reign.filter(is_ready).filter(knows_names);
         if let (Some((machine, epoch)), Some(stored)) = (seat.reign, &mut self.above.hosts[site].site) {
             (stored.machine, stored.epoch) = (machine, epoch);
             (seat.start, seat.acted) = (self.sites[site].hosts[machine].starts, now);
             self.above.say(|| format!("machine {machine} of n{site} leads under epoch {epoch}"));
             self.above.start(site);
+            if let Some((tickets, _)) = &mut self.tickets {
+                tickets.open(&mut self.above, site, &self.sites[site], machine);
+            }
         }
     }
 }

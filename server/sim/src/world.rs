@@ -134,6 +134,8 @@ pub struct World {
     pub operators: Operators,
     /// What runs services.
     pub runners: Runners,
+    /// The orders of seats, if the sites run their tickets in place of the runners.
+    pub(crate) ticket_orders: Option<Vec<(usize, quorate_core::recovery::ProcessOrder)>>,
     /// Fence devices and watchdogs.
     pub fences: Fences,
     /// How promptly quorum returns.
@@ -176,6 +178,7 @@ impl World {
             access: AccessRun::default(),
             operators: Operators::new(seed),
             runners: Runners::new(seed, hosts),
+            ticket_orders: None,
             fences: Fences::default(),
             prompt: Promptness::default(),
             ticked: Time::ZERO,
@@ -281,7 +284,8 @@ impl World {
         }
     }
 
-    pub(crate) fn handle(&mut self, host: usize, event: Event) {
+    /// Gives the agent of a host an event.
+    pub fn handle(&mut self, host: usize, event: Event) {
         if self.hosts[host].node.is_none() {
             return;
         }

@@ -19,6 +19,14 @@ Examples:
   quorate access enforce
   quorate access confirm";
 
+const CERTIFICATE_EXAMPLES: &str = "\
+A certificate is an access key: `quorate access key` lists and revokes it. Give its file as both
+--tls-certificate and --tls-key.
+
+Examples:
+  quorate access certificate create deploy deploy.pem
+  quorate access certificate renew deploy.pem";
+
 const RULES_EXAMPLE: &str = r#"A file with rules:
   [accounts.alice]
   shows = ["os:alice", "uri:spiffe://prod/alice"]
@@ -88,6 +96,9 @@ pub enum AccessAction {
     /// Create, list and revoke access keys
     #[command(subcommand)]
     Key(KeyAction),
+    /// Create and renew client certificates of the cluster's own CA
+    #[command(subcommand, after_help = CERTIFICATE_EXAMPLES)]
+    Certificate(CertificateAction),
     /// Change one space inside a space that you own
     #[command(subcommand)]
     Space(SpaceAction),
@@ -109,6 +120,28 @@ pub enum KeyAction {
     Revoke {
         /// The id of the key, as `list` shows it
         id: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum CertificateAction {
+    /// Write a file with a new private key and its certificate
+    Create {
+        /// An account of the rules
+        account: String,
+        /// The file to write; only its owner can read it
+        file: PathBuf,
+        /// How long the certificate is valid, 1s to 3660d
+        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "90d")]
+        ttl: Duration,
+        /// Overwrite the file if it exists
+        #[arg(long)]
+        force: bool,
+    },
+    /// Renew the certificate in a file, once a third of its time is over; connect with that certificate, or as root
+    Renew {
+        /// The file that `create` wrote
+        file: PathBuf,
     },
 }
 

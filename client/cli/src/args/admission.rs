@@ -41,4 +41,7 @@ pub enum NodeAction {
     /// List the recorded keys of the nodes, and the open invitations
     #[command(after_help = "Examples:\n  quorate node keys\n  quorate node keys -o json | jq .members_without_key")]
     Keys,
+    /// Print the certificate of the cluster's CA, by which clients check the agents
+    #[command(after_help = "Examples:\n  quorate node ca > ca.pem")]
+    Ca,
 }

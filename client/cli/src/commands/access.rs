@@ -61,6 +61,7 @@ pub async fn run(mut app: App, action: Option<AccessAction>) -> Result<(), Failu
             if allowed { Ok(()) } else { Err(Failure::NotAllowed) }
         }
         AccessAction::Key(action) => key(app, action).await,
+        AccessAction::Certificate(action) => super::certificate::run(app, action).await,
         AccessAction::Space(action) => space(app, action).await,
     }
 }
@@ -106,6 +107,7 @@ async fn set_mode(mut app: App, mode: AccessMode, trial: Option<Duration>) -> Re
 async fn key(mut app: App, action: KeyAction) -> Result<(), Failure> {
     match action {
         KeyAction::Create { account, ttl } => {
+            crate::files::private_stdout()?;
             let answer = app.client.create_access_key(&account, ttl).await?;
             app.report(&json!({ "key": answer.key.as_ref().map(json::key), "secret": answer.secret }), &answer.secret)
         }

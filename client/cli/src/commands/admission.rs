@@ -9,6 +9,7 @@ use crate::{json, text};
 pub async fn run(mut app: App, action: NodeAction) -> Result<(), Failure> {
     match action {
         NodeAction::Invite { node, ttl } => {
+            crate::files::private_stdout()?;
             let answer = app.client.invite_node(&node, ttl).await?;
             // Standard output has only the invitation, so that it can be piped.
             app.report(&json::Invited::new(&node, &answer), &clean(&answer.invitation))?;
@@ -26,6 +27,14 @@ pub async fn run(mut app: App, action: NodeAction) -> Result<(), Failure> {
                 format!("{node} has no open invitation")
             };
             app.report(&json::Uninvited::new(&node, &answer), &text)
+        }
+        NodeAction::Ca => {
+            let certificate = app.client.admission().await?.authority_certificate;
+            if certificate.is_empty() {
+                let text = "the leader has not told the certificate: it is fetching the key of the CA, or runs an earlier release";
+                return Err(Failure::NotFound(text.to_owned()));
+            }
+            Ok(app.out.show(&serde_json::json!({ "certificate": certificate }), |_| certificate.clone())?)
         }
         NodeAction::Keys => {
             let answer = app.client.admission().await?;

@@ -69,7 +69,13 @@ pub async fn readmit(mut app: App, args: ReadmitArgs) -> Result<(), Failure> {
     let answer = app.client.readmit(&args.node).await?;
     let header = answer.header.as_ref().map(Header::from);
     let change = Change { action: "readmit", node_name: args.node, header, confirmed: None };
-    report(&mut app, &change, &format!("{name} is readmitted; the node rejoins when its agent runs"))
+    let is_revoked = |answer: v1::GetAdmissionResponse| answer.keys.iter().all(|key| key.node_name != change.node_name);
+    let next = if app.client.admission().await.is_ok_and(is_revoked) {
+        format!("its key stays revoked, so it needs an invitation: quorate node invite {name}")
+    } else {
+        "the node rejoins when its agent runs".to_owned()
+    };
+    report(&mut app, &change, &format!("{name} is readmitted; {next}"))
 }
 
 /// Returns the status of services. A node without quorum has none, and may go all the same.

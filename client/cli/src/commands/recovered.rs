@@ -240,7 +240,7 @@ fn late(limit: Duration, goal: &Goal<'_>, last: Option<&v1::Recovery>) -> String
 
 /// A line with the time by this machine's clock.
 pub fn timed(line: &str) -> String {
-    format!("{}  {line}", humantime::format_rfc3339_millis(SystemTime::now()))
+    format!("{}  {}", humantime::format_rfc3339_millis(SystemTime::now()), crate::hints::qualified(line))
 }
 
 #[cfg(test)]

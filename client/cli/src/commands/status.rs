@@ -1,17 +1,19 @@
 //! `quorate status`: every endpoint is asked, and what they say is put together.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::join_all;
-use quorate::{Client, Error, Reason};
+use quorate::{Client, Error, Reason, v1};
 
 use crate::app::App;
-use crate::args::StatusArgs;
+use crate::args::{Global, StatusArgs};
 use crate::failure::Failure;
-use crate::health::{AgentView, Health, Report};
+use crate::health::{AgentView, Health, Level, LevelView, Report, short_error};
 use crate::standing::Services;
 use crate::{json, text};
 
-pub async fn run(mut app: App, args: StatusArgs) -> Result<(), Failure> {
-    let health = look(&app).await?;
+pub async fn run(mut app: App, args: StatusArgs, global: &Global) -> Result<(), Failure> {
+    let health = look_at_all_levels(&app, global).await?;
     app.out.show(&json::Status::from(&health), |paint| text::status::status(&health, paint))?;
     for warning in health.services.iter().flat_map(|all| &all.recovery.warnings) {
         app.out.warn("fencing", warning);
@@ -28,11 +30,61 @@ pub(super) async fn look(app: &App) -> Result<Health, Failure> {
     let mut health = Health::new(join_all(app.client.each().map(ask)).await)?;
     // Nobody can say how services are without quorum.
     if health.best().has_quorum()
-        && let (Ok(services), Ok(recovery)) = tokio::join!(app.client.services(), app.client.recovery())
+        && let Some(services) = services(&app.client).await
     {
-        health.look_at_services(Services { defined: services, recovery: recovery.recovery.unwrap_or_default() });
+        health.look_at_services(services);
     }
     Ok(health)
+}
+
+/// Asks every endpoint, and the clusters of clusters above.
+pub(super) async fn look_at_all_levels(app: &App, global: &Global) -> Result<Health, Failure> {
+    let mut health = look(app).await?;
+    // Silent endpoints must not delay each further call.
+    let answered = health.reports.iter().filter(|report| report.result.is_ok());
+    let clients: Vec<_> =
+        app.client.each().filter(|client| answered.clone().any(|one| client.endpoints().eq([&one.endpoint]))).collect();
+    let answers = join_all(clients.iter().map(|client| async { tokio::join!(client.levels(), client.caller()) })).await;
+    health.trial_end = answers.iter().find_map(|(_, caller)| caller.as_ref().ok()?.trial_end_time);
+    // An agent without [above] knows no further level.
+    let levels: Vec<_> = answers.into_iter().map(|(levels, _)| levels.unwrap_or_default()).collect();
+    let Some(names) = levels.iter().max_by_key(|names| names.len()) else { return Ok(health) };
+    let has_quorum = health.best().has_quorum();
+    let cluster = health.best().cluster_id().to_owned();
+    for name in names.iter().skip_while(|name| **name != cluster).skip(1).filter(|_| has_quorum) {
+        let knowing = clients.iter().zip(&levels).filter(|(_, levels)| levels.contains(name));
+        let knowing: Vec<_> = knowing.flat_map(|(client, _)| client.endpoints()).collect();
+        let is_asked = |endpoint: &&String| {
+            knowing.iter().any(|known| endpoint.trim_end_matches('/').ends_with(known.trim_start_matches("unix:")))
+        };
+        let endpoints = global.endpoints.iter().filter(is_asked).cloned().collect();
+        let above = App::without_warnings(&Global { at: Some(name.clone()), endpoints, ..global.clone() })?;
+        match level_view(&above.client).await {
+            Ok(view) => health.look_above(name, Ok(&view)),
+            Err(why) if why.reason() == Some(&Reason::AccessDenied) => health.levels.push(Level::new(name, None)),
+            Err(why) => health.look_above(name, Err(&short_error(&why))),
+        }
+    }
+    Ok(health)
+}
+
+async fn level_view(client: &Client) -> Result<LevelView, Error> {
+    let (quorum, sites) = tokio::try_join!(client.quorum(), client.sites())?;
+    let quorum = quorum.quorum.unwrap_or_default();
+    let tickets = if quorum.granted { services(client).await } else { None };
+    let holders: BTreeSet<_> =
+        tickets.iter().flat_map(|all| &all.recovery.instances).map(|one| &one.node_name).collect();
+    let ask = |site: &String| {
+        client.explain_recovery(v1::ExplainRecoveryRequest { drained_nodes: vec![site.clone()], ..<_>::default() })
+    };
+    let answers = join_all(holders.into_iter().map(ask)).await.into_iter().flatten();
+    let takeovers = answers.flat_map(|answer| answer.shifts).filter(|shift| !shift.from_node.is_empty()).collect();
+    Ok(LevelView { quorum, sites: sites.sites, tickets, takeovers })
+}
+
+async fn services(client: &Client) -> Option<Services> {
+    let (defined, recovery) = tokio::try_join!(client.services(), client.recovery()).ok()?;
+    Some(Services { defined, recovery: recovery.recovery.unwrap_or_default() })
 }
 
 /// Asks one endpoint.

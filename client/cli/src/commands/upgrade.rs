@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate::{Client, Error, Reason, v1};
+use quorate::{Client, Error, Reason, Session, SessionOptions, v1};
 use serde::Serialize;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::recovered::{Goal, Up, follow, timed};
 use super::status::look;
@@ -14,12 +14,17 @@ use crate::args::{FollowArgs, Global, ScopeArgs, UpgradeArgs};
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::health::Health;
+use crate::signals::Signals;
 use crate::text;
-use crate::upgrade::{Facts, Plan, Step};
+use crate::upgrade::{Facts, Plan, Role, Step};
 use crate::words::{clean, count, short_duration};
 
 /// The reason of the maintenance that an upgrade begins. A later run ends such a maintenance when its node is healthy.
 const REASON: &str = "quorate upgrade";
+/// The lock that an upgrade holds while it runs.
+const TURN: &str = "quorate-upgrade";
+/// The TTL of its session. It outlasts the restart of the only endpoint.
+const TURN_TTL: Duration = Duration::from_secs(15);
 /// Pause between two looks at the cluster.
 const PAUSE: Duration = Duration::from_millis(200);
 /// How often the user hears what the upgrade waits for.
@@ -62,8 +67,35 @@ impl Baseline {
 }
 
 pub async fn run(mut app: App, args: UpgradeArgs, global: Global) -> Result<(), Failure> {
-    let health = look(&app).await?;
-    let plan = plan(&app, &health, &args).await?;
+    let turn = if args.run && !args.end_quorum { take_turn(&app, args.wait).await? } else { None };
+    let result = upgrade(&mut app, &args, global).await;
+    if let Some(session) = turn {
+        // Otherwise it runs out.
+        let _ = session.close().await;
+    }
+    result
+}
+
+/// Waits until no other upgrade runs (Q7). Returns none if the cluster or the caller cannot have the lock: the agents still refuse a
+/// restart that ends quorum.
+async fn take_turn(app: &App, limit: Duration) -> Result<Option<Session>, Failure> {
+    let Ok(session) = app.client.open_session(SessionOptions::new().ttl(TURN_TTL).label(REASON)).await else {
+        return Ok(None);
+    };
+    let claim = |no_wait| v1::LockClaim { path: TURN.to_owned(), no_wait, ..v1::LockClaim::default() };
+    let is_taken = session.acquire(claim(true)).await.is_err_and(|why| why.reason() == Some(&Reason::NameHeld));
+    if is_taken {
+        say(app, &format!("another upgrade runs, and this one waits for its turn; see `quorate lock {TURN}`"));
+        let limit = limit.saturating_mul(app.client.nodes().await?.nodes.len().try_into().unwrap_or(u32::MAX));
+        let late = |_| Failure::Blocked(format!("another upgrade still runs after {}", short_duration(limit)));
+        timeout(limit, session.acquire(claim(false))).await.map_err(late)??;
+    }
+    Ok(Some(session))
+}
+
+async fn upgrade(app: &mut App, args: &UpgradeArgs, global: Global) -> Result<(), Failure> {
+    let health = look(app).await?;
+    let plan = plan(app, &health, args).await?;
     let restarts = plan.restarts().count();
     if !args.run {
         let next = match (restarts, plan.obstacles.is_empty()) {
@@ -85,19 +117,26 @@ pub async fn run(mut app: App, args: UpgradeArgs, global: Global) -> Result<(), 
     // An earlier run was interrupted, and its node is back.
     for left in health.maintenance().iter().filter(|one| one.reason == REASON) {
         if health.best().members().contains(&left.node_name.as_str()) {
-            end_maintenance(&app, &left.node_name, args.wait).await?;
+            end_maintenance(app, &left.node_name, args.wait).await?;
         }
     }
-    let (baseline, above) = (Baseline::of(&health), working_level_above(&app, global).await?);
+    let (baseline, above) = (Baseline::of(&health), working_level_above(app, global).await?);
+    let mut signals = Signals::take()?;
     for (done, step) in plan.restarts().enumerate() {
         let begun = Instant::now();
         let name = &step.node_name;
-        let version = restart(&app, step, (&baseline, above.as_ref()), &args).await.map_err(|why| {
-            Failure::Stopped(format!(
-                "the upgrade stopped at {name}, after {done} of {restarts} agents: {why}. {name} may still be in maintenance. \
-                 Look at `quorate status` and at its log, then run this command again"
-            ))
-        })?;
+        let stopped = format!("the upgrade stopped at {name}, after {done} of {restarts} agents");
+        let version = tokio::select! {
+            version = restart(app, step, (&baseline, above.as_ref()), args) => version,
+            signal = signals.next() => {
+                app.out.warn("interrupted", &format!("{stopped}. {}", leftovers(app, name).await));
+                return Err(Failure::Interrupted(signal));
+            }
+        };
+        let version = match version {
+            Ok(version) => version,
+            Err(why) => return Err(Failure::Stopped(format!("{stopped}: {why}. {}", leftovers(app, name).await))),
+        };
         let line = format!("{name} runs {version}, and the cluster is healthy ({})", short_duration(begun.elapsed()));
         let restarted = Restarted { node_name: name, version: &version, seconds: begun.elapsed().as_secs_f64() };
         app.report_line(&restarted, &clean(&line))?;
@@ -108,6 +147,22 @@ pub async fn run(mut app: App, args: UpgradeArgs, global: Global) -> Result<(), 
     Ok(())
 }
 
+/// Returns what an upgrade has left behind that has stopped at a node, and what to do.
+async fn leftovers(app: &App, node: &str) -> String {
+    let is_own = |one: &v1::Maintenance| one.reason == REASON && one.node_name == node;
+    let state = match app.client.services().await.map(|answer| answer.maintenance.iter().any(is_own)) {
+        Ok(false) => {
+            return "No node is left in maintenance. Look at `quorate status`, then run this command again".to_owned();
+        }
+        Ok(true) => "is still",
+        Err(_) => "may still be",
+    };
+    format!(
+        "{node} {state} in maintenance, so its services do not restart or fail over. Look at `quorate status` and at its log, \
+         then run this command again, or `quorate maintenance off --node {node}`"
+    )
+}
+
 async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Failure> {
     let services = health.services.as_ref();
     let facts = Facts {
@@ -116,16 +171,28 @@ async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Fa
         defined: services.map_or(&[], |all| &all.defined.services),
         instances: services.map_or(&[], |all| &all.recovery.instances),
     };
+    let with_ticket = facts.running_with_ticket();
     let mut plan = Plan::new(facts, args);
     if !health.best().has_quorum() {
         plan.obstacles.push("the cluster has no quorum".to_owned());
         return Ok(plan);
     }
     let mut obstacles = Vec::new();
-    for step in plan.restarts().filter(|step| step.role != crate::upgrade::Role::NonVoter && !args.end_quorum) {
-        let request = v1::ExplainQuorumRequest { leaving_nodes: vec![step.node_name.clone()], ..<_>::default() };
-        if !app.client.explain_quorum(request).await?.kept {
-            obstacles.push(format!("quorum ends while {} restarts (--end-quorum accepts that)", step.node_name));
+    for step in plan.nodes.iter_mut().filter(|step| step.restarts) {
+        let nodes = vec![step.node_name.clone()];
+        let request = v1::ExplainQuorumRequest { leaving_nodes: nodes.clone(), ..<_>::default() };
+        let keeps_quorum = step.role == Role::NonVoter || app.client.explain_quorum(request).await?.kept;
+        if !keeps_quorum {
+            obstacles.extend(
+                (!args.end_quorum)
+                    .then(|| format!("quorum ends while {} restarts (--end-quorum accepts that)", step.node_name)),
+            );
+            step.stop(&with_ticket);
+        } else if !step.moved_services.is_empty() {
+            let request = v1::ExplainRecoveryRequest { drained_nodes: nodes, ..<_>::default() };
+            let shifts = app.client.explain_recovery(request).await?.shifts.into_iter();
+            let unplaced = shifts.filter(|shift| shift.to_node.is_empty()).map(|shift| shift.service);
+            step.stop(&(&unplaced.collect() & &step.moved_services));
         }
     }
     if !args.ignore_problems && plan.restarts().next().is_some() {

@@ -38,6 +38,10 @@ pub enum ProblemKind {
     Fencing,
     /// Something is wrong with one agent: its disk, its certificates, its addresses.
     Agent,
+    /// A program keeps recovery waiting.
+    Participant,
+    /// Something is wrong in a cluster of clusters above: its quorum, a site, or the standby of a ticket.
+    Above,
 }
 
 pub(super) fn problem<'a>(

@@ -3,11 +3,13 @@
 use quorate::v1;
 
 use super::problem::{Problem, ProblemKind, problem};
-use crate::standing::{Standing, awaits_operator, failed_stop, why};
+use crate::standing::{Standing, awaits_operator, failed_stop, wait, why};
 use crate::words::{clean, count};
 
 /// Most services that are named one by one.
 const NAMED: usize = 5;
+/// Seconds of recovery after which a participant is named.
+const PARTICIPANT_PATIENCE: i64 = 5;
 
 /// Those that fail, suit no node, or wait for an operator. A first start, or a service that requires one of these, is none.
 pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
@@ -42,6 +44,20 @@ pub fn fencing(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
     let all = blocked.chain(stops).chain(faults).take(NAMED);
     all.map(|(text, node)| problem(ProblemKind::Fencing, clean(&text), [node.as_str()], "fence list", endpoint))
         .collect()
+}
+
+/// Returns the programs for which recovery has waited for long. Services on higher levels wait with it.
+pub fn participants(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
+    let is_late = recovery.took.is_none() && recovery.since.is_some_and(|since| since.seconds >= PARTICIPANT_PATIENCE);
+    let is_participant = |wait: &&v1::RecoveryWait| {
+        let nodes = recovery.nodes.iter().filter(|node| node.node_name == wait.node_name);
+        is_late && nodes.flat_map(|node| &node.participants).any(|one| one.name == wait.what)
+    };
+    let describe = |one: &v1::RecoveryWait| {
+        let text = format!("recovery waits for the participant {}", wait(one));
+        problem(ProblemKind::Participant, text, [one.node_name.as_str()], "recovery", endpoint)
+    };
+    recovery.waits.iter().filter(is_participant).take(NAMED).map(describe).collect()
 }
 
 fn describe(endpoint: &str, one: &Standing<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Problem {

@@ -21,6 +21,7 @@ pub fn whoami(answer: &v1::GetCallerResponse) -> Value {
         "shows": answer.shows,
         "groups": answer.groups,
         "may": answer.may,
+        "expire_time": answer.expire_time.as_ref().and_then(time),
         "mode": word::<v1::AccessMode>(answer.mode),
     })
 }

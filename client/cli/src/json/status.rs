@@ -6,7 +6,7 @@ use super::common::{ViewId, list, some_text};
 use super::membership::View;
 use super::quorum::Quorum;
 use super::services::{Drained, Maintained};
-use crate::health::{Health, Problem, Report, short_error};
+use crate::health::{Health, Level, Problem, Report, short_error};
 
 /// `status`.
 #[derive(Debug, Serialize)]
@@ -24,6 +24,9 @@ pub struct Status {
     problems: Vec<Problem>,
     drained: Vec<Drained>,
     maintenance: Vec<Maintained>,
+    /// The clusters of clusters above, the next one first.
+    above: Vec<Level>,
+    access_trial_end_time: Option<String>,
 }
 
 /// What the agent behind one endpoint says; `error` alone when it says nothing.
@@ -54,6 +57,8 @@ impl From<&Health> for Status {
             problems: health.problems.clone(),
             drained: list(health.drained()),
             maintenance: list(health.maintenance()),
+            above: health.levels.clone(),
+            access_trial_end_time: health.trial_end.as_ref().and_then(crate::words::time),
         }
     }
 }

@@ -32,9 +32,10 @@ pub fn whoami(answer: &v1::GetCallerResponse) -> String {
         ("Shows", answer.shows.join(", ")),
         ("Groups", answer.groups.join(", ")),
         ("May", answer.may.join(", ")),
-        ("Mode", mode(answer.mode, None)),
+        ("Mode", mode(answer.mode, answer.trial_end_time.as_ref())),
     ];
-    rows.map(|(name, value)| format!("{name:<9}{}\n", clean(&or_dash(&value)))).concat()
+    let rows = rows.into_iter().chain(answer.expire_time.as_ref().map(|end| ("Expires", when(Some(end)))));
+    rows.map(|(name, value)| format!("{name:<9}{}\n", clean(&or_dash(&value)))).collect()
 }
 
 /// A mode, and what it means.

@@ -42,6 +42,16 @@ fn head(health: &Health, paint: Paint) -> String {
     let drained = health.drained().iter().map(|one| ("Drained", because(clean(&one.node_name), &one.reason)));
     let scoped = |one: &Maintenance| because(scope(&one.node_name, &one.service), &one.reason);
     rows.extend(drained.chain(health.maintenance().iter().map(|one| ("Maintenance", scoped(one)))));
+    let trial = |end| ("Access", super::access::mode(quorate::v1::AccessMode::Enforced.into(), Some(end)));
+    rows.extend(health.trial_end.as_ref().map(trial));
+    for level in &health.levels {
+        rows.push(("Above", clean(&level.text())));
+        for ticket in &level.tickets {
+            let site = ticket.site_name.as_ref().map(|site| format!(" in {site}")).unwrap_or_default();
+            let standby = ticket.standby.as_ref().map(|site| format!("; standby {site}")).unwrap_or_default();
+            rows.push(("Ticket", clean(&format!("{}: {}{site}{standby}", ticket.name, ticket.state))));
+        }
+    }
     rows.iter().map(|(name, value)| format!("{}{value}\n", paint.bold(format!("{name:<13}")))).collect()
 }
 

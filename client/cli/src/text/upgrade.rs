@@ -39,7 +39,10 @@ fn action(step: &Step) -> String {
         if services.is_empty() { String::new() } else { format!("; {what} {}", listed(services)) }
     };
     match step.restarts {
-        true => format!("restart{}{}", part("keep", &step.kept_services), part("move", &step.moved_services)),
+        true => {
+            let (kept, moved) = (part("keep", &step.kept_services), part("move", &step.moved_services));
+            format!("restart{kept}{moved}{}", part("stop", &step.stopped_services))
+        }
         false => "-".to_owned(),
     }
 }

@@ -14,10 +14,12 @@ mod kept;
 mod report;
 mod seat;
 mod session;
+mod standby;
 mod threads;
 mod tickets;
 
 pub use report::http_address;
+pub use standby::SeatTls;
 
 use std::{collections::BTreeMap, fmt, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -71,6 +73,7 @@ pub struct Above(Arc<Inner>);
 
 struct Inner {
     config: Config,
+    tls: SeatTls,
     below: Below,
     /// The seat, while this agent has it.
     seat: watch::Sender<Option<Arc<Seat>>>,
@@ -91,12 +94,14 @@ impl Above {
     #[must_use]
     pub fn start(
         config: Config,
+        tls: SeatTls,
         below: Below,
         tunnels: Option<mpsc::Receiver<Tunnel>>,
         cancel: &CancellationToken,
     ) -> Self {
         let (seat, way) = (watch::Sender::new(None), calls::Way::default());
-        let above = Self(Arc::new(Inner { config, below, seat, way }));
+        tokio::spawn(cancel.clone().run_until_cancelled_owned(tls.clone().watch(below.clone(), cancel.clone())));
+        let above = Self(Arc::new(Inner { config, tls, below, seat, way }));
         for network in &above.0.config.networks {
             let door = door::open(above.clone(), network.clone());
             tokio::spawn(cancel.clone().run_until_cancelled_owned(door));

@@ -15,6 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use super::{
     Below,
     session::{SeatSession, left},
+    standby,
 };
 use crate::{
     api::{REPORTS, timestamp},
@@ -73,9 +74,9 @@ async fn look(below: &Below) -> Option<SiteReport> {
     let looked = below.handle.look(|access| {
         let names = access.state().into_iter().flat_map(|state| state.names_from(TICKETS));
         let tickets = names.map_while(|(path, _)| path.as_str().strip_prefix(TICKETS).map(str::to_owned));
-        (access.recovery().not_ready(), tickets.take(TICKET_COUNT).collect::<Vec<_>>())
+        (access.recovery().not_ready(), tickets.take(TICKET_COUNT).collect::<Vec<_>>(), access.member_seats())
     });
-    let (services, tickets) = looked.await.ok()?;
+    let (services, tickets, seats) = looked.await.ok()?;
     let is_present = |id| view.members.iter().any(|member| member.identity.id == id);
     let missing = quorum.voters.iter().filter(|voter| !is_present(voter.id));
     let missing = missing.map(|voter| format!("voter {} is missing", voter.name));
@@ -91,7 +92,13 @@ async fn look(below: &Below) -> Option<SiteReport> {
         member_count: u32::try_from(view.members.len()).unwrap_or(u32::MAX),
         service_count: u32::try_from(services.len()).unwrap_or(u32::MAX),
         tickets,
-        problems: missing.chain(not_ready).chain(own).take(PROBLEM_COUNT).map(shorten).collect(),
+        problems: missing
+            .chain(standby::problems(&below.name, &seats))
+            .chain(not_ready)
+            .chain(own)
+            .take(PROBLEM_COUNT)
+            .map(shorten)
+            .collect(),
     })
 }
 

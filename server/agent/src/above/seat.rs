@@ -23,10 +23,9 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use uuid::Uuid;
 
-use super::{Above, Below, Seat, ground::Ground, kept::Ledger, report, threads::Threads, tickets::Desk};
+use super::{Above, Below, Seat, SeatTls, ground::Ground, kept::Ledger, report, threads::Threads, tickets::Tickets};
 use crate::{
     api::level_calls,
-    certificates::Caretaker,
     clock::wall,
     config::Config,
     consensus::Council,
@@ -34,7 +33,6 @@ use crate::{
     driver::{Ended, Handle, HandleError, Keep, Reign, Site},
     level::{Beginning, Level, VERSION},
     problems::{Problems, Subject},
-    tls::{Known, PeerTls},
     transport::Connector,
     transport::Entrance,
 };
@@ -55,6 +53,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let (config, below) = (&above.0.config, &above.0.below);
     let problems = Problems::default();
     below.problems.set_seat(Some(problems.clone()));
+    let tls = above.0.tls.load()?;
     let in_words = |why: io::Error| why.to_string();
     let values = below.handle.own_values().ok_or("this agent keeps no durable values")?;
     let ground = Ground::enter(values.clone(), reign.clone(), below.consensus.clone(), cancel.clone());
@@ -109,26 +108,16 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     Arc::make_mut(&mut settings.profile).features = features;
     let outlet = Outlet::new(&kept);
     let seed = u64::from_be_bytes(*Uuid::new_v4().as_bytes().first_chunk().unwrap_or(&[0; 8]));
-    let node = Node::resume(settings, kept, seed).map_err(|why| why.to_string())?;
+    let mut node = Node::resume(settings, kept, seed).map_err(|why| why.to_string())?;
     let (changes, waiting) = mpsc::unbounded_channel();
     let (store, stored) = watch::channel(0);
     let keeper = spawn_blocking(move || keep(ledger, waiting, &store));
-    let (desk, services) = Desk::open(below.handle.clone(), below.name.clone(), &config.cluster, secret).await;
+    let (tickets, services) = Tickets::open(below.handle.clone(), below.name.clone(), &config.cluster, secret).await;
+    node.set_site_state(tickets.site_state());
     let (listeners, doors) = listen(config).await.map_err(in_words)?;
     let metrics = below.metrics.above(VERSION, &config.cluster, config.node_name.as_str());
     let (ended, stopping) = (cancel.child_token(), CancellationToken::new());
-    let known = Known::load(&config.data_dir);
-    let tls = PeerTls::configured(&config.tls, &config.node_name, &config.data_dir, &known);
-    let tls = tls.map_err(|why| format!("above.{why}"))?;
-    let connector = Connector { tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers) };
-    let caretaker = Caretaker {
-        peer: tls.clone(),
-        api: None,
-        known: (known, config.data_dir.clone()),
-        metrics: metrics.clone(),
-        problems: problems.clone(),
-    };
-    tokio::spawn(caretaker.run(ended.clone()));
+    let connector = Connector { tls, dns: Dns::new(&config.discovery.dns_servers) };
     let beginning = Beginning {
         config,
         node,
@@ -153,7 +142,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         problems: problems.clone(),
     };
     let level = Level::start(beginning, &ended, &stopping);
-    let desk = AbortOnDropHandle::new(tokio::spawn(desk.run(reign)));
+    let tickets = AbortOnDropHandle::new(tokio::spawn(tickets.run(level.handle.clone(), reign)));
     let report = report::run(below.clone(), level.handle.clone(), config.node_name.clone(), secret);
     let report = AbortOnDropHandle::new(tokio::spawn(report));
     let (measured, traffic) = (level.handle.clone(), level.traffic.clone());
@@ -164,7 +153,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let next = config.above.as_deref().map(|next| {
         let (name, handle) = (config.node_name.clone(), level.handle.clone());
         let here = Below { name, handle, connector, metrics, problems, ..below.clone() };
-        Above::start(next.clone(), here, level.tunnels, &ended)
+        Above::start(next.clone(), SeatTls::new(next), here, level.tunnels, &ended)
     });
     let calls = level_calls(&level.context, next.as_ref().map(|next| (next.names(), next.calls())));
     above.0.seat.send_replace(Some(Arc::new(Seat { calls, doors })));
@@ -173,7 +162,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     stopping.cancel();
     ended.cancel();
     let _ = keeper.await;
-    drop((desk, report, sampling, following, threads));
+    drop((tickets, report, sampling, following, threads));
     match how {
         Ok(Ended::Over | Ended::Cancelled | Ended::StorageFailed | Ended::Damaged) => Ok(()),
         Ok(Ended::Departed { .. } | Ended::Superseded) => {

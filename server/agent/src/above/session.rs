@@ -31,6 +31,11 @@ impl SeatSession {
         self.id.is_some()
     }
 
+    /// Continues with the session that the cluster has for this secret.
+    pub(super) fn set_id(&mut self, id: Option<SessionId>) {
+        self.id = id;
+    }
+
     pub(super) fn ttl(&self) -> Duration {
         self.opening.ttl
     }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::Mutex,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -23,12 +23,17 @@ use crate::{clock::wall, consensus::Proposal, driver::Handle};
 const PERIOD: Duration = Duration::from_secs(60);
 /// Most kinds of refusals that it reports at once. The rest go into one summary (A14).
 const KINDS: usize = 16;
+/// Most actions of one account that an agent records singly in a period.
+const ACTIONS: u64 = 60;
 /// Most notes that wait for quorum. Refusals may take a quarter of the room.
 const WAITING: usize = 1024;
 /// Most notes in one entry of the log.
 const BATCH: usize = 64;
 /// Pause while there is no quorum.
 const RETRY: Duration = Duration::from_millis(500);
+
+/// The number of each account's actions in this period, and the last one that was only counted.
+type Actions = BTreeMap<Arc<str>, (u64, Option<(Author, String)>)>;
 
 /// What waits to be recorded.
 #[derive(Debug)]
@@ -37,13 +42,20 @@ pub struct Audit {
     /// Refusals since the last report, by caller and text.
     refused: Mutex<BTreeMap<(Option<Author>, String), u64>>,
     has_refused: Notify,
+    actions: Mutex<Actions>,
     events: broadcast::Sender<Refusal>,
 }
 
 impl Audit {
     pub(super) fn new() -> Self {
         let events = broadcast::Sender::new(4 * KINDS);
-        Self { waiting: watch::Sender::default(), refused: Mutex::default(), has_refused: Notify::new(), events }
+        Self {
+            waiting: watch::Sender::default(),
+            refused: Mutex::default(),
+            has_refused: Notify::new(),
+            actions: Mutex::default(),
+            events,
+        }
     }
 
     /// The refusals from now on.
@@ -56,7 +68,8 @@ impl Audit {
         drop(self.waiting.subscribe().wait_for(VecDeque::is_empty).await);
     }
 
-    pub(super) fn action(&self, author: &Author, text: String) {
+    /// Logs an action, and records it. An account's actions beyond [`ACTIONS`] in a period are only counted (A15).
+    pub(super) fn action(&self, author: Author, text: String) {
         tracing::info!(
             account = &*author.account,
             credential = &*author.credential,
@@ -64,7 +77,27 @@ impl Audit {
             action = text,
             "audit"
         );
-        self.enqueue(Some(author), AuditText { text, refused: 0 }, WAITING);
+        let mut actions = lock(&self.actions);
+        let (count, last) = actions.entry(author.account.clone()).or_default();
+        *count += 1;
+        if *count <= ACTIONS {
+            self.enqueue(Some(&author), AuditText { text, refused: 0 }, WAITING);
+        } else {
+            *last = Some((author, text));
+        }
+    }
+
+    /// Records the actions that were only counted, once in each period.
+    pub(super) async fn fold_actions(&self) {
+        loop {
+            sleep(PERIOD).await;
+            let actions = std::mem::take(&mut *lock(&self.actions));
+            for (count, (author, text)) in actions.into_values().filter_map(|(count, last)| Some((count, last?))) {
+                let text =
+                    format!("{} further actions, which the agent's log lists; the last one: {text}", count - ACTIONS);
+                self.enqueue(Some(&author), AuditText { text, refused: 0 }, WAITING);
+            }
+        }
     }
 
     /// Adds a line to the history that no caller has caused.
@@ -146,7 +179,7 @@ mod tests {
             }
         };
         tokio::select! { () = flood => {}, () = audit.fold() => {} }
-        audit.action(&Author::default(), "evicted".into());
+        audit.action(Author::default(), "evicted".into());
         let texts: Vec<_> = audit.waiting.borrow().iter().filter_map(|note| note.text.clone()).collect();
         assert_eq!(texts[..=KINDS].iter().map(|text| text.refused).sum::<u64>(), 1000);
         assert_eq!(texts.last().map(|last| last.text.as_str()), Some("evicted"));

@@ -6,11 +6,13 @@ use quorate_core::access::{AccessMode, AccessState, Author, Credentials, Subject
 use quorate_proto::store::v1::AccessRequest;
 
 use super::{
-    audit::Audit, file, keys::ServiceKeys, limits::Usage, questions, report::Report, rulebook::Rulebook, trial,
+    audit::Audit, expiry::ExpiryWatch, file, keys::ServiceKeys, limits::Usage, questions, report::Report,
+    rulebook::Rulebook, trial,
 };
 use crate::{
     driver::{Handle, Questions},
     metrics::Metrics,
+    problems::Problems,
 };
 
 /// What a gate knows of its agent.
@@ -24,6 +26,22 @@ pub struct GateOptions {
     pub folder: Option<Arc<Path>>,
     /// The keys of its services.
     pub service_keys: ServiceKeys,
+    /// The source of the API's certificates.
+    pub api_tls: ApiTrust,
+    /// Its problems.
+    pub problems: Problems,
+}
+
+/// The source of an API's certificates.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum ApiTrust {
+    /// The API has no TLS.
+    #[default]
+    PlainText,
+    /// Files. The handshake has checked a client's certificate, and only services may speak plain text.
+    Files,
+    /// The cluster's own CA. A client's certificate counts only as an access key.
+    OwnAuthority,
 }
 
 /// Access control on one level of an agent.
@@ -35,6 +53,7 @@ pub struct Gate {
     pub audit: Audit,
     pub(super) report: Report,
     pub(super) usage: Usage,
+    pub(super) expiry: ExpiryWatch,
     pub(super) options: GateOptions,
     pub(super) handle: Handle,
     pub(super) metrics: Metrics,
@@ -50,6 +69,7 @@ impl Gate {
             audit: Audit::new(),
             report: Report::new(),
             usage: Usage::default(),
+            expiry: ExpiryWatch::default(),
             options,
             handle,
             metrics,
@@ -66,11 +86,19 @@ impl Gate {
                 futures_util::future::OptionFuture::from(keep),
                 questions::serve(self.clone(), asked),
                 trial::run(&self),
+                self.expiry.run(&self),
                 self.audit.fold(),
+                self.audit.fold_actions(),
                 self.audit.record(&self.handle),
                 self.show_mode(),
             );
         }
+    }
+
+    /// Returns whether callers on this machine may speak plain text to an API with TLS.
+    #[must_use]
+    pub fn accepts_plain_text(&self) -> bool {
+        self.options.api_tls != ApiTrust::Files || !self.options.service_keys.is_empty()
     }
 
     /// The mode at this agent.

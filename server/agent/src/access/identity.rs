@@ -11,8 +11,13 @@ use prost::Message;
 use quorate_core::access::{Credentials, KeyError};
 use quorate_proto::store::v1 as pb;
 use rustix::process::geteuid;
+use rustls::pki_types::CertificateDer;
 
-use super::{gate::Gate, keys, local_user};
+use super::{
+    expiry,
+    gate::{ApiTrust, Gate},
+    keys, local_user,
+};
 use crate::transport::{Local, SocketInfo};
 
 /// Marks a call of the web page. The user of a browser does not count: any page that it shows could use it.
@@ -55,16 +60,18 @@ pub(super) struct Shown {
     pub bad_key: Option<KeyError>,
     /// Whether it has a bearer token that is no key, such as that of a proxy.
     pub other_token: bool,
+    /// Whether it came in plain text, which only services may speak here.
+    pub lacks_tls: bool,
 }
 
 pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -> Shown {
-    let only = |credentials| Shown { credentials, bad_key: None, other_token: false };
+    let only = |credentials| Shown { credentials, bad_key: None, other_token: false, lacks_tls: false };
     let (credentials, is_local, is_tls) =
         match (from.get::<Vouched>(), from.get::<SocketInfo>(), from.get::<PageVisitor>()) {
             (Some(Vouched(credentials)), ..) => return only(credentials.clone()),
             (_, Some(socket), _) => (
-                socket.credentials.get_or_init(|| Arc::new(of_connection(socket))).clone(),
-                is_local(socket),
+                socket.credentials.get_or_init(|| Arc::new(of_connection(gate, socket))).clone(),
+                socket.is_local(),
                 socket.is_tls,
             ),
             (_, _, Some(PageVisitor { address, changes })) => {
@@ -74,7 +81,8 @@ pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -
             }
             _ => (Arc::default(), false, false),
         };
-    let mut shown = only(credentials);
+    let (mut shown, mut key, mut is_service) = (only(credentials), None, false);
+    let socket = from.get::<SocketInfo>();
     match bearer(headers) {
         None => {}
         // Only the agent of its node knows the key of a service. Elsewhere its other credentials count.
@@ -82,20 +90,31 @@ pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -
             if let Some(service) = gate.options.service_keys.credential(key).filter(|_| is_local) {
                 let shows = &mut Arc::make_mut(&mut shown.credentials).shows;
                 shows.insert(shows.iter().take_while(|shown| !shown.starts_with("os:")).count(), service);
+                is_service = true;
             }
         }
         Some(key) if !key.starts_with(keys::ACCOUNT) => shown.other_token = true,
         Some(_) if !is_local && !is_tls => shown.bad_key = Some(KeyError::PlainText),
-        Some(key) => match key_id(gate, key).await {
-            Some(id) => {
-                let credentials = Arc::make_mut(&mut shown.credentials);
-                credentials.shows.insert(0, format!("key:{id}").into());
-                // A caller that shows a key gets the rights of that key, even if it is root.
-                (credentials.proven, credentials.owner) = (true, false);
-            }
-            None => shown.bad_key = Some(KeyError::Unknown),
-        },
+        Some(text) => key = Some((text.split('.').nth(1).unwrap_or_default().to_owned(), keys::hash(text))),
     }
+    let certificate = socket.and_then(|socket| socket.certificate.as_deref());
+    if let Some(certificate) = certificate.filter(|_| key.is_none() && gate.options.api_tls == ApiTrust::OwnAuthority) {
+        key = key_of(certificate);
+        shown.bad_key = key.is_none().then_some(KeyError::ForeignCertificate);
+    }
+    match key {
+        Some((id, hash)) if is_key(gate, &id, hash).await => {
+            let credentials = Arc::make_mut(&mut shown.credentials);
+            credentials.shows.insert(0, format!("key:{id}").into());
+            // A caller that shows a key gets the rights of that key, even if it is root.
+            (credentials.proven, credentials.owner) = (true, false);
+            gate.expiry.note_key(id);
+        }
+        Some(_) => shown.bad_key = Some(KeyError::Unknown),
+        None => {}
+    }
+    let is_plain = socket.is_some_and(|socket| !socket.is_tls && matches!(socket.local, Local::Tcp(_)));
+    shown.lacks_tls = is_plain && gate.options.api_tls == ApiTrust::Files && !is_service;
     shown
 }
 
@@ -104,44 +123,41 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-/// The id of a key, if its secret is right. The key may be newer than this agent's rules.
-async fn key_id<'a>(gate: &Gate, key: &'a str) -> Option<&'a str> {
-    let id = key.split('.').nth(1)?;
+/// Returns whether the rules have a key with this id and this hash. The key may be newer than this agent's rules.
+async fn is_key(gate: &Gate, id: &str, hash: [u8; 32]) -> bool {
     let stored = || gate.rules.get().keys.get(id).map(|key| key.hash);
-    let hash = match stored() {
-        Some(hash) => hash,
-        None => {
-            gate.rules.refresh().await;
-            stored()?
-        }
-    };
-    (hash == keys::hash(key)).then_some(id)
+    if stored().is_none() {
+        gate.rules.refresh().await;
+    }
+    stored() == Some(hash)
 }
 
-fn is_local(socket: &SocketInfo) -> bool {
-    match socket.local {
-        Local::Tcp(local) => socket.remote.ip().to_canonical().is_loopback() || socket.remote.ip() == local.ip(),
-        Local::Unix { .. } => true,
-    }
+/// Returns the id and the hash of the access key that a certificate claims to be.
+fn key_of(certificate: &CertificateDer<'_>) -> Option<(String, [u8; 32])> {
+    let names = quorate_tls::identities(certificate);
+    let id = names.iter().find_map(|name| name.strip_prefix("uri:")?.strip_prefix(keys::CERTIFICATE_URI))?;
+    Some((id.to_owned(), quorate_tls::key_hash(certificate)?))
 }
 
 /// The names in the client's certificate, then its user.
-fn of_connection(socket: &SocketInfo) -> Credentials {
+fn of_connection(gate: &Gate, socket: &SocketInfo) -> Credentials {
     let (uid, address) = match socket.local {
         Local::Unix { uid } => (Some(uid), "socket".to_owned()),
         Local::Tcp(local) => {
-            let uid = is_local(socket).then(|| local_user::uid(socket.remote, local)).flatten();
+            let uid = socket.is_local().then(|| local_user::uid(socket.remote, local)).flatten();
             (uid, socket.remote.ip().to_canonical().to_string())
         }
     };
-    let names = socket.certificate.iter().flat_map(|certificate| quorate_tls::identities(certificate));
+    let certificate = socket.certificate.as_deref().filter(|_| gate.options.api_tls != ApiTrust::OwnAuthority);
+    certificate.inspect(|certificate| expiry::note_certificate(gate, certificate));
+    let names = certificate.into_iter().flat_map(quorate_tls::identities);
     let users = uid.and_then(local_user::name).into_iter().chain(uid.map(|uid| uid.to_string()));
     Credentials {
         shows: names.chain(users.map(|user| format!("os:{user}"))).map(Arc::from).collect(),
         address: address.into(),
         owner: uid.is_some_and(|uid| uid == 0 || uid == geteuid().as_raw()),
         socket: matches!(socket.local, Local::Unix { .. }),
-        proven: socket.certificate.is_some(),
+        proven: certificate.is_some(),
         ..Credentials::default()
     }
 }

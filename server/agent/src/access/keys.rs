@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use ring::digest::{SHA256, digest};
@@ -14,6 +15,11 @@ use super::lock;
 pub(super) const ACCOUNT: &str = "qk.";
 /// How the key of a service begins.
 pub(super) const SERVICE: &str = "qs.";
+
+/// The start of the URI in a client certificate of the cluster's own CA. The id of its access key follows.
+pub const CERTIFICATE_URI: &str = "quorate:key:";
+/// The lifetime of a key whose caller names none.
+pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 
 /// The hash of a key. Keys have 244 random bits, so a fast hash without salt is enough.
 #[must_use]
@@ -56,6 +62,11 @@ impl ServiceKeys {
         let hash = hash(text);
         lock(&self.0).insert(hash, format!("service:{service}").into());
         ValidKey(self.clone(), hash)
+    }
+
+    /// Returns whether no service runs here.
+    pub(super) fn is_empty(&self) -> bool {
+        lock(&self.0).is_empty()
     }
 
     /// The credential that a key proves.

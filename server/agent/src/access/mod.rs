@@ -10,6 +10,7 @@
 
 mod audit;
 mod error;
+mod expiry;
 mod file;
 mod gate;
 mod identity;
@@ -26,7 +27,7 @@ mod trial;
 
 pub use self::{
     error::AccessError,
-    gate::{Gate, GateOptions},
+    gate::{ApiTrust, Gate, GateOptions},
     identity::{PageVisitor, Vouched},
     limits::WatchPlace,
     methods::Method,

@@ -66,7 +66,10 @@ impl Permit {
         let is_stale = passes_no_log && !gate.rules.refresh().await && is_enforced;
         // The key may be among rules that are still on their way.
         let has_rules = !is_stale && gate.rules.current(0).await.is_ok();
-        let Shown { credentials, bad_key, other_token } = identity::shown(&gate, headers, from).await;
+        let Shown { credentials, bad_key, other_token, lacks_tls } = identity::shown(&gate, headers, from).await;
+        if lacks_tls {
+            return Err(KeyError::NoService.into());
+        }
         // An agent without quorum may have missed a new key. The client must try another one, not give up.
         let is_unsure = bad_key == Some(KeyError::Unknown) && gate.handle.epoch() == 0;
         if is_unsure || !has_rules && !credentials.is_superuser() {
@@ -244,7 +247,7 @@ impl Permit {
 
     /// Records what the caller did.
     pub fn audit(&self, text: String) {
-        self.with(|call| call.gate.audit.action(&call.author(), text));
+        self.with(|call| call.gate.audit.action(call.author(), text));
     }
 
     /// The caller for the level above `site`. There it shows only its account here: users, keys and certificates of
@@ -313,7 +316,8 @@ impl Call {
         let hint = match subject.mode(mode, &self.credentials) {
             AccessMode::Guarded if self.credentials.proven => "; the rules give this certificate no account",
             AccessMode::Guarded if !self.credentials.strict => {
-                "; run it as root on a member, or show an access key or a certificate"
+                "; run it as root on a member, at that member's own agent (see --endpoint and QUORATE_ENDPOINTS), or show an \
+                 access key or a certificate"
             }
             _ if is_privileged && self.credentials.owner => {
                 "; a TCP connection does not prove root: use the agent's Unix socket, or an access key"

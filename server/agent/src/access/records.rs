@@ -108,9 +108,17 @@ pub fn state(from: pb::Access) -> Result<AccessState, String> {
             length: Duration::from_millis(millis),
         })
     });
-    let key = |pb::StoredKey { id, account, hash, expire_unix_millis }| {
+    let key = |pb::StoredKey { id, account, hash, expire_unix_millis, lifetime_millis }| {
         let hash = hash.try_into().map_err(|_| format!("the hash of key {id} has the wrong length"))?;
-        Ok((id, AccessKey { account: account.into(), hash, expires: WallTime(expire_unix_millis) }))
+        Ok((
+            id,
+            AccessKey {
+                account: account.into(),
+                hash,
+                expires: WallTime(expire_unix_millis),
+                lifetime: (lifetime_millis > 0).then(|| Duration::from_millis(lifetime_millis)),
+            },
+        ))
     };
     Ok(AccessState {
         revision: from.revision,
@@ -129,11 +137,12 @@ pub fn state_out(AccessState { revision, mode, trial, rules, keys }: &AccessStat
         end_unix_millis: end.0,
         millis: length.as_millis() as u64,
     });
-    let keys = keys.iter().map(|(id, AccessKey { account, hash, expires })| pb::StoredKey {
+    let keys = keys.iter().map(|(id, AccessKey { account, hash, expires, lifetime })| pb::StoredKey {
         id: id.clone(),
         account: account.to_string(),
         hash: hash.to_vec(),
         expire_unix_millis: expires.0,
+        lifetime_millis: lifetime.map_or(0, |time| time.as_millis().try_into().unwrap_or(u64::MAX)),
     });
     pb::Access {
         revision: *revision,

@@ -48,7 +48,7 @@ impl TypedRequest for Kind {
     }
 
     fn is_change(&self) -> bool {
-        !matches!(self, Self::Read(_))
+        !matches!(self, Self::Read(_) | Self::Certify(_))
     }
 
     fn time_limit(&self) -> Duration {

@@ -36,6 +36,8 @@ struct State {
     /// The key and the hash with which `quorated join` can repeat its request.
     joining: (Vec<u8>, Vec<u8>),
     certified: Option<Arc<CertifiedKey>>,
+    /// The certificate of the API, and its hosts.
+    api: (Option<Arc<CertifiedKey>>, Vec<String>),
     registry: Arc<Registry>,
     unsaved: bool,
 }
@@ -53,10 +55,12 @@ impl Credentials {
             }
             why => why,
         })?;
-        let pb::NodeCredentials { key, chain, registry, joining_key, joining_secret_hash } = stored;
+        let pb::NodeCredentials { key, chain, registry, joining_key, joining_secret_hash, api_chain, api_hosts } =
+            stored;
+        let api = (certified(&key, api_chain).ok(), api_hosts);
         let joining = (joining_key, joining_secret_hash);
         let (certified, registry) = (certified(&key, chain).ok(), Arc::new(registry.unwrap_or_default()));
-        let state = Arc::new(Mutex::new(State { key, joining, certified, registry, unsaved: false }));
+        let state = Arc::new(Mutex::new(State { key, joining, certified, api, registry, unsaved: false }));
         Ok(Self { folder: folder.into(), state, evicted: watch::Sender::default() })
     }
 
@@ -64,6 +68,23 @@ impl Credentials {
     #[must_use]
     pub fn certified(&self) -> Option<Arc<CertifiedKey>> {
         self.lock().certified.clone()
+    }
+
+    /// Returns the certificate of the API with its key, if there is one.
+    #[must_use]
+    pub fn api_certified(&self) -> Option<Arc<CertifiedKey>> {
+        self.lock().api.0.clone()
+    }
+
+    pub(super) fn api_hosts(&self) -> Vec<String> {
+        self.lock().api.1.clone()
+    }
+
+    /// Uses a new certificate for new connections of clients.
+    pub(super) fn install_for_api(&self, chain: Vec<Vec<u8>>, hosts: Vec<String>) -> Result<(), rustls::Error> {
+        let mut state = self.lock();
+        (state.api, state.unsaved) = ((Some(certified(&state.key, chain)?), hosts), true);
+        Ok(())
     }
 
     /// Checks the certificate of another node.
@@ -137,12 +158,21 @@ impl Credentials {
         if !std::mem::take(&mut state.unsaved) {
             return Ok(());
         }
-        let chain = state.certified.iter().flat_map(|own| &own.cert).map(|one| one.to_vec()).collect();
+        let bytes =
+            |own: &Option<Arc<CertifiedKey>>| own.iter().flat_map(|own| &own.cert).map(|one| one.to_vec()).collect();
+        let (chain, api_chain, api_hosts) = (bytes(&state.certified), bytes(&state.api.0), state.api.1.clone());
         let (key, registry) = (state.key.clone(), Arc::clone(&state.registry));
         let (joining_key, joining_secret_hash) = state.joining.clone();
         drop(state);
-        let message =
-            pb::NodeCredentials { key, chain, registry: Some((*registry).clone()), joining_key, joining_secret_hash };
+        let message = pb::NodeCredentials {
+            key,
+            chain,
+            registry: Some((*registry).clone()),
+            joining_key,
+            joining_secret_hash,
+            api_chain,
+            api_hosts,
+        };
         file::write(&self.folder, FILE, &message).inspect_err(|_| self.lock().unsaved = true)
     }
 

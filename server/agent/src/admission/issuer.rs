@@ -6,8 +6,9 @@ use prost::Message;
 use quorate_consensus::{Consensus, ProposeError, WeakConsensus};
 use quorate_core::types::NodeName;
 use quorate_proto::store::v1::{
-    self as pb, AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, Author, JoinRequest, OpenInvitation,
-    RecordedKey, Registry, RegistryChange, RenewRequest, admission_request::Kind as Asked, registry_change::Kind,
+    self as pb, AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, Author, CertifyRequest, JoinRequest,
+    OpenInvitation, RecordedKey, Registry, RegistryChange, RenewRequest, admission_request::Kind as Asked,
+    registry_change::Kind,
 };
 use tokio::sync::watch;
 
@@ -60,8 +61,11 @@ impl Issuer {
             Some(Asked::Read(_)) => {
                 let (mut registry, now) = (Arc::unwrap_or_clone(self.latest().await?), wall().0);
                 registry.invitations.retain(|open| registry::is_valid(open, now));
-                Ok(with(&registry))
+                let root =
+                    self.signing_key(&registry).ok().and_then(|key| x509::authority_certificate(&key, None).ok());
+                Ok(AdmissionAnswer { root: root.unwrap_or_default(), ..with(&registry) })
             }
+            Some(Asked::Certify(request)) => self.certify_for_api(request).await,
             Some(Asked::Invite(invitation)) => {
                 self.signing_key(&*self.latest().await?)?;
                 self.change(Kind::Invite(OpenInvitation { unix_millis: wall().0, ..invitation }), author).await?;
@@ -116,6 +120,22 @@ impl Issuer {
         }
         let registry = (registry.revision > revision).then(|| (*registry).clone());
         Ok(AdmissionAnswer { registry, chain, renew_after_millis: renew_after * 1000, ..Default::default() })
+    }
+
+    /// Signs the certificate of an API or of a client. Only members can ask for one.
+    async fn certify_for_api(&self, request: CertifyRequest) -> Outcome {
+        let CertifyRequest { signing_request, name, hosts, key_id, expire_unix_millis } = request;
+        let key = PublicKey::of_request(&signing_request).ok_or(Refusal::BadRequest)?;
+        let (registry, now) = (self.latest().await?, wall().0 / 1000);
+        let authority_key = self.signing_key(&registry)?;
+        let issued = if key_id.is_empty() {
+            x509::issue_for_api(&authority_key, &name, &hosts, &key, now)
+        } else {
+            x509::issue_for_client(&authority_key, &name, &key_id, &key, (now, expire_unix_millis.div_ceil(1000)))
+        };
+        let chain =
+            std::iter::once(issued.map_err(|_| Refusal::BadRequest)?).chain(registry.authorities.iter().cloned());
+        Ok(AdmissionAnswer { chain: chain.collect(), ..AdmissionAnswer::default() })
     }
 
     fn signing_key(&self, registry: &Registry) -> Result<Vec<u8>, Refusal> {

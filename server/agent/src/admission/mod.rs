@@ -9,6 +9,7 @@
 //!
 //! `registry` and `trust` are pure. The registry has no secret: the key of the CA never enters the log.
 
+mod api_certificate;
 mod ask;
 mod authority_keys;
 mod credentials;
@@ -38,7 +39,7 @@ pub use self::{
     credentials::Credentials,
     issuer::Issuer,
     replica::Replica,
-    x509::{hex, sha256},
+    x509::{hex, pem, read_signing_request, sha256},
 };
 use crate::{
     api::Context, config::Config, consensus::Council, dns::Dns, error::AgentError, tls::PeerTls,
@@ -51,6 +52,8 @@ pub struct Prepared {
     issuer: Arc<Issuer>,
     tls: PeerTls,
     dns: Dns,
+    /// The hosts for the certificate of the API, if the CA issues one.
+    api_hosts: Option<Vec<String>>,
 }
 
 /// Gives the node a key if it has none, and lets it answer as the leader. Returns none unless certificates come from the
@@ -73,7 +76,8 @@ pub fn prepare(
     credentials.ensure_key()?;
     credentials.set_evictions(&durable.evictions);
     let issuer = council.admit_with(|consensus| Issuer::new(config, consensus, credentials.clone()));
-    Ok(Some(Prepared { issuer, tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers) }))
+    let api_hosts = config.tls.api_authority.then(|| api_certificate::hosts(config));
+    Ok(Some(Prepared { issuer, tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers), api_hosts }))
 }
 
 impl Prepared {
@@ -85,10 +89,10 @@ impl Prepared {
         runtime: &Runtime,
         cancel: &CancellationToken,
     ) {
-        let (Self { issuer, tls, dns }, context) = (self, Arc::clone(context));
+        let (Self { issuer, tls, dns, api_hosts }, context) = (self, Arc::clone(context));
         runtime.spawn(cancel.clone().run_until_cancelled_owned(async move {
             tokio::join!(
-                renewal::run(&issuer, &context),
+                renewal::run(&issuer, &context, api_hosts.as_deref()),
                 custody::run(&issuer, &context, &tls, &dns),
                 port::serve(&issuer, &context.handle, calls),
             )

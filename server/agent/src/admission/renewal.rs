@@ -3,13 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_proto::store::v1::{AdmissionRefusal as Refusal, RenewRequest, admission_request::Kind};
+use quorate_tls::validity;
 use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep},
 };
 
 use super::{
-    Issuer, ask, refusal, registry, trust,
+    Issuer, api_certificate, ask, refusal, registry, trust,
     x509::{Claims, DAY},
 };
 use crate::{api::Context, clock::wall, config::PeerMode, problems::Subject};
@@ -29,13 +30,16 @@ const RENEWAL: &str = "issued";
 const SAVING: &str = "issued file";
 
 /// Asks the leader after each change of quorum, evictions or the registry, and when the certificate is due.
-pub(super) async fn run(issuer: &Issuer, context: &Context) {
+pub(super) async fn run(issuer: &Issuer, context: &Context, api_hosts: Option<&[String]>) {
     let (mut quorum, mut logged) = (context.handle.watch_quorum(), issuer.logged.clone());
     let mut evicted = issuer.credentials.watch_evicted();
     let (mut retry, mut failing) = (RETRY.0, None);
     loop {
         issuer.credentials.learn(issuer.registry());
-        let renewed = renew(issuer, context).await;
+        let renewed = match (renew(issuer, context).await, api_hosts) {
+            (Ok(due), Some(hosts)) => api_certificate::renew(issuer, &context.handle, hosts).await.map(|()| due),
+            (renewed, _) => renewed,
+        };
         let saved = save(issuer, context).await;
         failing = renewed.is_err().then(|| failing.unwrap_or_else(Instant::now));
         report(issuer, context, renewed.err().filter(|_| failing.is_some_and(|since| since.elapsed() >= QUIET)));
@@ -93,6 +97,8 @@ async fn save(issuer: &Issuer, context: &Context) -> bool {
 /// Sets the metric, and the problem if an operator has to act.
 fn report(issuer: &Issuer, context: &Context, failure: Option<Refusal>) {
     let until = issuer.credentials.certificate().and_then(|own| Claims::of(&own)).map(|claims| claims.until);
+    let of_api = issuer.credentials.api_certified().and_then(|own| validity(own.cert.first()?));
+    let until = until.map(|until| of_api.map_or(until, |valid| until.min(valid.end().cast_unsigned())));
     if let Some(until) = until {
         context.metrics().expires(&issuer.credentials.path(), until.try_into().unwrap_or(i64::MAX));
     }

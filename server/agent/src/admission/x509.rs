@@ -1,8 +1,12 @@
 //! Makes and reads keys, signing requests and certificates. All keys are ECDSA P-256, and all bytes are DER.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, UNIX_EPOCH},
+};
 
-use quorate_tls::{dns_names, provider};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use quorate_tls::{dns_names, provider, validity};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, Error, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SerialNumber, SignatureAlgorithm,
@@ -14,10 +18,12 @@ use ring::{
 use rustls::{
     RootCertStore,
     client::verify_server_cert_signed_by_trust_anchor,
-    pki_types::{CertificateDer, UnixTime},
+    pki_types::{CertificateDer, CertificateSigningRequestDer, UnixTime, pem::PemObject},
     server::ParsedCertificate,
 };
 use x509_parser::{certification_request::X509CertificationRequest, parse_x509_certificate, prelude::FromDer};
+
+use crate::access::keys::CERTIFICATE_URI;
 
 /// Seconds of a day.
 pub(super) const DAY: u64 = 24 * 3600;
@@ -126,6 +132,7 @@ fn named(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
+    params.use_authority_key_identifier_extension = true;
     params
 }
 
@@ -163,6 +170,69 @@ pub(super) fn issue(
     params.not_before = (UNIX_EPOCH + Duration::from_secs(now.saturating_sub(BACKDATE))).into();
     params.not_after = (UNIX_EPOCH + Duration::from_secs(now + LIFETIME)).into();
     Ok(params.signed_by(key, &issuer(authority_key)?)?.der().to_vec())
+}
+
+/// Returns the certificate of an agent's API. It has at least two DNS names, so no node accepts it as a peer's.
+pub(super) fn issue_for_api(
+    authority_key: &[u8],
+    node: &str,
+    hosts: &[String],
+    key: &PublicKey,
+    now: u64,
+) -> Result<Vec<u8>, Error> {
+    let names: BTreeSet<_> = hosts.iter().cloned().chain([node.to_owned(), "localhost".to_owned()]).collect();
+    let mut params = named(node);
+    params.subject_alt_names = CertificateParams::new(Vec::from_iter(names))?.subject_alt_names;
+    sign(params, ExtendedKeyUsagePurpose::ServerAuth, (now, now + LIFETIME), key, authority_key)
+}
+
+/// Returns the certificate of a client. It has no DNS name, so no node accepts it as a peer's.
+pub(super) fn issue_for_client(
+    authority_key: &[u8],
+    account: &str,
+    key_id: &str,
+    key: &PublicKey,
+    valid: (u64, u64),
+) -> Result<Vec<u8>, Error> {
+    let mut params = named(account);
+    params.subject_alt_names = vec![SanType::URI(format!("{CERTIFICATE_URI}{key_id}").try_into()?)];
+    sign(params, ExtendedKeyUsagePurpose::ClientAuth, valid, key, authority_key)
+}
+
+fn sign(
+    mut params: CertificateParams,
+    usage: ExtendedKeyUsagePurpose,
+    (now, until): (u64, u64),
+    key: &PublicKey,
+    authority_key: &[u8],
+) -> Result<Vec<u8>, Error> {
+    (params.key_usages, params.extended_key_usages) = (vec![KeyUsagePurpose::DigitalSignature], vec![usage]);
+    params.serial_number = Some(SerialNumber::from([&[2][..], uuid::Uuid::new_v4().as_bytes()].concat()));
+    params.not_before = (UNIX_EPOCH + Duration::from_secs(now.saturating_sub(BACKDATE))).into();
+    params.not_after = (UNIX_EPOCH + Duration::from_secs(until)).into();
+    Ok(params.signed_by(key, &issuer(authority_key)?)?.der().to_vec())
+}
+
+/// Returns whether the certificate of an API is due for renewal. One that is not valid yet is due, too.
+pub(super) fn is_due(certificate: &CertificateDer<'_>, now: u64) -> bool {
+    let now = i64::try_from(now).unwrap_or(i64::MAX);
+    validity(certificate)
+        .is_none_or(|valid| now < *valid.start() || now + (LIFETIME - RENEW_AFTER).cast_signed() >= *valid.end())
+}
+
+/// Returns a certificate in PEM form.
+#[must_use]
+pub fn pem(certificate: &[u8]) -> String {
+    let lines: Vec<String> = certificate.chunks(48).map(|line| BASE64_STANDARD.encode(line)).collect();
+    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
+}
+
+/// Reads a signing request in PEM form, and checks its signature. Returns it, and the SHA-256 of its public key.
+#[must_use]
+pub fn read_signing_request(pem: &str) -> Option<(Vec<u8>, [u8; 32])> {
+    let request = CertificateSigningRequestDer::from_pem_slice(pem.as_bytes()).ok()?.to_vec();
+    let hash = PublicKey::of_request(&request)?.fingerprint().try_into().ok()?;
+    Some((request, hash))
 }
 
 /// Checks that this CA, or one of its successors in `between`, has signed a certificate that was valid at that time.

@@ -86,7 +86,7 @@ pub struct Passage {
 }
 
 /// Serves until `context.stopping`, then lets calls under way end, for a bounded time. A client that says nothing for
-/// `keepalive` is asked whether it is still there. With `tls` nothing else is spoken.
+/// `keepalive` is asked whether it is still there. With `tls`, only callers on this machine may speak plain text.
 ///
 /// # Errors
 /// A text for the log, when the services cannot be built.
@@ -133,7 +133,7 @@ pub async fn serve(
     let stopping = context.stopping.clone();
     let refusals = Refusals::new("client", entrance.turned_away.untrusted.clone());
     let guard = match tls {
-        Some(tls) => Guard::tls(move || tls.accepting(), refusals),
+        Some(tls) => Guard::tls(move || tls.accepting(), move || context.gate.accepts_plain_text(), refusals),
         None => Guard::plain(refusals),
     };
     let cut = CancellationToken::new();

@@ -147,6 +147,12 @@ pub struct TlsArgs {
     /// CA certificates that sign the certificates of clients (PEM); when given, every client needs a certificate
     #[arg(long, env = "QUORATE_API_TLS_CLIENT_CA", value_name = "FILE")]
     pub api_tls_client_ca: Option<String>,
+    /// With off, clients without a certificate may connect too, such as those with an access key [default: on]
+    #[arg(long, env = "QUORATE_API_TLS_REQUIRE_CERTIFICATE", value_name = "SWITCH")]
+    pub api_tls_require_certificate: Option<String>,
+    /// Where certificates of the API come from: files, or cluster (its own CA; enables TLS for the API) [default: files]
+    #[arg(long, env = "QUORATE_API_TLS_AUTHORITY", value_name = "SOURCE")]
+    pub api_tls_authority: Option<String>,
 }
 
 /// Who votes, and what an operator says of this node.
@@ -351,6 +357,8 @@ impl Put<'_> {
         self.one("peer_tls_mode", "tls.peer.mode", &mut peer.mode)?;
         self.one("api_tls_certificate", "tls.api.certificate", &mut api.certificate)?;
         self.one("api_tls_key", "tls.api.key", &mut api.key)?;
+        self.one("api_tls_require_certificate", "tls.api.require_certificate", &mut api.require_certificate)?;
+        self.one("api_tls_authority", "tls.api.authority", &mut api.authority)?;
         self.one("api_tls_client_ca", "tls.api.client_ca", &mut api.client_ca)
     }
 

@@ -137,6 +137,8 @@ pub(super) struct ApiTlsDraft {
     pub(super) certificate: Slot<PathBuf>,
     pub(super) key: Slot<PathBuf>,
     pub(super) client_ca: Slot<PathBuf>,
+    pub(super) require_certificate: Slot<bool>,
+    pub(super) authority: Slot<Authority>,
 }
 
 /// `[timing]`
@@ -300,8 +302,11 @@ impl From<&TlsConfig> for TlsDraft {
             certificate: some(&api.certificate),
             key: some(&api.key),
             client_ca: api.client_ca.clone().map(Text),
+            require_certificate: (!api.require_certificate).then_some(Text(false)),
+            authority: None,
         });
-        Self { peer, api: api.unwrap_or_default() }
+        let authority = tls.api_authority.then_some(Text(Authority::Cluster));
+        Self { peer, api: ApiTlsDraft { authority, ..api.unwrap_or_default() } }
     }
 }
 

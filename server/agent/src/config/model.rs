@@ -118,8 +118,10 @@ pub struct TlsConfig {
     pub own_authority: bool,
     /// Whether a node with either of them still speaks plain text.
     pub peer_mode: PeerMode,
-    /// For clients of the API.
+    /// For clients of the API, with certificates from files.
     pub api: Option<ApiTlsConfig>,
+    /// For clients of the API, with certificates from the cluster's own CA; only with `own_authority`, and never with `api`.
+    pub api_authority: bool,
 }
 
 /// How far a node has moved from plain text to TLS.
@@ -152,8 +154,10 @@ pub struct ApiTlsConfig {
     pub certificate: PathBuf,
     /// PEM file of its private key.
     pub key: PathBuf,
-    /// PEM file of the authorities that sign clients' certificates; when set, a client must have one.
+    /// PEM file of the authorities that sign clients' certificates.
     pub client_ca: Option<PathBuf>,
+    /// Whether a client must have a certificate, if `client_ca` is set.
+    pub require_certificate: bool,
 }
 
 /// Who votes, and for how long a right to act lasts.
@@ -281,6 +285,7 @@ impl Config {
 fn profile(quorum: &QuorumConfig, labels: &BTreeMap<String, String>, features: Features) -> Profile {
     Profile {
         features,
+        seat: <_>::default(),
         candidacy: quorum.vote,
         bootstrap_expect: u32::try_from(quorum.bootstrap_expect).unwrap_or(0),
         labels: labels.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),

@@ -66,9 +66,11 @@ pub(super) fn resolve(draft: TlsDraft, level: u32, origins: &Origins) -> Result<
         }
         _ => {}
     }
+    let own_authority = authority == Some(Text(Authority::Cluster));
     Ok(TlsConfig {
         peer: peer(draft.peer, origins)?,
-        own_authority: authority == Some(Text(Authority::Cluster)),
+        own_authority,
+        api_authority: has_api_authority(&draft.api, own_authority, origins)?,
         peer_mode: mode.map(|Text(mode)| mode).unwrap_or_default(),
         api: api(draft.api, origins)?,
     })
@@ -88,13 +90,35 @@ fn peer(draft: PeerTlsDraft, origins: &Origins) -> Result<Option<PeerTlsConfig>,
     }
 }
 
+/// Returns whether the certificates of the API come from the cluster's own CA.
+fn has_api_authority(draft: &ApiTlsDraft, is_possible: bool, origins: &Origins) -> Result<bool, ConfigError> {
+    let Some(Text(authority)) = draft.authority else { return Ok(false) };
+    let has_files = draft.certificate.is_some() || draft.key.is_some() || draft.client_ca.is_some();
+    let rule = match authority {
+        Authority::Cluster if has_files => {
+            "tls.api.certificate, tls.api.key and tls.api.client_ca must not be set then"
+        }
+        Authority::Cluster if !is_possible => "tls.peer.authority must be \"cluster\" too",
+        Authority::Files if !has_files => "tls.api.certificate and tls.api.key must be set too",
+        _ => return Ok(authority == Authority::Cluster),
+    };
+    Err(origins.error("tls.api.authority", authority.show(), rule))
+}
+
 fn api(draft: ApiTlsDraft, origins: &Origins) -> Result<Option<ApiTlsConfig>, ConfigError> {
     let certificate = file("tls.api.certificate", draft.certificate, origins)?;
     let key = file("tls.api.key", draft.key, origins)?;
     let client_ca = file("tls.api.client_ca", draft.client_ca, origins)?;
+    let require_certificate = draft.require_certificate.as_ref().is_none_or(|Text(is_required)| *is_required);
+    if draft.require_certificate.is_some() && client_ca.is_none() {
+        let value = if require_certificate { "on" } else { "off" };
+        return Err(origins.error("tls.api.require_certificate", value, "tls.api.client_ca must be set too"));
+    }
     match (certificate, key, client_ca) {
         (None, None, None) => Ok(None),
-        (Some(certificate), Some(key), client_ca) => Ok(Some(ApiTlsConfig { certificate, key, client_ca })),
+        (Some(certificate), Some(key), client_ca) => {
+            Ok(Some(ApiTlsConfig { certificate, key, client_ca, require_certificate }))
+        }
         (certificate, key, client_ca) => {
             let needed = [("tls.api.certificate", certificate), ("tls.api.key", key)];
             let beside = client_ca.map(|ca| ("tls.api.client_ca", Some(ca)));

@@ -5,6 +5,7 @@
 
 use quorate_backup::Error as BackupError;
 use quorate_core::{
+    access::AccessState,
     database::Database,
     types::{ClusterUid, WallTime},
 };
@@ -63,6 +64,19 @@ pub fn read(bytes: &[u8]) -> Result<Backup, BackupError> {
         program: message.program_version,
         database: database.map_err(|why| BackupError::Damaged(why.to_string()))?,
     })
+}
+
+/// Returns the head of a backup without its accounts and access keys.
+///
+/// # Errors
+/// [`BackupError`], as for [`read`].
+pub fn without_accounts(head: &[u8]) -> Result<Vec<u8>, BackupError> {
+    let (message, mut backup) = (quorate_backup::decode_head(head)?, read(head)?);
+    let present = &backup.database.rules.access;
+    let mut access = AccessState { revision: present.revision, ..AccessState::default() };
+    access.rules.spaces = present.rules.spaces.clone();
+    backup.database.rules.access = access.into();
+    Ok(quorate_backup::encode_head(&pb::Backup { database: Some(records::database_out(&backup.database)), ..message }))
 }
 
 /// The entries of the log that restore a backup file, each to be proposed after the one before. `own`: it is a backup of

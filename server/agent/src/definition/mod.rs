@@ -174,6 +174,7 @@ fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
         requires: names("requires", &from.requires)?,
         level: from.level,
         ticket: if from.ticket.is_empty() { None } else { Some(name("ticket", &from.ticket)?) },
+        site_needs: if let Some(Kind::SiteGroup(group)) = &from.kind { group.needs.clone() } else { Vec::new() },
         placement: placement(from.placement.as_ref())?,
         without_quorum: without_quorum(from)?,
         grace: span("grace", from.grace.as_ref(), DEFAULT_GRACE)?,

@@ -99,6 +99,12 @@ impl<'a> Access<'a> {
         self.node.recovers()
     }
 
+    /// Returns the state of this site's tickets; none unless this node is the primary, and knows what runs.
+    #[must_use]
+    pub fn survey(&self) -> Option<quorate_core::recovery::Survey> {
+        self.node.survey(self.now)
+    }
+
     /// The features that the cluster uses.
     #[must_use]
     pub fn features_used(&self) -> Features {
@@ -109,6 +115,12 @@ impl<'a> Access<'a> {
     #[must_use]
     pub fn member_features(&self) -> Vec<(NodeName, Features)> {
         self.node.member_features()
+    }
+
+    /// Returns the members, each with its ability to hold the seat of the site.
+    #[must_use]
+    pub fn member_seats(&self) -> Vec<(NodeName, quorate_core::types::SeatAbility)> {
+        self.node.member_seats()
     }
 
     /// Whether this node has copies of the cluster database and the durable values that are kept up to date: it votes.

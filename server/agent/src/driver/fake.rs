@@ -121,6 +121,7 @@ impl Fake {
                 values: None,
                 rules: watch::channel(<_>::default()).1,
                 rules_revision: watch::channel(0).1,
+                recovery: watch::channel(None).1,
             },
         }
     }
@@ -197,6 +198,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             | Request::Acknowledge { .. }
             | Request::Part { .. }
             | Request::Tickets(_)
+            | Request::Site(_)
             | Request::Look(_) => unreachable!("nothing of quorum is faked"),
             // Nobody leads.
             Request::Ask { .. } => {}

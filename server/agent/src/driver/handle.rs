@@ -6,7 +6,6 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
 };
 
 use quorate_core::{
@@ -15,12 +14,13 @@ use quorate_core::{
     coordination::Patience,
     database::{Database, Rules},
     quorum::{Explanation, NotRefounded, QuorumStatus},
+    recovery::TicketRights,
     recovery::{About, Call as RecoveryCall},
     status::{NodeStatus, ViewStatus},
-    types::{ClusterUid, Epoch, NodeName, ServiceName},
+    types::{ClusterUid, Epoch, NodeName},
     wire::Phase,
+    wire::SiteState,
 };
-use quorate_processes::Moment;
 use quorate_proto::store::v1::Author;
 use quorate_values::Store;
 use tokio::{
@@ -78,17 +78,6 @@ pub struct DepartureResult {
     pub failed_stops: u32,
 }
 
-/// A ticket that the cluster has in the cluster above.
-#[derive(Clone, Debug)]
-pub struct HeldTicket {
-    /// Its name.
-    pub name: ServiceName,
-    /// When the right ends, unless it is renewed.
-    pub until: Moment,
-    /// The time after that within which its services must have stopped.
-    pub stop_within: Duration,
-}
-
 /// What the driver is asked.
 pub(super) enum Request {
     /// All nodes, or those of these names that are known.
@@ -122,7 +111,9 @@ pub(super) enum Request {
     /// It takes part no more.
     Part { id: u64 },
     /// The cluster has these tickets, and no others.
-    Tickets(Vec<HeldTicket>),
+    Tickets(TicketRights),
+    /// The site of this seat has this state.
+    Site(SiteState),
     /// Leave the cluster.
     Leave,
     /// Evict a node.
@@ -178,6 +169,7 @@ pub struct Handle {
     pub(super) values: Option<Values>,
     pub(super) rules: watch::Receiver<Rules>,
     pub(super) rules_revision: watch::Receiver<u64>,
+    pub(super) recovery: watch::Receiver<Option<(Epoch, u64)>>,
 }
 
 impl Handle {
@@ -288,8 +280,20 @@ impl Handle {
         Ok(Participation { id, calls: waiting, requests: self.requests.clone() })
     }
 
-    /// Tells recovery that the cluster has these tickets, and no others.
-    pub async fn hold_tickets(&self, tickets: Vec<HeldTicket>) {
+    /// Tells the recovery of a seat the state of its site.
+    pub async fn report_site(&self, state: SiteState) {
+        // A seat that has stopped reports nothing.
+        let _ = self.requests.send(Request::Site(state)).await;
+    }
+
+    /// Returns a receiver that is notified whenever the status of recovery changes, while this node is the primary.
+    #[must_use]
+    pub fn watch_recovery(&self) -> watch::Receiver<Option<(Epoch, u64)>> {
+        self.recovery.clone()
+    }
+
+    /// Tells recovery that the cluster has these tickets, and no others. Their times are those of `Moment`.
+    pub async fn hold_tickets(&self, tickets: TicketRights) {
         // A driver that has stopped gives no leases.
         let _ = self.requests.send(Request::Tickets(tickets)).await;
     }

@@ -48,7 +48,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
 pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
 pub use coordination::{Access, Call, Committed};
-pub use handle::{Departure, Handle, HandleError, HeldTicket, Participation};
+pub use handle::{Departure, Handle, HandleError, Participation};
 pub use keep::{Keep, Site};
 pub use reign::{Leading, Reign};
 pub use requests::Questions;
@@ -251,6 +251,7 @@ impl<T: Connections> Driver<T> {
             forgotten: forget,
             rules,
             rules_revision: watch_rules_revision,
+            recovery: driver.recovery.revision.subscribe(),
             values,
         };
         (driver, handle)
@@ -541,6 +542,7 @@ impl<T: Connections> Driver<T> {
                 self.handle(Event::Command(Command::Part { id }));
             }
             Request::Tickets(tickets) => self.hold_tickets(tickets),
+            Request::Site(state) => self.handle(Event::Command(Command::Site(state))),
             Request::Leave => {
                 self.departure.send_replace(Departure::Leaving);
                 self.handle(Event::Command(Command::Leave));

@@ -6,18 +6,18 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::{
     Command, Event,
-    recovery::{Call, Directive, FailureKind, MAX_PARTICIPANTS, NotDirected, ProcessOrder, Question, TicketRight},
-    types::{Instant, NodeName, Slot},
+    recovery::{Call, Directive, FailureKind, MAX_PARTICIPANTS, NotDirected, ProcessOrder, Question, TicketRights},
+    types::{Epoch, Instant, NodeName, Slot},
     wire::UnitReport,
 };
 use quorate_processes::Moment;
 use quorate_proto::store::v1::{self as pb, recovery_answer::Kind, recovery_request::Kind as Request};
 use tokio::{
-    sync::{Semaphore, mpsc, oneshot},
+    sync::{Semaphore, mpsc, oneshot, watch},
     task::spawn_blocking,
 };
 
-use super::{Driver, HeldTicket, requests::Asker};
+use super::{Driver, requests::Asker};
 use crate::{
     definition, recovery_status,
     requests::{self, Obstacle, RequestError, Response},
@@ -54,6 +54,8 @@ pub(super) struct Desk {
     /// Before this, those who wait are not answered again.
     quiet_until: Instant,
     failures: mpsc::Sender<(FailureKind, UnitReport)>,
+    /// The revision of the status, while this node is the primary.
+    pub revision: watch::Sender<Option<(Epoch, u64)>>,
 }
 
 impl Desk {
@@ -69,6 +71,7 @@ impl Desk {
             reading,
             quiet_until: Instant::ZERO,
             failures: mpsc::channel(1).0,
+            revision: watch::Sender::new(None),
         }
     }
 
@@ -167,12 +170,11 @@ impl<T: Connections> Driver<T> {
     }
 
     /// The seat on this node has these tickets. The clocks are read in this order so that a pause between them shortens the rights.
-    pub(super) fn hold_tickets(&mut self, tickets: Vec<HeldTicket>) {
+    pub(super) fn hold_tickets(&mut self, mut tickets: TicketRights) {
         let (now, from) = (self.clock.now().at, Moment::now());
-        let right = |HeldTicket { name, until, stop_within }| {
-            (until > from).then(|| (name, TicketRight { until: now + until.until(from), stop_within }))
-        };
-        self.handle(Event::Command(Command::Tickets(tickets.into_iter().filter_map(right).collect())));
+        tickets.retain(|_, right| right.until.as_nanos() > from.0);
+        tickets.values_mut().for_each(|right| right.until = now + Moment(right.until.as_nanos()).until(from));
+        self.handle(Event::Command(Command::Tickets(tickets)));
     }
 
     /// Tells those starts that wait for their turn whose orders count.
@@ -253,6 +255,8 @@ impl<T: Connections> Driver<T> {
 
     /// Answers those who waited for something to have changed.
     pub(super) fn answer_recovery(&mut self) {
+        let revision = self.node.recovers().revision();
+        self.recovery.revision.send_if_modified(|known| std::mem::replace(known, revision) != revision);
         if self.recovery.waiting.is_empty() {
             return;
         }
@@ -260,8 +264,7 @@ impl<T: Connections> Driver<T> {
         if now < self.recovery.quiet_until {
             return;
         }
-        let known = self.node.recovers().revision();
-        let known = known.map(|(epoch, revision)| recovery_status::revision(epoch, revision));
+        let known = revision.map(|(epoch, revision)| recovery_status::revision(epoch, revision));
         let waiting = std::mem::take(&mut self.recovery.waiting);
         let (due, later): (Vec<_>, Vec<_>) =
             waiting.into_iter().partition(|(_, after, until)| known != Some(*after) || *until <= now);

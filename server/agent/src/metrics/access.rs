@@ -4,7 +4,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
-use quorate_core::access::AccessMode;
+use quorate_core::{access::AccessMode, types::WallTime};
 
 /// What became of a call. A later result outweighs an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -24,6 +24,7 @@ pub enum Decision {
 pub struct AccessMetrics {
     decisions: Family<[(&'static str, &'static str); 2], Counter>,
     mode: Family<[(&'static str, String); 1], Gauge>,
+    expiry: Family<[(&'static str, String); 2], Gauge>,
 }
 
 impl AccessMetrics {
@@ -34,6 +35,11 @@ impl AccessMetrics {
             self.decisions.clone(),
         );
         all.register("access_mode", "1 for the access mode of this agent", self.mode.clone());
+        all.register(
+            "access_key_expiry_seconds",
+            "Unix time at which an access key expires that is due for renewal",
+            self.expiry.clone(),
+        );
     }
 
     /// Counts a call.
@@ -45,6 +51,15 @@ impl AccessMetrics {
             Decision::Refused => "refused",
         };
         self.decisions.get_or_create(&[("right", right), ("result", result)]).inc();
+    }
+
+    /// Shows exactly these keys, each with its id, its account and its end.
+    pub fn expiry<'a>(&self, keys: impl Iterator<Item = (&'a str, &'a str, WallTime)>) {
+        self.expiry.clear();
+        for (id, account, end) in keys {
+            let labels = [("account", account.to_owned()), ("key", id.to_owned())];
+            self.expiry.get_or_create(&labels).set((end.0 / 1000).cast_signed());
+        }
     }
 
     /// Shows the mode.

@@ -4,12 +4,12 @@ use std::{fmt, sync::Arc};
 
 use quorate_tls::provider;
 use rustls::{
-    ClientConfig, DigitallySignedStruct, DistinguishedName, Error, PeerIncompatible, ServerConfig, SignatureScheme,
+    ClientConfig, DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme,
     client::{
         Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::verify_tls13_signature,
+    crypto::{verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::danger::{ClientCertVerified, ClientCertVerifier},
     sign::{CertifiedKey, SingleCertAndKey},
@@ -28,6 +28,17 @@ pub(super) fn accepting(
         .with_client_cert_verifier(Arc::new(Verifier(Box::new(check))))
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
     super::settle(&mut config, &[super::H2]);
+    Arc::new(config)
+}
+
+/// For the API. The handshake only proves that a client owns the key of its certificate: the access rules know the key.
+pub(super) fn for_clients(own: Arc<CertifiedKey>, protocols: &[&[u8]]) -> Arc<ServerConfig> {
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .expect("the provider has the default versions")
+        .with_client_cert_verifier(Arc::new(Verifier(Box::new(|_, _| Ok(())))))
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
+    super::settle(&mut config, protocols);
     Arc::new(config)
 }
 
@@ -65,11 +76,11 @@ macro_rules! signatures {
     () => {
         fn verify_tls12_signature(
             &self,
-            _: &[u8],
-            _: &CertificateDer<'_>,
-            _: &DigitallySignedStruct,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            Err(PeerIncompatible::Tls12NotOffered.into())
+            verify_tls12_signature(message, certificate, signed, &provider().signature_verification_algorithms)
         }
 
         fn verify_tls13_signature(

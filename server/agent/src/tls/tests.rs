@@ -121,7 +121,8 @@ fn a15_certificate_without_purposes_admits_no_new_node() {
 fn the_api_starts_with_an_expired_certificate_and_never_goes_over_to_one() {
     let folder = Folder::new();
     let load = |pair: Pair, client_ca| {
-        let config = ApiTlsConfig { certificate: pair.certificate, key: pair.key, client_ca };
+        let config =
+            ApiTlsConfig { certificate: pair.certificate, key: pair.key, client_ca, require_certificate: true };
         ApiTls::load(&config).map(drop).map_err(|why| why.to_string())
     };
     assert_eq!(load(folder.issue(&Subject::node("n1", &[])), None), Ok(()));
@@ -135,12 +136,13 @@ fn the_api_starts_with_an_expired_certificate_and_never_goes_over_to_one() {
     }
     assert_eq!(load(folder.issue(&expired("n1")), None), Ok(()));
     let pair = folder.issue(&Subject::node("n1", &[]));
-    let config = ApiTlsConfig { certificate: pair.certificate, key: pair.key, client_ca: None };
+    let config =
+        ApiTlsConfig { certificate: pair.certificate, key: pair.key, client_ca: None, require_certificate: true };
     let running = ApiTls::load(&config).unwrap();
-    let before = running.look().0.valid;
+    let before = running.look().unwrap().0.certificate.valid;
     folder.issue(&expired("n1"));
-    let (own, fault) = running.look();
-    assert!(fault.is_some_and(|fault| fault.to_string().contains("it is expired")) && own.valid == before);
+    let (own, fault) = running.look().unwrap();
+    assert!(fault.is_some_and(|fault| fault.to_string().contains("it is expired")) && own.certificate.valid == before);
     let mixed = Pair { key: folder.issue(&Subject::node("n2", &[])).key, ..folder.issue(&Subject::node("n1", &[])) };
     let said = load(mixed, None).unwrap_err();
     assert!(said.contains("does not fit the certificate"), "{said}");

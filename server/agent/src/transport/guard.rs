@@ -16,7 +16,7 @@ use tokio_rustls::TlsAcceptor;
 use super::{
     connection::Connection,
     refusals::Refusals,
-    socket::{Local, Socket},
+    socket::{Local, Socket, SocketInfo},
 };
 use crate::{config::PeerMode, tls::PeerTls};
 
@@ -46,7 +46,7 @@ type Config = dyn Fn() -> Option<Arc<ServerConfig>> + Send + Sync;
 #[derive(Clone)]
 pub struct Guard {
     tls: Option<Arc<Config>>,
-    accepts_plain: bool,
+    accepts_plain: Arc<dyn Fn(&SocketInfo) -> bool + Send + Sync>,
     refusals: Refusals,
 }
 
@@ -54,19 +54,25 @@ impl Guard {
     /// Plain text only.
     #[must_use]
     pub fn plain(refusals: Refusals) -> Self {
-        Self { tls: None, accepts_plain: true, refusals }
+        Self { tls: None, accepts_plain: Arc::new(|_| true), refusals }
     }
 
-    /// TLS only, with the configuration that `config` gives for each connection.
+    /// TLS with the configuration that `config` gives for each connection. Plain text must come from this machine, while
+    /// `accepts_local` says so.
     #[must_use]
-    pub fn tls(config: impl Fn() -> Arc<ServerConfig> + Send + Sync + 'static, refusals: Refusals) -> Self {
-        Self { tls: Some(Arc::new(move || Some(config()))), accepts_plain: false, refusals }
+    pub fn tls(
+        config: impl Fn() -> Option<Arc<ServerConfig>> + Send + Sync + 'static,
+        accepts_local: impl Fn() -> bool + Send + Sync + 'static,
+        refusals: Refusals,
+    ) -> Self {
+        let accepts_plain = Arc::new(move |socket: &SocketInfo| socket.is_local() && accepts_local());
+        Self { tls: Some(Arc::new(config)), accepts_plain, refusals }
     }
 
     /// For peers: TLS once the node has a certificate, and plain text unless TLS is required.
     pub(super) fn peers(tls: PeerTls, refusals: Refusals) -> Self {
         let accepts_plain = tls.mode() != PeerMode::Require;
-        Self { tls: Some(Arc::new(move || tls.accepting())), accepts_plain, refusals }
+        Self { tls: Some(Arc::new(move || tls.accepting())), accepts_plain: Arc::new(move |_| accepts_plain), refusals }
     }
 
     /// The connection over this socket, unless it is turned away.
@@ -83,7 +89,7 @@ impl Guard {
                 turn_away(socket, SPEAKS_PLAIN).await;
                 Err(Some(if self.tls.is_some() { Fault::NotAdmitted } else { Fault::SpeaksTls }))
             }
-            None if !self.accepts_plain => {
+            None if !(self.accepts_plain)(&socket.info()) => {
                 turn_away(
                     socket,
                     if head.starts_with(HTTP2) || head.starts_with(&[0]) { SPEAKS_TLS } else { HTTP1_SPEAKS_TLS },

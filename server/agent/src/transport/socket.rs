@@ -56,6 +56,17 @@ pub struct SocketInfo {
     pub pinger: Arc<Pinger>,
 }
 
+impl SocketInfo {
+    /// Returns whether the other end is on this machine.
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        match self.local {
+            Local::Tcp(local) => self.remote.ip().to_canonical().is_loopback() || self.remote.ip() == local.ip(),
+            Local::Unix { .. } => true,
+        }
+    }
+}
+
 /// This end of a connection.
 #[derive(Clone, Copy, Debug)]
 pub enum Local {

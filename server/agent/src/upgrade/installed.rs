@@ -16,6 +16,7 @@ use quorate_core::{
 use serde::{Deserialize, Serialize};
 use tokio::{process::Command, time::timeout};
 
+use super::Setup;
 use crate::{config::Config, level::VERSION, own_program::OWN_PROGRAM};
 
 /// How long the installed program may take to describe itself.
@@ -30,6 +31,8 @@ pub struct Description {
     min_protocol_version: u32,
     max_protocol_version: u32,
     features: u64,
+    /// None from a program before 0.4.0.
+    pub(super) setup: Option<Setup>,
 }
 
 impl Description {
@@ -37,7 +40,13 @@ impl Description {
     #[must_use]
     pub fn of(config: &Config) -> Self {
         let (version, features) = (VERSION.to_owned(), config.features().0);
-        Self { version, min_protocol_version: MIN_VERSION, max_protocol_version: MAX_VERSION, features }
+        Self {
+            version,
+            min_protocol_version: MIN_VERSION,
+            max_protocol_version: MAX_VERSION,
+            features,
+            setup: Some(config.into()),
+        }
     }
 
     /// Why the program could not join a cluster of agents like this one that uses these features.

@@ -2,6 +2,7 @@
 
 mod children;
 pub mod installed;
+mod setup;
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,6 +14,7 @@ use tokio::{sync::Mutex, time::sleep};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+pub use self::setup::Setup;
 use crate::{
     api::Context,
     driver::Questions,
@@ -26,10 +28,15 @@ pub const PATIENCE: Duration = Duration::from_secs(4);
 const ANSWER_TIME: Duration = Duration::from_millis(100);
 
 /// Answers questions about the program of this agent. Cancels `restart` when the agent is to restart.
-pub async fn serve(context: Arc<Context>, mut questions: Questions<ProgramRequest>, restart: CancellationToken) {
+pub async fn serve(
+    context: Arc<Context>,
+    setup: Setup,
+    mut questions: Questions<ProgramRequest>,
+    restart: CancellationToken,
+) {
     let turn = Arc::new(Mutex::new(()));
     while let Some((ProgramRequest { for_node, restart_boot_id, only_vote }, reply)) = questions.recv().await {
-        let (context, restart, turn) = (context.clone(), restart.clone(), turn.clone());
+        let (context, setup, restart, turn) = (context.clone(), setup.clone(), restart.clone(), turn.clone());
         tokio::spawn(async move {
             if let Ok(node) = NodeName::new(&for_node) {
                 let request = ProgramRequest { for_node: String::new(), restart_boot_id, only_vote };
@@ -44,7 +51,7 @@ pub async fn serve(context: Arc<Context>, mut questions: Questions<ProgramReques
             }
             // One check runs at a time, however many callers ask.
             let _turn = turn.lock().await;
-            let program = program(&context).await;
+            let program = program(&context, &setup).await;
             let restarts = program.boot_id == restart_boot_id && program.problem.is_empty();
             // The driver may have stopped.
             let _ = reply.send(Ok(Response::Program(program.encode_to_vec())));
@@ -57,7 +64,7 @@ pub async fn serve(context: Arc<Context>, mut questions: Questions<ProgramReques
     }
 }
 
-async fn program(context: &Context) -> NodeProgram {
+async fn program(context: &Context, setup: &Setup) -> NodeProgram {
     let about = &context.about;
     let running = NodeProgram {
         boot_id: Uuid::from_bytes(about.identity.boot.id).to_string(),
@@ -70,7 +77,10 @@ async fn program(context: &Context) -> NodeProgram {
     let path = installed::path();
     let used = context.handle.look(|access| access.features_used()).await.unwrap_or_default();
     let (installed_version, problem) = match installed::describe(path).await {
-        Ok(described) => (described.version.clone(), described.misfit(used).unwrap_or_default()),
+        Ok(described) => {
+            let misfit = described.misfit(used).or_else(|| described.setup.as_ref()?.misfit(setup));
+            (described.version, misfit.unwrap_or_default())
+        }
         Err(why) => (String::new(), why),
     };
     let (replaced, path) = (installed::is_replaced(path), path.display().to_string());

@@ -17,6 +17,7 @@ mod payload;
 mod quorum;
 mod recovery;
 mod safety;
+mod site;
 #[cfg(test)]
 mod tests;
 pub mod values;

@@ -143,6 +143,8 @@ fn report_out(report: &Report) -> pb::Report {
         bootstrap_expect: report.profile.bootstrap_expect,
         labels: quorum::labels_out(&report.profile.labels),
         features: report.profile.features.0,
+        seat_ability: quorum::seat_out(report.profile.seat).0,
+        seat_identity: quorum::seat_out(report.profile.seat).1,
         features_used: report.features_used.0,
     }
 }
@@ -164,7 +166,13 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
         unresponsive: names("report.unresponsive", from.unresponsive)?,
         cluster: quorum::maybe_uid("report.cluster_uid", &from.cluster_uid)?,
         suffrage: quorum::suffrage(from.suffrage)?,
-        profile: Arc::new(quorum::profile(from.candidacy, from.bootstrap_expect, from.labels, from.features)?),
+        profile: Arc::new(quorum::profile(
+            from.candidacy,
+            from.bootstrap_expect,
+            from.labels,
+            from.features,
+            (from.seat_ability, from.seat_identity),
+        )?),
         features_used: Features(from.features_used),
     }))
 }

@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
-    types::{Candidacy, ClusterUid, Duration, Epoch, Features, Grant, NodeId, Profile, Suffrage, Voter, VoterSets},
+    types::{
+        Candidacy, ClusterUid, Duration, Epoch, Features, Grant, NodeId, Profile, SeatAbility, Suffrage, Voter,
+        VoterSets,
+    },
     wire::{Validity, Vote, Word},
 };
 use quorate_proto::peer::v1::{self as pb, quorum_word::Word as Kind};
@@ -192,6 +195,7 @@ pub(super) fn profile(
     bootstrap_expect: u32,
     labels: Vec<pb::Label>,
     features: u64,
+    (ability, identity): (u32, u64),
 ) -> Result<Profile, WireError> {
     let candidacy = match pb::Candidacy::try_from(candidacy) {
         Ok(pb::Candidacy::Unspecified) => Candidacy::Auto,
@@ -199,5 +203,21 @@ pub(super) fn profile(
         Ok(pb::Candidacy::Witness) => Candidacy::Witness,
         Err(_) => return Err(WireError::Unknown { field: "report.candidacy", value: i64::from(candidacy) }),
     };
-    Ok(Profile { candidacy, bootstrap_expect, labels: self::labels(labels)?, features: Features(features) })
+    let seat = match ability {
+        1 => SeatAbility::Unconfigured,
+        2 => SeatAbility::Broken,
+        3 => SeatAbility::Able(identity),
+        _ => SeatAbility::Unknown,
+    };
+    Ok(Profile { candidacy, bootstrap_expect, labels: self::labels(labels)?, features: Features(features), seat })
+}
+
+/// Returns the fields `seat_ability` and `seat_identity` of a report.
+pub(super) fn seat_out(seat: SeatAbility) -> (u32, u64) {
+    match seat {
+        SeatAbility::Unknown => (0, 0),
+        SeatAbility::Unconfigured => (1, 0),
+        SeatAbility::Broken => (2, 0),
+        SeatAbility::Able(identity) => (3, identity),
+    }
 }

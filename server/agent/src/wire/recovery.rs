@@ -93,6 +93,8 @@ fn lease_out(lease: &TicketLease) -> pb::TicketLease {
         ticket: lease.ticket.to_string(),
         left_millis: millis(lease.left),
         stop_within_millis: millis(lease.stop_within),
+        token_epoch: lease.token.map_or(0, |token| token.epoch.0),
+        token_counter: lease.token.map_or(0, |token| token.counter),
     }
 }
 
@@ -101,7 +103,12 @@ fn lease(from: pb::TicketLease) -> Result<TicketLease, WireError> {
         ticket: service_name("ticket_leases.ticket", &from.ticket)?,
         left: Duration::from_millis(from.left_millis),
         stop_within: Duration::from_millis(from.stop_within_millis),
+        token: token(from.token_epoch, from.token_counter),
     })
+}
+
+fn token(epoch: u64, counter: u64) -> Option<Token> {
+    (epoch > 0).then_some(Token { epoch: Epoch(epoch), counter })
 }
 
 /// A service and its version.
@@ -137,6 +144,7 @@ fn unit_out(unit: &UnitReport) -> pb::UnitReport {
         tries: unit.tries,
         token_epoch: unit.token.map_or(0, |token| token.epoch.0),
         token_counter: unit.token.map_or(0, |token| token.counter),
+        ticket: unit.ticket.as_ref().map(ToString::to_string),
         why: clip(&unit.why),
         late: unit.late,
         kept: unit.kept,
@@ -158,7 +166,6 @@ fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
         Ok(pb::UnitState::Failed) => UnitState::Failed,
         Ok(pb::UnitState::Unspecified) | Err(_) => return Err(unknown),
     };
-    let token = Token { epoch: Epoch(from.token_epoch), counter: from.token_counter };
     Ok(UnitReport {
         slot: slot(required("unit.slot", from.slot)?)?,
         version: from.version,
@@ -166,7 +173,8 @@ fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
         level: from.level,
         state,
         tries: from.tries,
-        token: (from.token_epoch > 0).then_some(token),
+        token: token(from.token_epoch, from.token_counter),
+        ticket: from.ticket.map(|name| service_name("unit.ticket", &name)).transpose()?,
         why: text("unit.why", from.why)?,
         late: from.late,
         kept: from.kept,
@@ -326,6 +334,7 @@ mod tests {
             state,
             tries: 2,
             token,
+            ticket: ServiceName::new("shop").ok(),
             why,
             late: true,
             kept: true,
@@ -387,7 +396,12 @@ mod tests {
         let reaches = [("a", Reach::Down), ("b", Reach::Alone), ("c", Reach::Linked)];
         let networks = reaches.into_iter().map(|(name, reach)| (Network::new(name).unwrap(), reach)).collect();
         let (asked, left, stop_within) = (Instant::from_nanos(7), Duration::from_millis(4200), Duration::from_secs(5));
-        let leases = vec![TicketLease { ticket: ServiceName::new("shop").unwrap(), left, stop_within }];
+        let leases = vec![TicketLease {
+            ticket: ServiceName::new("shop").unwrap(),
+            left,
+            stop_within,
+            token: Some(Token { epoch, counter: 3 }),
+        }];
         let mut all = vec![
             RecoveryTalk::TicketRequest { epoch, asked },
             RecoveryTalk::TicketLeases { epoch, asked, leases },

@@ -13,6 +13,7 @@ use quorate_proto::peer::v1 as pb;
 
 use super::{
     bounds::{WireError, clip, id, list, name, required, text},
+    site,
     words::{identity, identity_out, nanos, service_name, slot, slot_out},
 };
 use crate::definition;
@@ -123,6 +124,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
         watchdog_failure: from.watchdog.clone().and_then(Result::err).as_deref().map(clip),
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
+        site: from.site.as_deref().map(site::state_out),
     }
 }
 
@@ -154,6 +156,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
             .or(failure.map(Err)),
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
+        site: from.site.map(site::state).transpose()?.map(Arc::new),
     })
 }
 

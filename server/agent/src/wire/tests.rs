@@ -131,6 +131,7 @@ fn report() -> Arc<Report> {
             bootstrap_expect: 3,
             labels: vec![("rack".into(), "7".into()), ("zone".into(), "a".into())],
             features: Features(u64::MAX),
+            seat: quorate_core::types::SeatAbility::Able(7),
         }),
     })
 }

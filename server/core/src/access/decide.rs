@@ -84,6 +84,12 @@ pub enum KeyError {
     /// Others may have read it.
     #[error("the access key came from another machine without TLS: revoke it, and use TLS")]
     PlainText,
+    /// A certificate is no access key, where the cluster's own CA serves the API.
+    #[error("this agent accepts only client certificates that its cluster has issued")]
+    ForeignCertificate,
+    /// The caller is no service, and speaks plain text to an API with TLS.
+    #[error("this port speaks TLS: only the services of this node may call it in plain text, with their keys")]
+    NoService,
 }
 
 /// Ties the random secret of a new session to an account. The primary checks the whole secret, so its holder cannot
@@ -238,6 +244,7 @@ impl AccessState {
         let account = self.rules.account_of(&credential).cloned().unwrap_or_else(|| credential.into());
         let service = Subject { account, ..Subject::default() };
         self.listed(&service).all(|right| self.has(subject, right))
+            && self.limits(&service.account).are_within(&self.limits(&subject.account))
             && self.rules.spaces.values().all(|space| self.reach(subject, space) >= self.reach(&service, space))
     }
 }

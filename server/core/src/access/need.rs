@@ -150,7 +150,9 @@ impl fmt::Display for Need {
             Self::UseAll(prefix) if prefix.is_empty() => f.write_str("write access to all paths"),
             Self::UseAll(prefix) => write!(f, "write access to all of {prefix}"),
             Self::Enclosing(path) => write!(f, "ownership of a space around {path}"),
-            Self::Service(name) => write!(f, "rights or spaces that service:{name} has"),
+            Self::Service(name) => {
+                write!(f, "rights or spaces that service:{name} has, or has stricter limits than that account")
+            }
             Self::Session(_) => f.write_str("ownership of the session"),
             Self::Key => f.write_str("a valid access key"),
         }

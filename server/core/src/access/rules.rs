@@ -57,6 +57,17 @@ pub struct AccountLimits {
     pub requests_per_second: u32,
 }
 
+impl AccountLimits {
+    /// Returns whether no limit is looser than that of `other`.
+    #[must_use]
+    pub fn are_within(&self, other: &Self) -> bool {
+        let all = |&Self { sessions, names, values, value_bytes, watches, requests_per_second }: &Self| {
+            [sessions, names, values, watches, requests_per_second].map(u64::from).into_iter().chain([value_bytes])
+        };
+        all(self).zip(all(other)).all(|(own, limit)| limit == 0 || (1..=limit).contains(&own))
+    }
+}
+
 /// Protects a path and all paths below it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Space {

@@ -34,10 +34,12 @@ pub struct Trial {
 pub struct AccessKey {
     /// The account that it identifies.
     pub account: Arc<str>,
-    /// SHA-256 of its text.
+    /// SHA-256 of its text, or of the public key of its certificate.
     pub hash: [u8; 32],
     /// When it expires.
     pub expires: WallTime,
+    /// The time for which it was made; none for a key of an earlier release.
+    pub lifetime: Option<Duration>,
 }
 
 /// The caller that asked for a change.

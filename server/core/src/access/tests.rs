@@ -28,7 +28,7 @@ fn state() -> AccessState {
         rules.spaces.insert(path(at), Space { owner: owner.into(), group: group.into(), others });
     }
     assert_eq!(rules.faults(), [""; 0]);
-    let key = AccessKey { account: "bob".into(), hash: [0; 32], expires: WallTime(10) };
+    let key = AccessKey { account: "bob".into(), hash: [0; 32], expires: WallTime(10), lifetime: None };
     AccessState { revision: 1, mode: AccessMode::Enforced, trial: None, rules, keys: [("k".into(), key)].into() }
 }
 

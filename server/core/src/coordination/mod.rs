@@ -267,7 +267,9 @@ impl Coordination {
         let epoch = self.lead.as_ref()?.serves()?;
         let state = &self.replica.as_ref()?.state;
         let is_held = |path: &crate::types::Path, token| {
-            state.name(path.as_str()).is_some_and(|name| name.holders.values().any(|holder| holder.token == token))
+            state
+                .name(path.as_str())
+                .is_some_and(|name| name.holders.values().any(|holder| holder.token.is_shown_by(token)))
         };
         let missing = names.iter().find(|(path, token)| !is_held(path, *token));
         Some(missing.map_or(Ok(epoch), |(path, _)| Err(path.clone())))

@@ -405,6 +405,7 @@ pub(crate) mod tests {
             requires: requires.iter().map(|on| name(on)).collect(),
             level: 0,
             ticket: None,
+            site_needs: vec![],
             placement: Placement {
                 count: Count::Exactly(1),
                 selector: vec![],

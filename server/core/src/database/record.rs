@@ -1,10 +1,11 @@
 //! The history of views, grants and operators' decisions.
 
 use alloc::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     string::{String, ToString},
     vec::Vec,
 };
+use core::cmp::Reverse;
 
 use crate::{
     access::Author,
@@ -173,9 +174,28 @@ impl History {
         self.bytes += record.bytes();
         self.records.push_back(record);
         while self.records.len() > most || self.bytes > MAX_HISTORY_BYTES {
-            let Some(oldest) = self.records.pop_front() else { return };
+            let at = self.oldest_of_largest_source(self.records.len() > most);
+            let Some(oldest) = self.records.remove(at) else { return };
             self.bytes -= oldest.bytes();
         }
+    }
+
+    /// Returns the position of the record to drop, so that a flood from one source displaces only its own records (A15). Each
+    /// account is a source, and so are the notes of agents, and all other records.
+    fn oldest_of_largest_source(&self, by_count: bool) -> usize {
+        let mut sources: BTreeMap<(Option<&str>, bool), (usize, Reverse<usize>)> = BTreeMap::new();
+        for (at, record) in self.records.iter().enumerate() {
+            let account = record.author.as_ref().map(|author| &*author.account);
+            let source = (account, account.is_none() && matches!(record.kind, RecordKind::Action(_)));
+            sources.entry(source).or_insert((0, Reverse(at))).0 += if by_count { 1 } else { record.bytes() };
+        }
+        sources.into_values().max().map_or(0, |(_, Reverse(at))| at)
+    }
+
+    /// Returns whether any record was dropped.
+    #[must_use]
+    pub fn has_gaps(&self) -> bool {
+        (self.records.len() as u64) < self.next
     }
 
     /// Adds the records of another history after these.
@@ -219,6 +239,18 @@ mod tests {
 
     fn evicted(reason: usize) -> RecordKind {
         RecordKind::Evicted { name: NodeName::new("n1").unwrap(), reason: "x".repeat(reason) }
+    }
+
+    #[test]
+    fn a15_flood_of_one_account_displaces_only_its_own_records() {
+        let mut history = History::default();
+        let author = |account: &str| Some(crate::access::Author { account: account.into(), ..<_>::default() });
+        history.push(WallTime(0), Epoch(1), evicted(0));
+        history.push_by(WallTime(0), Epoch(1), evicted(0), author("root"));
+        for reason in [0; MAX_RECORDS].into_iter().chain([MAX_HISTORY_BYTES / 10; 12]) {
+            history.push_by(WallTime(0), Epoch(1), evicted(reason), author("team"));
+        }
+        assert!(history.iter().take(2).map(|record| record.number).eq([0, 1]) && history.has_gaps());
     }
 
     #[test]

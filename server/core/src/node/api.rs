@@ -166,6 +166,8 @@ pub enum Command {
     },
     /// The seat on this node has these rights from the cluster above, and no others.
     Tickets(TicketRights),
+    /// The site of this seat has this state.
+    Site(crate::wire::SiteState),
     /// A result of fencing work.
     Fencing(FenceFact),
     /// Carry a request to another node; answered by [`Effect::Answered`].

@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 
 use super::{Effect, Node};
-use crate::types::{Features, NodeName};
+use crate::types::{Features, NodeName, Profile, SeatAbility};
 
 impl Node {
     /// A member that lacks a feature in use stops by itself. It joined while the feature started.
@@ -28,12 +28,22 @@ impl Node {
     /// The members of the view, each with the features that it supports. A member without a report supports none.
     #[must_use]
     pub fn member_features(&self) -> Vec<(NodeName, Features)> {
+        self.of_members(|profile| profile.features)
+    }
+
+    /// Returns the members of the view, each with its ability to hold the seat of the site.
+    #[must_use]
+    pub fn member_seats(&self) -> Vec<(NodeName, SeatAbility)> {
+        self.of_members(|profile| profile.seat)
+    }
+
+    fn of_members<T: Default>(&self, property: impl Fn(&Profile) -> T) -> Vec<(NodeName, T)> {
         let (view, _) = self.integration.view();
-        let features = |name: &NodeName| match self.integration.report(name) {
-            _ if *name == self.settings.identity.name => self.settings.profile.features,
-            report => report.map(|report| report.profile.features).unwrap_or_default(),
+        let of = |name: &NodeName| match self.integration.report(name) {
+            _ if *name == self.settings.identity.name => property(&self.settings.profile),
+            report => report.map(|report| property(&report.profile)).unwrap_or_default(),
         };
         let names = view.into_iter().flat_map(|view| &view.members).map(|member| &member.identity.name);
-        names.map(|name| (name.clone(), features(name))).collect()
+        names.map(|name| (name.clone(), of(name))).collect()
     }
 }

@@ -294,6 +294,7 @@ impl Node {
                 self.recovery(now, out, |recovery, out| recovery.on_fence_fact(now.at, fact, out))
             }
             Command::Tickets(rights) => self.recovery.on_ticket_rights(rights),
+            Command::Site(state) => self.recovery(now, out, |recovery, out| recovery.on_site_state(now.at, state, out)),
             Command::Ask { ticket, to, body } => self.quorum(|quorum, out| quorum.ask(ticket, to, body, out)),
             Command::Answer { to, number, body } => self.quorum(|quorum, out| quorum.answer(to, number, body, out)),
             Command::Evict { name, reason, ticket } if name != self.settings.identity.name => {
@@ -406,7 +407,12 @@ impl Node {
             channel::Effect::Outdated { newest } if self.quorum.granted(now).is_none() => {
                 out.push(Effect::Outdated { newest });
             }
-            channel::Effect::Superseded if now.at.since(self.start) < SUPERSEDED_WITHIN => out.push(Effect::Superseded),
+            // Two clusters of clusters would both grant each ticket (H3).
+            channel::Effect::Superseded
+                if self.settings.seat.is_some() || now.at.since(self.start) < SUPERSEDED_WITHIN =>
+            {
+                out.push(Effect::Superseded);
+            }
             channel::Effect::Outdated { .. } | channel::Effect::Superseded => {}
             channel::Effect::LeaseSent { peer, lease, vote } => self.quorum.on_lease_sent(now, &peer, lease, vote),
             channel::Effect::LeaseReceived { peer, lease, vote } => {

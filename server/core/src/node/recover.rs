@@ -6,9 +6,11 @@ use super::{Effect, Node, Publication};
 use crate::{
     coordination::Patience,
     quorum::majority,
-    recovery::{self, About, Call, Directive, ENDING_TICKETS, Question, Recovery, Shift, Site, TICKETS, Tickets},
+    recovery::{
+        self, About, Call, Directive, ENDING_TICKETS, Question, Recovery, Shift, Site, Survey, TICKETS, Tickets,
+    },
     types::{Candidacy, Epoch, Instant, Member, Networks, Now, Path, ServiceName},
-    wire::{Payload, Phase},
+    wire::{Payload, Phase, SiteState},
 };
 
 /// Tickets of this node's own requests to coordination.
@@ -93,6 +95,26 @@ impl Node {
         };
         let tickets = Tickets { held: below(TICKETS), ending: below(ENDING_TICKETS) };
         self.recovery(now, out, |recovery, out| recovery.on_tickets(now.at, &tickets, out));
+    }
+
+    /// Returns the state of this site's tickets; none unless this node is the primary, and knows what runs.
+    #[must_use]
+    pub fn survey(&self, now: Now) -> Option<Survey> {
+        let (state, _) = self.coordination.state().filter(|_| self.coordination.is_served())?;
+        let has_name = |service: &ServiceName| {
+            let prefix = alloc::format!("_quorate/services/{service}/");
+            state.names_from(&prefix).next().is_some_and(|(path, _)| path.as_str().starts_with(&prefix))
+        };
+        let mut survey = self.recovery.survey(now.at, has_name)?;
+        // Recovery hears of a name only with the next step.
+        let tickets = state.names_from(TICKETS).map_while(|(path, _)| path.as_str().strip_prefix(TICKETS));
+        survey.in_use.extend(tickets.filter_map(|name| ServiceName::new(name).ok()));
+        Some(survey)
+    }
+
+    /// Sets the state of its site before a seat starts, so that its first report has one.
+    pub fn set_site_state(&mut self, state: SiteState) {
+        self.recovery.set_site_state(state);
     }
 
     /// Tells recovery which names are reserved for former holders.

@@ -15,7 +15,7 @@ use super::{
     tally::is_backed,
 };
 use crate::{
-    types::{Candidacy, Duration, Identity, Instant, NodeId, NodeName, Now, ViewRecord},
+    types::{Candidacy, Duration, Identity, Instant, NodeId, NodeName, Now, SeatAbility, ViewRecord},
     wire::Word,
 };
 
@@ -77,23 +77,29 @@ impl Election {
     /// can only be handed over under a grant of the present view.
     pub fn is_handing_over(&self, now: Now, view: &ViewRecord, me: &Identity) -> bool {
         let waits = |(to, until): &(NodeName, Instant)| *until > now.at && view.member(to).is_some();
-        let gives = view.id.controller != me.name || self.resigned.contains(&me.name);
+        let gives = view.id.controller != me.name || self.resigned.contains(&me.name) || self.handover.is_some();
         gives && self.handover.as_ref().is_none_or(waits)
     }
 }
 
+fn seat_of(member: &Identity, report_of: ReportOf<'_>) -> SeatAbility {
+    report_of(&member.name).map(|report| report.profile.seat).unwrap_or_default()
+}
+
 impl Quorum {
-    /// The voters of the view in the order in which they are to lead.
+    /// The voters of the view in the order in which they are to lead. In a site, those that can hold its seat come first.
     fn succession(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
         // A former voter may not see this in its own log.
         let votes = |identity: &&Identity| self.known_voters.list.iter().any(|voter| voter.id == identity.id);
         let members = self.view.iter().flat_map(|view| &view.members).map(|member| &member.identity).filter(votes);
+        let mut order: Vec<&Identity> = members.collect();
+        let has_seat = order.iter().any(|identity| matches!(seat_of(identity, report_of), SeatAbility::Able(_)));
         let last = |identity: &&Identity| {
             let witness =
                 report_of(&identity.name).is_some_and(|report| report.profile.candidacy == Candidacy::Witness);
-            (self.election.resigned.contains(&identity.name), witness)
+            let loses_seat = has_seat && seat_of(identity, report_of).is_lacking();
+            (self.election.resigned.contains(&identity.name), loses_seat, witness)
         };
-        let mut order: Vec<&Identity> = members.collect();
         order.sort_by_key(last);
         order
     }
@@ -109,7 +115,11 @@ impl Quorum {
         if self.state.leading {
             (self.election.vacant, self.election.again) = (None, None);
             self.election.seen = Some((self.state.term, self.me.clone()));
-            return self.hand_over(now, &view, first.filter(|first| *first != self.me), out);
+            let gains_seat = |first: &Identity| {
+                seat_of(&self.me, report_of).is_lacking() && matches!(seat_of(first, report_of), SeatAbility::Able(_))
+            };
+            let takes = |first: &Identity| view.id.controller == first.name || self.is_resigned() || gains_seat(first);
+            return self.hand_over(now, first.filter(|first| *first != self.me && takes(first)), out);
         }
         let served = self.right.grant().is_some_and(|grant| grant.view == view.id);
         let doubted = !served && now.at.since(stable) > self.heartbeat * DOUBT;
@@ -134,8 +144,8 @@ impl Quorum {
     }
 
     /// The first choice is given the lead, once in a view.
-    fn hand_over(&mut self, now: Now, view: &ViewRecord, first: Option<Identity>, out: Out<'_>) {
-        let Some(first) = first.filter(|first| view.id.controller == first.name || self.is_resigned()) else {
+    fn hand_over(&mut self, now: Now, first: Option<Identity>, out: Out<'_>) {
+        let Some(first) = first else {
             // The best-ranked leader continues at once.
             self.election.handover.get_or_insert((self.me.name.clone(), now.at));
             return;

@@ -183,6 +183,8 @@ pub enum ProcessFactKind {
     Ready,
     /// A check says that the instance is not ready yet; the reason as text.
     Unready(String),
+    /// The services of a ticket do not work in this site; the reason as text. `Ready` ends that.
+    Degraded(String),
     /// The instance asks for this much more time to become ready.
     Extended(Duration),
     /// It does not do well, and shall be started again.

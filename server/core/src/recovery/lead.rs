@@ -33,6 +33,8 @@ mod probes;
 mod records;
 mod rolling;
 mod starts;
+mod survey;
+mod tickets;
 
 use alloc::{
     boxed::Box,
@@ -47,6 +49,7 @@ pub use self::{
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
     fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
     forecast::{failover_times, fence_waits},
+    tickets::Tickets,
 };
 use super::{
     directive::NotDirected,
@@ -80,6 +83,8 @@ pub struct Lead {
     pub(super) moves: BTreeMap<Slot, NodeName>,
     /// The tickets that this cluster has, if that is known.
     tickets: Option<Tickets>,
+    /// The tickets that the cluster gave up while an order to start was on its way, each with the time.
+    unconfirmed_starts: BTreeMap<ServiceName, Instant>,
     pub(super) goal: Goal,
     /// The instances that return to a preferred node, and are not ready there yet.
     failbacks: Units,
@@ -130,15 +135,6 @@ pub struct Lead {
     busy: BTreeSet<NodeName>,
     /// Whether the whole cluster shuts down.
     pub(super) shuts_down: bool,
-}
-
-/// The tickets of a cluster in the cluster above.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Tickets {
-    /// Those that it has.
-    pub held: BTreeSet<ServiceName>,
-    /// Those that it gives back when all that needs them has stopped.
-    pub ending: BTreeSet<ServiceName>,
 }
 
 /// A member, as the primary knows it.
@@ -204,6 +200,7 @@ impl Lead {
             generations: BTreeMap::new(),
             moves: BTreeMap::new(),
             tickets: None,
+            unconfirmed_starts: BTreeMap::new(),
             goal: Goal::default(),
             failbacks: Units::new(),
             found_by: None,
@@ -297,26 +294,6 @@ impl Lead {
         self.note_failures(now, from);
         self.note_outages(now, from);
         self.review(now)
-    }
-
-    /// The cluster has these tickets now.
-    pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets) -> Say {
-        if self.tickets.as_ref() == Some(tickets) {
-            return Say::new();
-        }
-        self.tickets = Some(tickets.clone());
-        self.review(now)
-    }
-
-    /// Whether the cluster has a ticket.
-    pub(super) fn has_ticket(&self, ticket: &ServiceName) -> bool {
-        self.tickets.as_ref().is_some_and(|tickets| tickets.held.contains(ticket))
-    }
-
-    /// Whether the cluster has lost a ticket without a time to stop.
-    pub(super) fn has_lost(&self, ticket: &ServiceName) -> bool {
-        let has = |tickets: &Tickets| tickets.held.contains(ticket) || tickets.ending.contains(ticket);
-        self.tickets.as_ref().is_some_and(|tickets| !has(tickets))
     }
 
     /// An operator restarts the instances of a service. Its earlier failures do not count any more.

@@ -23,7 +23,7 @@ use super::{
     claims::{self, Claims, Outcome},
     effect::{Effect, News, Out, ProcessOrder},
     participants::Participants,
-    tickets::Leases,
+    tickets::leases::Leases,
     unit::{State, Unit, Want},
 };
 use crate::{
@@ -35,7 +35,8 @@ use crate::{
         service::{Failover, InTransition, LossTimes, Service},
     },
     wire::{
-        NodeOrders, NodeSafety, Orders, RecoveryTalk, Request, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
+        NodeOrders, NodeSafety, Orders, RecoveryTalk, Request, SiteState, Stage, StatusReport, TicketLease, UnitOrder,
+        UnitReport,
     },
 };
 
@@ -125,6 +126,7 @@ impl Member {
                 watchdog: None,
                 shuts_down: false,
                 maintenance_revision: 0,
+                site: None,
             },
             orders: NodeOrders::default(),
             probing: BTreeMap::new(),
@@ -280,7 +282,8 @@ impl Member {
             for unit in self.units.values_mut() {
                 unit.late &= matches!(unit.state, State::Failed(_))
                     || unit.tries > unit.service.restart.tries
-                    || unit.safety.is_stuck;
+                    || unit.safety.is_stuck
+                    || unit.is_degraded();
             }
             // Run numbers restart with this node's agent, but never within one grant.
             self.runs = self.runs.max(self.first_run + (epoch.0 << 20));
@@ -578,6 +581,13 @@ impl Member {
         self.networks = networks;
         self.unsaid |= news;
         news
+    }
+
+    /// Sets the state of the site that this seat represents.
+    pub fn set_site_state(&mut self, state: SiteState) {
+        if self.safety.site.as_deref() != Some(&state) {
+            (self.safety.site, self.unsaid) = (Some(Arc::new(state)), true);
+        }
     }
 
     /// Sets the number that identifies the machine, and the former ids of the data folder.

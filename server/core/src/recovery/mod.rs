@@ -40,7 +40,10 @@ pub use effect::{About, Call, Effect, FailureKind, News, ProbeResult, ProcessFac
 pub use participants::MAX_PARTICIPANTS;
 pub use placement::{Facts, Goal, Obstacle, Site, place};
 pub use status::{Post as PostStatus, Question, RecoveryStatus, Shift, UnitStatus, Wait};
-pub use tickets::{TicketRight, TicketRights};
+pub use tickets::{
+    ENDING_TICKETS, Survey, TICKET_TOKENS, TICKETS, TicketHolder, TicketName, TicketRight, TicketRights, TicketRun,
+    TicketSurvey,
+};
 pub use unit::MAX_WHY;
 
 use crate::{
@@ -49,7 +52,7 @@ use crate::{
     quorum::RecordedGrants,
     settings::Settings,
     types::{Duration, Epoch, Grant, Instant, Networks, NodeId, NodeName, Path, ServiceName, Slot, ViewId},
-    wire::{Phase, RecoveryTalk, Request, Stage, UnitReport},
+    wire::{Phase, RecoveryTalk, Request, SiteState, Stage, UnitReport},
 };
 pub use claims::path as instance_path;
 use effect::Out;
@@ -62,10 +65,6 @@ use lead::{Lead, Say};
 use member::Member;
 pub use member::{FenceFact, FenceWork};
 
-/// The names of the tickets that the cluster has begin so. Its seat in the cluster above holds them.
-pub const TICKETS: &str = "_quorate/tickets/";
-/// The same of tickets that it gives back when all that needs them has stopped.
-pub const ENDING_TICKETS: &str = "_quorate/ending-tickets/";
 /// Most messages of a node to itself at one event.
 const OWN_MESSAGES: usize = 64;
 
@@ -195,6 +194,24 @@ impl Recovery {
     /// The seat on this node has these rights from the cluster above, and no others.
     pub fn on_ticket_rights(&mut self, rights: TicketRights) {
         self.ticket_rights = rights;
+    }
+
+    /// Sets the state of the site that this seat represents. The next report has it.
+    pub fn set_site_state(&mut self, state: SiteState) {
+        self.member.set_site_state(state);
+    }
+
+    /// Sets that state, and reports it at once.
+    pub fn on_site_state(&mut self, now: Instant, state: SiteState, out: Out<'_>) {
+        self.set_site_state(state);
+        self.speak(now, Say::new(), out);
+    }
+
+    /// Returns the state of the site's tickets; none unless this node is the primary, and all members have reported.
+    /// `has_name` tells whether the name of an instance of a service is held or reserved.
+    #[must_use]
+    pub fn survey(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool) -> Option<Survey> {
+        self.lead.as_ref()?.survey(now, has_name)
     }
 
     /// The state of this node's networks.
@@ -368,7 +385,7 @@ impl Recovery {
             RecoveryTalk::Definitions { epoch, services } => self.member.on_definitions(from, epoch, services),
             RecoveryTalk::Orders(orders) => self.member.on_orders(now, from, orders, out),
             RecoveryTalk::TicketRequest { epoch, asked } => {
-                let leases = tickets::leases(&self.ticket_rights, now);
+                let leases = tickets::leases::leases(&self.ticket_rights, now);
                 return Say::from([(from.clone(), RecoveryTalk::TicketLeases { epoch, asked, leases })]);
             }
             RecoveryTalk::TicketLeases { epoch, asked, leases } => {

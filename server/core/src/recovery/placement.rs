@@ -19,6 +19,7 @@ use crate::{
         Networks, NodeName, ServiceName, Slot,
         service::{Count, Service, Units},
     },
+    wire::Trouble,
 };
 
 /// A member, as placement sees it.
@@ -65,6 +66,10 @@ pub struct Facts {
     pub moves: BTreeMap<Slot, NodeName>,
     /// The tickets that this cluster has; none while that is not known. What runs then stays.
     pub tickets: Option<BTreeSet<ServiceName>>,
+    /// The sites that must not get a ticket, each with the reason.
+    pub site_obstacles: BTreeMap<(ServiceName, NodeName), String>,
+    /// The sites in which the services of a ticket do not work, each with the reason.
+    pub troubles: BTreeMap<(ServiceName, NodeName), (Trouble, String)>,
     /// Instances that may still run on a lost node.
     pub unfenced: BTreeMap<Slot, NodeName>,
     /// Running services that could start nowhere, with their nodes. They leave for no drain and no preference (U9).

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     database::{catalog::Catalog, fencing::DutyKind},
     types::{Duration, Epoch, Instant, NodeName, ServiceName, Slot, service::Units},
-    wire::{ParticipantReport, Phase, Stage, UnitReport, UnitState},
+    wire::{ParticipantReport, Phase, Stage, Trouble, UnitReport, UnitState},
 };
 
 /// Most reported reasons why instances can run nowhere (L1).
@@ -249,6 +249,7 @@ impl Lead {
             kept: true,
             unattended: true,
             token: None,
+            ticket: None,
             why: String::from("task completed"),
             safety: <_>::default(),
         }
@@ -343,6 +344,9 @@ impl Lead {
         facts.immobile.clear();
         facts.recent_failures.retain(|(_, at)| at != node);
         facts.failed.retain(|(other, at), _| at != node || !self.catalog.follows(other, &slot.service));
+        if let Some((Trouble::NoNode, why)) = facts.troubles.remove(&(slot.service.clone(), node.clone())) {
+            return Err(NotDirected::Obstacle(Obstacle::Site(why)));
+        }
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
         match goal.unplaced.get(slot).map(AsRef::as_ref) {

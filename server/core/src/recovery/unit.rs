@@ -26,6 +26,9 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 /// Time for which an instance must stay ready before a rolling change goes on: at its first attempt, and after a failure.
 const PROBATION: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 
+/// The state of a ticket whose services do not work.
+const DEGRADED: State = State::Starting(Instant::from_nanos(u64::MAX));
+
 /// One instance at this node.
 #[derive(Clone, Hash, Debug)]
 pub struct Unit {
@@ -167,6 +170,17 @@ impl Unit {
         matches!(self.state, State::Starting(_) | State::Ready)
     }
 
+    /// Takes back the readiness of a ticket. It runs on without a time limit, and recovery does not wait for it.
+    pub fn degrade(&mut self, why: &str) {
+        (self.state, self.late) = (DEGRADED, true);
+        self.say(why);
+    }
+
+    /// Returns whether its readiness was taken back.
+    pub fn is_degraded(&self) -> bool {
+        self.state == DEGRADED
+    }
+
     /// Returns whether the cluster database has its duty.
     pub fn has_duty(&self) -> bool {
         self.safety.serial != 0 && self.guard.duty == self.safety.serial
@@ -243,6 +257,7 @@ impl Unit {
             kept: self.kept || self.unattended,
             unattended: self.kept && self.unattended && self.safety.watchdog.is_none(),
             token,
+            ticket: self.service.ticket.clone(),
             why: self.why.clone(),
             safety: UnitSafety { asks_for_fencing: self.service.safeguards.fence_on_stop_failure, ..self.safety },
         }

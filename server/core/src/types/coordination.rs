@@ -43,6 +43,26 @@ pub struct Token {
     pub counter: u64,
 }
 
+impl Token {
+    /// Returns the token of an instance that runs under this token of a ticket. It rises with the ticket's token, and under
+    /// one ticket with the instance's `own` token in its site (D4).
+    #[must_use]
+    pub fn nest(self, own: Option<Self>) -> Self {
+        Self { epoch: Epoch(self.as_number()), counter: own.map_or(0, Self::as_number) }
+    }
+
+    /// Returns whether a token is this one, or the result of [`nest`](Self::nest) with this one as `own`.
+    #[must_use]
+    pub fn is_shown_by(self, token: Self) -> bool {
+        token == self || token.epoch.0 >> u32::BITS != 0 && token.counter == self.as_number()
+    }
+
+    /// Returns a number that rises with the token. The counter falls only when a cluster has lost its sessions.
+    fn as_number(self) -> u64 {
+        self.epoch.0.saturating_mul(1 << u32::BITS).saturating_add(self.counter)
+    }
+}
+
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.epoch, self.counter)

@@ -175,12 +175,36 @@ pub struct Profile {
     pub labels: Vec<(String, String)>,
     /// The features that it supports.
     pub features: super::Features,
+    /// Whether it can represent its cluster in a cluster of clusters.
+    pub seat: SeatAbility,
+}
+
+/// The ability of a node to hold the seat of its site. Only the primary holds it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub enum SeatAbility {
+    /// The node runs an earlier release.
+    #[default]
+    Unknown,
+    /// It is not configured for a cluster of clusters.
+    Unconfigured,
+    /// It is configured, but could not use its files when it started.
+    Broken,
+    /// It is able. Nodes with the same number would be the same member above.
+    Able(u64),
+}
+
+impl SeatAbility {
+    /// Returns whether the node is known to be unable.
+    #[must_use]
+    pub fn is_lacking(self) -> bool {
+        matches!(self, Self::Unconfigured | Self::Broken)
+    }
 }
 
 impl Default for Profile {
     fn default() -> Self {
-        let (candidacy, bootstrap_expect, labels) = <_>::default();
-        Self { candidacy, bootstrap_expect, labels, features: super::Features::known() }
+        let (candidacy, bootstrap_expect, labels, seat) = <_>::default();
+        Self { candidacy, bootstrap_expect, labels, seat, features: super::Features::known() }
     }
 }
 

@@ -81,6 +81,8 @@ pub struct Service {
     pub level: u32,
     /// Runs only while this cluster has this ticket in the cluster above.
     pub ticket: Option<ServiceName>,
+    /// Of a ticket: the services that must be ready in a site before it gets the ticket.
+    pub site_needs: Vec<String>,
     /// Where it runs.
     pub placement: Placement,
     /// What it does without quorum.
@@ -223,7 +225,7 @@ impl Service {
             let Self { without_quorum, grace, loss_timeout, failover, in_transition, task, .. } = *service;
             (service.is_exclusive(), without_quorum, grace, loss_timeout, failover, in_transition, task)
         };
-        of(self) == of(other)
+        of(self) == of(other) && self.ticket == other.ticket
     }
 
     /// Whether two definitions are equal, whatever their revisions.

@@ -53,6 +53,8 @@ pub struct TicketLease {
     pub left: Duration,
     /// The time after that within which its services must have stopped.
     pub stop_within: Duration,
+    /// The fencing token of the ticket; none from an earlier release.
+    pub token: Option<Token>,
 }
 
 /// The status of the instances and participants of a member.
@@ -95,6 +97,8 @@ pub struct UnitReport {
     pub unattended: bool,
     /// The fencing token under which it runs, if any.
     pub token: Option<Token>,
+    /// The ticket of the definition with which it runs; none from an earlier release.
+    pub ticket: Option<ServiceName>,
     /// What the instance waits for, or how it ended last, as text of at most 256 bytes.
     pub why: String,
     /// Further details.

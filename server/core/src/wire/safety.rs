@@ -7,6 +7,7 @@ use alloc::{
     vec::Vec,
 };
 
+use super::SiteState;
 use crate::types::{
     Duration, Identity, NodeId, NodeName, ServiceName, Slot,
     fencing::{Device, WatchdogTerm},
@@ -77,6 +78,8 @@ pub struct NodeSafety {
     pub shuts_down: bool,
     /// The [`NodeOrders::maintenance_revision`] of its last orders.
     pub maintenance_revision: u64,
+    /// The state of its site, if it is a seat.
+    pub site: Option<Arc<SiteState>>,
 }
 
 impl NodeSafety {

@@ -46,7 +46,7 @@ pub fn random(seed: u64, size: Size, trace: bool) -> World {
 }
 
 /// One fault, most often of the node that has the seat.
-fn strike(both: &mut Hierarchy, dice: &mut Dice) {
+pub fn strike(both: &mut Hierarchy, dice: &mut Dice) {
     let site = dice.below(both.sites.len());
     let nodes = both.sites[site].hosts.len();
     let node = both.leader(site).filter(|_| dice.chance(0.7)).unwrap_or_else(|| dice.below(nodes));
@@ -66,7 +66,7 @@ fn strike(both: &mut Hierarchy, dice: &mut Dice) {
 }
 
 /// H8: when all faults have ended, all sites come together in one view that has quorum.
-fn converge(both: &mut Hierarchy) {
+pub fn converge(both: &mut Hierarchy) {
     both.worlds_mut().for_each(World::heal);
     both.sites.iter_mut().for_each(World::start_all);
     let is_whole = |world: &World| works(world, &Vec::from_iter(0..world.hosts.len()));

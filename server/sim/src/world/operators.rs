@@ -428,6 +428,7 @@ fn draw(dice: &mut Dice, number: usize, lower: &[ServiceName], hosts: usize) -> 
         requires,
         level: if dice.chance(0.1) { SERVICES as u32 } else { 0 },
         ticket: None,
+        site_needs: Vec::new(),
         placement,
         without_quorum,
         failover: Failover::Auto,

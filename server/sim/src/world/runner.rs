@@ -20,7 +20,7 @@ use quorate_core::{
     coordination::Patience,
     recovery::{ProcessFact, ProcessFactKind, ProcessOrder},
     types::{
-        Duration, Instant, Slot,
+        Duration, Instant, Slot, Token,
         service::{Service, WithoutQuorum},
     },
     wire::Request,
@@ -64,7 +64,10 @@ pub struct Runners {
 /// One process.
 #[derive(Clone, Debug)]
 pub struct Process {
-    number: u64,
+    /// Unique in its world.
+    pub number: u64,
+    /// The fencing token in its environment.
+    pub token: Option<Token>,
     /// Of which start of the agent it is.
     start: u64,
     run: u64,
@@ -196,6 +199,9 @@ impl World {
     /// The agent of a host wants something done with a process.
     pub(super) fn run_service(&mut self, host: usize, order: ProcessOrder) {
         self.say(|| format!("n{host} {}", brief(&order)));
+        if let Some(orders) = &mut self.ticket_orders {
+            return orders.push((host, order));
+        }
         match order {
             ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, .. } => {
                 let launch = Launch { host, slot: slot.clone(), service: service.clone(), token, epoch };
@@ -292,7 +298,7 @@ impl World {
     }
 
     fn launch(&mut self, launch: Launch, run: u64, (generation, level): (u64, u32)) {
-        let Launch { host, slot, service, .. } = launch.clone();
+        let Launch { host, slot, service, token, .. } = launch.clone();
         if self.runners.all[host].iter().any(|process| process.slot == slot) {
             let what = format!("n{host} starts {slot} while its process of an earlier run is there");
             return self.check.fail(self.time, "process", what);
@@ -307,6 +313,7 @@ impl World {
         let ended = self.hosts[host].node.as_ref().and_then(|node| node.recovers().ended(&slot));
         let process = Process {
             number,
+            token,
             start,
             run,
             slot: slot.clone(),

@@ -3,6 +3,7 @@
 mod disks;
 mod fencing;
 mod services;
+mod tickets;
 
 use quorate_core::types::Duration;
 use quorate_sim::{network::Network, run, world::World};

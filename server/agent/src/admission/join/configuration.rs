@@ -61,11 +61,12 @@ impl<'a> Configuration<'a> {
 fn text(args: &JoinArgs, invitation: &Invitation, own: IpAddr) -> String {
     let Invitation { cluster, node, network, addresses, .. } = invitation;
     let [cluster, node, network] = [cluster, node, network].map(|text| Value::from(text.as_str()));
-    let clients = init::client_sections((Ipv4Addr::LOCALHOST, API_PORT).into());
     let seeds = Value::from(addresses.clone());
     let servers: Vec<String> = args.dns_server.iter().map(SocketAddr::to_string).collect();
     let dns = if servers.is_empty() { String::new() } else { format!("dns_servers = {}\n", Value::from(servers)) };
     let listen = args.peer_listen.unwrap_or(SocketAddr::new(own, PEER_PORT));
+    let api = if args.open_api { listen.ip() } else { Ipv4Addr::LOCALHOST.into() };
+    let clients = init::client_sections((api, API_PORT).into());
     let folder = args.data_dir.as_ref().map(|dir| absolute(dir).unwrap_or_else(|_| dir.clone()));
     let folder = folder.map(|dir| format!("data_dir = {}\n", Value::from(dir.display().to_string())));
     format!(

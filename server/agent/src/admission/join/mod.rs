@@ -47,6 +47,9 @@ pub struct JoinArgs {
     /// For a new file: where to listen for peers [default: the address that reaches the cluster, port 7501]
     #[arg(long, value_name = "ADDR")]
     pub peer_listen: Option<SocketAddr>,
+    /// For a new file: let programs on other machines call the agent too, in TLS
+    #[arg(long)]
+    pub open_api: bool,
     /// A DNS server to ask instead of the system's, also for a new file; may be given several times
     #[arg(long, env = "QUORATE_DNS_SERVER", value_name = "ADDR", value_delimiter = ',')]
     pub dns_server: Vec<SocketAddr>,

@@ -1,21 +1,20 @@
 //! `AccessService`: the mode, accounts, spaces and keys.
 
+mod credentials;
 mod edit;
 mod explain;
 mod report;
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_core::{
-    access::{ANONYMOUS, AccessKey, AccessMode, Need},
-    types::WallTime,
-};
+use quorate_core::access::{AccessKey, AccessMode, Need};
 use quorate_proto::v1::{
     self, ApplyAccessRulesRequest, ApplyAccessRulesResponse, ConfirmAccessModeRequest, ConfirmAccessModeResponse,
-    CreateAccessKeyRequest, CreateAccessKeyResponse, ExplainAccessRequest, ExplainAccessResponse,
-    GetAccessReportRequest, GetAccessReportResponse, GetAccessRequest, GetAccessResponse, GetCallerRequest,
-    GetCallerResponse, RevokeAccessKeyRequest, RevokeAccessKeyResponse, SetAccessModeRequest, SetAccessModeResponse,
-    SetSpaceRequest, SetSpaceResponse, access_service_server::AccessService,
+    CreateAccessKeyRequest, CreateAccessKeyResponse, CreateCertificateRequest, CreateCertificateResponse,
+    ExplainAccessRequest, ExplainAccessResponse, GetAccessReportRequest, GetAccessReportResponse, GetAccessRequest,
+    GetAccessResponse, GetCallerRequest, GetCallerResponse, RenewCertificateRequest, RenewCertificateResponse,
+    RevokeAccessKeyRequest, RevokeAccessKeyResponse, SetAccessModeRequest, SetAccessModeResponse, SetSpaceRequest,
+    SetSpaceResponse, access_service_server::AccessService,
 };
 use tonic::{Request, Response, Status};
 
@@ -76,6 +75,7 @@ impl AccessService for Accesses {
         let (permit, state) = (Permit::current(), self.0.gate.rules.get());
         let credentials = permit.credentials();
         let subject = state.identify(&credentials, wall()).map_err(|why| ApiError::from(AccessError::Key(why)))?;
+        let key = subject.credential.strip_prefix("key:").and_then(|id| state.keys.get(id));
         Ok(Response::new(GetCallerResponse {
             header: self.0.header(),
             caller: Some(records::caller(&permit.author())),
@@ -89,6 +89,8 @@ impl AccessService for Accesses {
                 .collect(),
             may: state.rights(&subject).iter().map(ToString::to_string).collect(),
             mode: records::mode_out(self.0.gate.mode(&state)),
+            trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
+            expire_time: key.map(|key| map::timestamp(key.expires)),
         }))
     }
 
@@ -181,28 +183,26 @@ impl AccessService for Accesses {
         request: Request<CreateAccessKeyRequest>,
     ) -> Result<Response<CreateAccessKeyResponse>, Status> {
         let CreateAccessKeyRequest { account, ttl } = request.into_inner();
-        if self.0.about.level > 0 {
-            return Err(faulty(
-                "account",
-                "keys belong to a site: create one there, and name its account here as site:SITE/ACCOUNT",
-            )
-            .into());
-        }
-        let ((id, secret), now) = (keys::for_account(), wall());
-        let expires = WallTime(now.0 + time("ttl", ttl, DAY * 90, 3660)?.as_millis() as u64);
-        let key = AccessKey { account: account.into(), hash: keys::hash(&secret), expires };
-        let edited = self.0.edit_access(false, |state| {
-            if &*key.account == ANONYMOUS || !state.rules.accounts().contains_key(&key.account) {
-                return Err(faulty(
-                    "account",
-                    &format!("the rules have no account {:?} that can have keys", key.account),
-                ));
-            }
-            state.keys.insert(id.clone(), key.clone());
-            Ok(())
-        });
-        edited.await?;
+        let (id, secret) = keys::for_account();
+        let key = credentials::new_key(&self.0, account, keys::hash(&secret), ttl)?;
+        credentials::store(&self.0, &id, &key).await?;
         Ok(Response::new(CreateAccessKeyResponse { header: self.0.header(), key: Some(key_out((&id, &key))), secret }))
+    }
+
+    async fn create_certificate(
+        &self,
+        request: Request<CreateCertificateRequest>,
+    ) -> Result<Response<CreateCertificateResponse>, Status> {
+        let (key, certificate) = credentials::create_certificate(&self.0, request.into_inner()).await?;
+        Ok(Response::new(CreateCertificateResponse { header: self.0.header(), key: Some(key), certificate }))
+    }
+
+    async fn renew_certificate(
+        &self,
+        request: Request<RenewCertificateRequest>,
+    ) -> Result<Response<RenewCertificateResponse>, Status> {
+        let (key, certificate) = credentials::renew_certificate(&self.0, &request.into_inner().signing_request).await?;
+        Ok(Response::new(RenewCertificateResponse { header: self.0.header(), key: Some(key), certificate }))
     }
 
     async fn revoke_access_key(

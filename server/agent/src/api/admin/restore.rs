@@ -108,6 +108,10 @@ impl Restore {
             }
             context.use_features(rules.features).await?;
             sleep(delay_before_skip(backup.database.epoch.max(context.database().await?.epoch), wall())).await;
+            // A forced cluster has the rules of its predecessor, with all revocations since the backup (D4).
+            let has_newer_rules =
+                here != backup.uid && here.has_origin_of(backup.uid) && context.gate.rules.get().revision > 0;
+            let head = if has_newer_rules { backup::without_accounts(&head).map_err(bad_backup)? } else { head };
             for piece in backup::restoring(&head, staging.restore_id, (backup.uid == here, values.is_some())) {
                 propose(context, piece).await?;
             }

@@ -1,6 +1,6 @@
 //! Takes a call about admission to the leader, and turns refusals into errors of the API.
 
-use quorate_proto::store::v1::{AdmissionRefusal as Refusal, Registry, admission_request::Kind};
+use quorate_proto::store::v1::{AdmissionAnswer, AdmissionRefusal as Refusal, Registry, admission_request::Kind};
 
 use crate::api::shared::{context::Context, error::ApiError};
 
@@ -12,9 +12,19 @@ pub(super) const NOT_READY: ApiError = ApiError::ClusterState {
 
 /// Asks the leader something about this node, and returns the registry of its answer.
 pub(super) async fn ask(context: &Context, node: &str, kind: Kind) -> Result<Registry, ApiError> {
+    registry_of(answer(context, node, kind).await?)
+}
+
+/// Returns the registry in an answer.
+pub(super) fn registry_of(answer: AdmissionAnswer) -> Result<Registry, ApiError> {
+    answer.registry.ok_or(ApiError::Internal("the leader sent no registry"))
+}
+
+/// Asks the leader something about this node, and returns its answer.
+pub async fn answer(context: &Context, node: &str, kind: Kind) -> Result<AdmissionAnswer, ApiError> {
     context.check_cluster()?;
     let outcome = context.ask_leader_until(kind, |outcome| *outcome != Err(Refusal::NotReady)).await?;
-    outcome.map_err(|refusal| error(refusal, node))?.registry.ok_or(ApiError::Internal("the leader sent no registry"))
+    outcome.map_err(|refusal| error(refusal, node))
 }
 
 fn error(refusal: Refusal, node: &str) -> ApiError {

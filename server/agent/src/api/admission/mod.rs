@@ -1,6 +1,6 @@
 //! `AdmissionService`: invitations, and the recorded keys of the nodes.
 
-mod leader;
+pub(super) mod leader;
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status};
 
 use self::leader::NOT_READY;
 use super::shared::{context::Context, error::ApiError, map, request};
-use crate::admission::{hex, invitation, registry, sha256};
+use crate::admission::{hex, invitation, pem, registry, sha256};
 
 /// How long an invitation may be valid. The end is the default.
 const TTL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
@@ -84,7 +84,9 @@ impl Admissions {
     }
 
     async fn get(&self) -> Result<GetAdmissionResponse, ApiError> {
-        let registry = leader::ask(&self.0, "", Kind::Read(true)).await?;
+        let answer = leader::answer(&self.0, "", Kind::Read(true)).await?;
+        let authority_certificate = if answer.root.is_empty() { String::new() } else { pem(&answer.root) };
+        let registry = leader::registry_of(answer)?;
         let members = self.members().await?.into_iter().map(|member| member.name.to_string());
         let keys = registry.keys.iter().map(|key| NodeKey {
             node_name: key.node.clone(),
@@ -101,6 +103,7 @@ impl Admissions {
             header: self.0.header(),
             authority_fingerprint: hex(&sha256(registry.authorities.first().ok_or(NOT_READY)?)),
             authority_generation: registry.generation,
+            authority_certificate,
             keys: keys.collect(),
             invitations: registry.invitations.iter().map(invitation).collect(),
             members_without_key: members.filter(|name| registry::key_of(&registry, name).is_none()).collect(),

@@ -65,7 +65,7 @@ pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result
         header: context.header_of(&database).map(|header| ResponseHeader { filtered: !sees_rules, ..header }),
         next_page_token: last.map(|number| pages.after_number(number)).unwrap_or_default(),
         records,
-        history_dropped: history.iter().next().is_some_and(|first| first.number > 0),
+        history_dropped: history.has_gaps(),
     })
 }
 

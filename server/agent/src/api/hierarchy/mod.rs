@@ -7,8 +7,8 @@ use std::{collections::BTreeMap, pin::Pin, sync::Arc};
 use futures_util::Stream;
 use prost::Message;
 use quorate_proto::v1::{
-    ListLevelsRequest, ListLevelsResponse, ListSitesRequest, ListSitesResponse, Site, SiteReport, WatchSitesRequest,
-    WatchSitesResponse, hierarchy_service_server::HierarchyService,
+    ListLevelsRequest, ListLevelsResponse, ListSitesRequest, ListSitesResponse, NodeState, Site, SiteReport,
+    WatchSitesRequest, WatchSitesResponse, hierarchy_service_server::HierarchyService,
 };
 use tonic::{Request, Response, Status};
 
@@ -49,11 +49,14 @@ async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
     let me = &about.identity.name;
     let mut nodes: Vec<_> = context.handle.nodes().await?.iter().map(|node| map::node(node, me)).collect();
     nodes.sort_by(|a, b| a.node_name.cmp(&b.node_name));
-    let site = |node: quorate_proto::v1::Node| Site {
-        state: node.state,
-        is_self: node.is_self,
-        report: report(&node.node_name),
-        site_name: node.node_name,
+    let has_quorum = context.handle.epoch() != 0;
+    let site = |node: quorate_proto::v1::Node| {
+        // The last report of a site outlasts its tickets.
+        let has_tickets = has_quorum && matches!(node.state(), NodeState::Member | NodeState::Leaving);
+        let report = report(&node.node_name);
+        let report =
+            report.map(|one| SiteReport { tickets: if has_tickets { one.tickets } else { Vec::new() }, ..one });
+        Site { state: node.state, is_self: node.is_self, report, site_name: node.node_name }
     };
     Ok(nodes.into_iter().map(site).collect())
 }

@@ -108,6 +108,7 @@ impl Lead {
         facts.running.retain(|(slot, _)| !decided.contains(slot));
         facts.running.extend(self.goal.units.iter().cloned());
         self.prefer_strays(&mut facts);
+        self.add_site_facts(&mut facts);
         // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
         let is_there = |(slot, node): &(Slot, NodeName)| {
             self.unit(slot, node).is_some_and(|unit| unit.state.is_live()) || self.catalog.is_finished(slot, node)

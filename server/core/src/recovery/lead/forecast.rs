@@ -308,7 +308,7 @@ fn shifts(now: &Goal, then: &Goal, catalog: &Catalog) -> Vec<Shift> {
     shifts
 }
 
-fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
+pub(super) fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
     // A ticket is the same everywhere.
     if let [(_, ticket @ Obstacle::Ticket(_)), others @ ..] = obstacles
         && others.iter().all(|(_, other)| other == ticket)

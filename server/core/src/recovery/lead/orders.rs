@@ -284,7 +284,7 @@ impl Lead {
         let participants = post.participants.iter().map(|program| (program.id, phase(program)));
         let participants = participants.collect();
         let live = post.units.values().filter(|unit| unit.state.is_live());
-        let needed = live.filter_map(|unit| self.catalog.services.get(&unit.slot.service)?.ticket.clone());
+        let needed = live.filter_map(|unit| self.ticket_of(unit).cloned());
         let lost: BTreeSet<ServiceName> = needed.filter(|ticket| self.has_lost(ticket)).collect();
         let lost = lost.into_iter().collect();
         let may_lack_timeout =

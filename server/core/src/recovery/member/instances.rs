@@ -113,6 +113,11 @@ impl Member {
                     unit.unready = unit.why.clone();
                 }
             }
+            ProcessFactKind::Degraded(why) => {
+                if unit.is_up() {
+                    unit.degrade(&why);
+                }
+            }
             ProcessFactKind::Extended(more) => {
                 if let State::Starting(due) = &mut unit.state {
                     *due = (*due).max(now + more);
@@ -220,7 +225,7 @@ impl Member {
         self.update_serial(slot);
         let Some(unit) = self.units.get(slot) else { return };
         // Starting and paused instances must be ready first.
-        if unit.kept && !unit.keep || unit.keep && !unit.kept && unit.state == State::Ready {
+        if unit.kept && !unit.keep || unit.keep && !unit.kept && (unit.state == State::Ready || unit.is_degraded()) {
             self.maintain(slot, out);
         }
         let Some(unit) = self.units.get(slot).filter(|unit| !unit.kept) else { return };
@@ -305,6 +310,10 @@ impl Member {
         self.runs += 1;
         unit.is_adoption = unit.state == State::Stray;
         unit.dependents.clear();
+        if self.is_seat {
+            // The reason of a ticket that starts says that its services do not work.
+            unit.say("");
+        }
         (unit.inherits, unit.awaits_health) = (false, false);
         unit.run = self.runs;
         unit.state = State::Starting(now + unit.service.start_timeout);
@@ -315,7 +324,7 @@ impl Member {
             service: unit.service.clone(),
             generation: unit.generation,
             level: unit.level,
-            token: self.claims.token(slot),
+            token: self.leases.token(&unit.service, self.claims.token(slot)),
             epoch: self.led.as_ref().map_or(self.barred, |(epoch, _)| *epoch),
             requires_fencing: unit.guard.watchdog,
         }));

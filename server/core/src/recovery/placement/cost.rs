@@ -6,7 +6,10 @@ use core::{cmp::Reverse, hash::Hasher};
 use siphasher::sip::SipHasher13;
 
 use super::{Facts, Places, Site, of_service};
-use crate::types::{NodeName, ServiceName, Slot, service::Service};
+use crate::{
+    types::{NodeName, ServiceName, Slot, service::Service},
+    wire::Trouble,
+};
 
 /// A failure as in [`Facts::failed`]. The default stands for none, and an earlier one is lower.
 type FailureRank = (bool, u64);
@@ -20,6 +23,8 @@ struct Cost {
     displaced_rank: Option<usize>,
     /// Whether something that it requires is down there, directly or by way of others (U2).
     misses_requirement: bool,
+    /// The state of a ticket's services in that site (H10).
+    health: SiteHealth,
     /// Its own failure there.
     failure: FailureRank,
     group: GroupCost,
@@ -35,6 +40,15 @@ struct Cost {
     load: usize,
     /// A hash of service and node, so that a node that comes or goes moves little (rendezvous hashing, Thaler and Ravishankar 1998).
     hash: u64,
+}
+
+/// The state of a ticket's services in a site. A move stops the working ones, so a ticket stays unless another site may do better (U9).
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum SiteHealth {
+    Good,
+    EarlierFailure,
+    TroubleWithTicket,
+    TroubleWithoutTicket,
 }
 
 /// The cost of a node for the later members of a group (U2, U6).
@@ -85,6 +99,12 @@ impl Places<'_> {
             is_unwanted: !wanted && !self.is_immobile(service, site),
             displaced_rank: self.displaced_rank(service, site, runs),
             misses_requirement: self.misses(service, &site.name),
+            health: match self.facts.troubles.get(&(service.name.clone(), site.name.clone())) {
+                None => SiteHealth::Good,
+                Some((Trouble::EarlierFailure, _)) => SiteHealth::EarlierFailure,
+                Some(_) if runs => SiteHealth::TroubleWithTicket,
+                Some(_) => SiteHealth::TroubleWithoutTicket,
+            },
             failure: self.facts.failed.get(&(service.name.clone(), site.name.clone())).copied().unwrap_or_default(),
             group: self.group_cost(&service.name, site),
             breaks_keep: placement.keep && !runs,

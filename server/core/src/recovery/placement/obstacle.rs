@@ -48,6 +48,8 @@ pub enum Obstacle {
     Ticket(ServiceName),
     /// It runs only on the nodes that its definition names.
     Unlisted,
+    /// The site must not get the ticket, for this reason.
+    Site(String),
 }
 
 impl fmt::Display for Obstacle {
@@ -76,6 +78,7 @@ impl fmt::Display for Obstacle {
             }
             Self::Ticket(ticket) => write!(f, "this cluster does not have the ticket {ticket}"),
             Self::Unlisted => f.write_str("not among the nodes of the service"),
+            Self::Site(why) => f.write_str(why),
         }
     }
 }
@@ -110,6 +113,9 @@ impl Places<'_> {
             && !self.is_immobile(service, site)
         {
             return Some(Obstacle::Drained);
+        }
+        if let Some(why) = self.facts.site_obstacles.get(&(service.name.clone(), site.name.clone())) {
+            return Some(Obstacle::Site(why.clone()));
         }
         if let Some(obstacle) = self.unmet_need(service, site) {
             return Some(obstacle);

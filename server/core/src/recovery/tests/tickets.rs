@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    recovery::{TicketRight, Tickets, tickets::Leases},
+    recovery::{TicketRight, Tickets, tickets::leases::Leases},
     wire::TicketLease,
 };
 
@@ -23,7 +23,8 @@ impl Cluster {
 
     /// The seat on the primary has the right to the ticket for so many seconds.
     fn renew(&mut self, seconds: u64) {
-        let right = TicketRight { until: self.now + Duration::from_secs(seconds), stop_within: STOP_WITHIN };
+        let right =
+            TicketRight { until: self.now + Duration::from_secs(seconds), stop_within: STOP_WITHIN, token: None };
         let primary = self.up.first().unwrap().clone();
         self.act(&primary, |recovery, _, _| recovery.on_ticket_rights([(name("shop"), right)].into()));
     }
@@ -142,6 +143,6 @@ fn h3_a_late_answer_counts_from_its_question() {
         leases.need(now, &[&name("shop")]);
         assert!(leases.ask(now));
     }
-    leases.on_answer(asked, vec![TicketLease { ticket: name("shop"), left, stop_within: STOP_WITHIN }]);
+    leases.on_answer(asked, vec![TicketLease { ticket: name("shop"), left, stop_within: STOP_WITHIN, token: None }]);
     assert_eq!(leases.last_start(&shop()), Some(asked + left));
 }

@@ -1,0 +1,124 @@
+//! The clusters of clusters above a site, and what is wrong in them.
+
+use quorate::v1::{self, NodeState};
+use serde::Serialize;
+
+use super::problem::{Problem, ProblemKind, problem};
+use super::services;
+use crate::hints::at_level;
+use crate::standing::Services;
+use crate::words::{count, names};
+
+/// The answers of a cluster of clusters.
+#[derive(Debug)]
+pub struct LevelView {
+    pub quorum: v1::Quorum,
+    pub sites: Vec<v1::Site>,
+    /// The tickets; none without quorum.
+    pub tickets: Option<Services>,
+    /// The places of the tickets if their sites had to give them up.
+    pub takeovers: Vec<v1::Shift>,
+}
+
+/// The summary of a cluster of clusters. It is also part of the JSON output.
+#[derive(Debug, Clone, Serialize)]
+pub struct Level {
+    pub cluster_id: String,
+    /// None if it does not answer.
+    pub quorum: Option<bool>,
+    pub member_count: usize,
+    pub tickets: Vec<Ticket>,
+}
+
+/// The summary of a ticket.
+#[derive(Debug, Clone, Serialize)]
+pub struct Ticket {
+    pub name: String,
+    pub state: &'static str,
+    pub site_name: Option<String>,
+    /// The site that would take it over.
+    pub standby: Option<String>,
+}
+
+fn is_member(site: &v1::Site) -> bool {
+    site.state() == NodeState::Member
+}
+
+impl Level {
+    pub fn new(name: &str, view: Option<&LevelView>) -> Self {
+        let Some(view) = view else {
+            return Self { cluster_id: name.to_owned(), quorum: None, member_count: 0, tickets: Vec::new() };
+        };
+        let tickets = view.tickets.iter().flat_map(Services::standings).map(|one| {
+            let takeover = view.takeovers.iter().find(|shift| shift.service == one.name() && !shift.to_node.is_empty());
+            let site_name = one.nodes().first().map(|site| (*site).to_owned());
+            Ticket {
+                name: one.name().to_owned(),
+                state: one.state(),
+                site_name,
+                standby: takeover.map(|shift| shift.to_node.clone()),
+            }
+        });
+        Self {
+            cluster_id: name.to_owned(),
+            quorum: Some(view.quorum.granted),
+            member_count: view.sites.iter().filter(|site| is_member(site)).count(),
+            tickets: tickets.collect(),
+        }
+    }
+
+    /// Returns the summary of the cluster in a few words.
+    pub fn text(&self) -> String {
+        match self.quorum {
+            None => format!("{}: unknown", self.cluster_id),
+            Some(true) => format!("{}: quorum, {}", self.cluster_id, count(self.member_count, "site")),
+            Some(false) => format!("{}: no quorum, {}", self.cluster_id, count(self.member_count, "site")),
+        }
+    }
+}
+
+/// Returns the problems of a cluster of clusters. Their commands name the level.
+pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &str) -> Vec<Problem> {
+    let above = |text: String, command: &str| problem(ProblemKind::Above, text, [], command, endpoint);
+    let view = match view {
+        Ok(view) => view,
+        Err(why) => return vec![above(format!("{name}: no agent represents this site: {why}"), "agent")],
+    };
+    let mut found = Vec::new();
+    if view.quorum.granted {
+        let absent =
+            view.sites.iter().filter(|site| site.state() == NodeState::Outsider).map(|site| site.site_name.as_str());
+        let missing = view.quorum.missing_voters.iter().map(String::as_str);
+        let absent = Vec::from_iter(absent.chain(missing).collect::<std::collections::BTreeSet<_>>());
+        found.extend((!absent.is_empty()).then(|| above(format!("missing sites: {}", names(&absent)), "sites")));
+    } else {
+        found.push(above(format!("no quorum, so no ticket runs here: {}", view.quorum.text), "explain"));
+    }
+    if let Some(Services { defined, recovery }) = &view.tickets {
+        found.extend(services::down(endpoint, &defined.services, recovery));
+        let has_other_sites = |shift: &&v1::Shift| {
+            let mut tickets = defined.services.iter().filter_map(|one| one.service.as_ref());
+            let placement = tickets.find(|one| one.name == shift.service).and_then(|one| one.placement.as_ref());
+            placement.is_none_or(|placement| !placement.only_preferred || placement.preferred.len() > 1)
+        };
+        for shift in view.takeovers.iter().filter(|shift| shift.to_node.is_empty()).filter(has_other_sites) {
+            let others = shift.reason.split("; ").filter(|part| !part.starts_with(&format!("{}: ", shift.from_node)));
+            let text = format!(
+                "no other site can take the ticket {} over: {}",
+                shift.service,
+                Vec::from_iter(others).join("; ")
+            );
+            found.push(above(text, &format!("recovery what-if --drain {}", shift.from_node)));
+        }
+    }
+    for one in &mut found {
+        (one.text, one.command) = (format!("{name}: {}", at_level(&one.text, name)), at_level(&one.command, name));
+    }
+    for site in view.sites.iter().filter(|site| view.quorum.granted && is_member(site)) {
+        let reported = site.report.iter().flat_map(|report| &report.problems);
+        // The own site's voters and services are known first-hand.
+        let is_news = |text: &&String| !site.is_self || !text.starts_with("voter ") && !text.starts_with("service ");
+        found.extend(reported.filter(is_news).map(|text| above(format!("site {}: {text}", site.site_name), "sites")));
+    }
+    found
+}

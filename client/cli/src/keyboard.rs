@@ -1,0 +1,46 @@
+//! Single keys from the terminal, for commands that fill the screen.
+
+use std::io::{self, Read};
+
+use rustix::process::getpgrp;
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
+use tokio::sync::oneshot;
+
+/// The terminal on standard input, without lines and echo. It gets its settings back when this is dropped.
+pub struct Keyboard(Option<Termios>);
+
+impl Keyboard {
+    /// Takes the terminal, unless there is none or this program runs in the background.
+    pub fn open() -> Self {
+        let before = tcgetattr(io::stdin()).ok().filter(|_| tcgetpgrp(io::stdin()) == Ok(getpgrp()));
+        Self(before.filter(|before| {
+            let mut settings = before.clone();
+            settings.local_modes -= LocalModes::ICANON | LocalModes::ECHO;
+            tcsetattr(io::stdin(), OptionalActions::Now, &settings).is_ok()
+        }))
+    }
+
+    /// Waits until the user types `q`.
+    pub async fn quit(&mut self) {
+        if self.0.is_some() {
+            let (sender, typed) = oneshot::channel();
+            // A blocking task would keep the program from ending.
+            std::thread::spawn(move || {
+                sender.send(io::stdin().lock().bytes().map_while(Result::ok).any(|key| key == b'q'))
+            });
+            if typed.await == Ok(true) {
+                return;
+            }
+        }
+        std::future::pending().await
+    }
+}
+
+impl Drop for Keyboard {
+    fn drop(&mut self) {
+        if let Some(before) = &self.0 {
+            // The terminal may be gone.
+            let _ = tcsetattr(io::stdin(), OptionalActions::Now, before);
+        }
+    }
+}

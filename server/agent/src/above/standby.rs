@@ -1,0 +1,93 @@
+//! The readiness of an agent to hold the seat. Each agent checks its files all the time, not only when it takes over.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use quorate_core::types::{NodeName, SeatAbility};
+use tokio::{task::spawn_blocking, time::sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::Below;
+use crate::{
+    access::keys::hash,
+    certificates::Caretaker,
+    config::Config,
+    lock,
+    problems::Subject,
+    tls::{Known, PeerTls},
+};
+
+/// Pause before files that cannot be used are read again.
+const RETRY: Duration = Duration::from_secs(5);
+/// The name of the problem.
+const PROBLEM: &str = "(files)";
+
+/// TLS between sites. Once the files were good, all seats of this agent keep the last good ones. Clones share them.
+#[derive(Clone, Debug)]
+pub struct SeatTls {
+    config: Arc<Config>,
+    known: Known,
+    tls: Arc<Mutex<Option<PeerTls>>>,
+}
+
+impl SeatTls {
+    /// Returns TLS for a seat with this configuration. Reads no certificate yet.
+    #[must_use]
+    pub fn new(config: &Config) -> Self {
+        Self { config: Arc::new(config.clone()), known: Known::load(&config.data_dir), tls: Arc::default() }
+    }
+
+    /// Returns TLS for a seat, or none for plain text. Blocks.
+    pub(super) fn load(&self) -> Result<Option<PeerTls>, String> {
+        let (Config { tls, node_name, data_dir, .. }, mut loaded) = (&*self.config, lock(&self.tls));
+        if loaded.is_none() {
+            *loaded =
+                PeerTls::configured(tls, node_name, data_dir, &self.known).map_err(|why| format!("above.{why}"))?;
+        }
+        Ok(loaded.clone())
+    }
+
+    /// Returns the ability of this agent to hold the seat. Blocks.
+    #[must_use]
+    pub fn ability(&self) -> SeatAbility {
+        let Config { cluster, node_name, rejoin, .. } = &*self.config;
+        let [a, b, c, d, e, f, g, h, ..] = hash(&format!("{cluster} {node_name} {rejoin}"));
+        self.load().map_or(SeatAbility::Broken, |_| SeatAbility::Able(u64::from_be_bytes([a, b, c, d, e, f, g, h])))
+    }
+
+    /// Reports files that cannot be used, and certificates that expire.
+    pub(super) async fn watch(self, below: Below, cancel: CancellationToken) {
+        let peer = loop {
+            let files = self.clone();
+            match spawn_blocking(move || files.load()).await {
+                Ok(Ok(peer)) => break peer,
+                Ok(Err(why)) => {
+                    let text = format!("this agent cannot represent its site: {why}");
+                    below.problems.begin(Subject::Above, PROBLEM, text);
+                }
+                Err(_) => return,
+            }
+            sleep(RETRY).await;
+        };
+        below.problems.end(Subject::Above, PROBLEM);
+        let known = (self.known, self.config.data_dir.clone());
+        Caretaker { peer, api: None, known, metrics: below.metrics, problems: below.problems }.run(cancel).await;
+    }
+}
+
+/// Returns what is wrong with the members that are to take the seat over from `me`.
+pub(super) fn problems(me: &NodeName, members: &[(NodeName, SeatAbility)]) -> Vec<String> {
+    let own = members.iter().find(|(name, _)| name == me).map(|(_, ability)| *ability);
+    let problem = |(name, ability): &(NodeName, SeatAbility)| match (ability, own) {
+        (SeatAbility::Broken, _) => {
+            Some(format!("{name} cannot represent the site: repair the files of [above.tls], and restart its agent"))
+        }
+        (SeatAbility::Able(theirs), Some(SeatAbility::Able(ours))) if *theirs != ours => {
+            Some(format!("{name} and {me} differ in above.cluster, above.site_name or above.rejoin"))
+        }
+        _ => None,
+    };
+    members.iter().filter_map(problem).collect()
+}

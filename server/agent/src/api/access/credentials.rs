@@ -1,0 +1,111 @@
+//! New access keys. A client certificate of the cluster's own CA is a key whose hash is that of its public key.
+
+use std::time::Duration;
+
+use quorate_core::{
+    access::{ANONYMOUS, AccessKey, AccessState, KeyError, Need, Right},
+    types::WallTime,
+};
+use quorate_proto::{
+    store::v1::{CertifyRequest, admission_request::Kind},
+    v1::{self, CreateCertificateRequest},
+};
+
+use super::{faulty, key_out, time};
+use crate::{
+    access::{AccessError, Permit, keys},
+    admission::{pem, read_signing_request},
+    api::{
+        admission::leader,
+        shared::{context::Context, error::ApiError, request::require},
+    },
+    clock::wall,
+};
+
+/// An access key, and its certificate in PEM form.
+type Issued = (v1::AccessKey, String);
+
+fn end_of(lifetime: Duration) -> WallTime {
+    WallTime(wall().0 + lifetime.as_millis() as u64)
+}
+
+/// Returns a key that is valid from now on.
+pub(super) fn new_key(
+    context: &Context,
+    account: String,
+    hash: [u8; 32],
+    ttl: Option<prost_types::Duration>,
+) -> Result<AccessKey, ApiError> {
+    if context.about.level > 0 {
+        return Err(faulty(
+            "account",
+            "keys belong to a site: create one there, and name its account here as site:SITE/ACCOUNT",
+        ));
+    }
+    let lifetime = time("ttl", ttl, keys::DEFAULT_LIFETIME, 3660)?;
+    Ok(AccessKey { account: account.into(), hash, expires: end_of(lifetime), lifetime: Some(lifetime) })
+}
+
+/// Adds a key to the rules.
+pub(super) async fn store(context: &Context, id: &str, key: &AccessKey) -> Result<(), ApiError> {
+    let add = |state: &mut AccessState| {
+        if &*key.account == ANONYMOUS || !state.rules.accounts().contains_key(&key.account) {
+            return Err(faulty("account", &format!("the rules have no account {:?} that can have keys", key.account)));
+        }
+        // A renewal finds its key by the hash.
+        if state.keys.iter().any(|(other, known)| other != id && known.hash == key.hash) {
+            return Err(faulty("signing_request", "its key has a certificate already: renew that, or make a new key"));
+        }
+        state.keys.insert(id.to_owned(), key.clone());
+        Ok(())
+    };
+    context.edit_access(false, add).await.map(drop)
+}
+
+pub(super) async fn create_certificate(
+    context: &Context,
+    request: CreateCertificateRequest,
+) -> Result<Issued, ApiError> {
+    let (signing_request, hash) = signing_request(&request.signing_request)?;
+    let (id, key) = (keys::for_account().0, new_key(context, request.account, hash, request.ttl)?);
+    // The certificate is worth nothing until the rules have its key.
+    let issued = certify(context, signing_request, &id, &key).await?;
+    store(context, &id, &key).await.map(|()| issued)
+}
+
+pub(super) async fn renew_certificate(context: &Context, request: &str) -> Result<Issued, ApiError> {
+    let (signing_request, hash) = signing_request(request)?;
+    let (rules, unknown) = (context.gate.rules.get(), || ApiError::from(AccessError::Key(KeyError::Unknown)));
+    let (id, mut key) =
+        rules.keys.iter().find(|(_, key)| key.hash == hash).map(|(id, key)| (id, key.clone())).ok_or_else(unknown)?;
+    if Permit::current().author().credential.strip_prefix("key:") != Some(id) {
+        require(Need::Right(Right::Root))?;
+    }
+    let lifetime = key.lifetime.unwrap_or(keys::DEFAULT_LIFETIME);
+    // Each new end costs a record of the history.
+    if key.expires <= end_of(lifetime / 3 * 2) {
+        key.expires = end_of(lifetime);
+        let extend = |state: &mut AccessState| {
+            state.keys.get_mut(id).map(|known| known.expires = key.expires).ok_or_else(unknown)
+        };
+        context.edit_access(false, extend).await?;
+    }
+    certify(context, signing_request, id, &key).await
+}
+
+fn signing_request(text: &str) -> Result<(Vec<u8>, [u8; 32]), ApiError> {
+    read_signing_request(text)
+        .ok_or_else(|| faulty("signing_request", "must be PKCS #10 in PEM form, with ECDSA P-256 and SHA-256"))
+}
+
+async fn certify(
+    context: &Context,
+    signing_request: Vec<u8>,
+    id: &String,
+    key: &AccessKey,
+) -> Result<Issued, ApiError> {
+    let (name, key_id, expire_unix_millis) = (key.account.to_string(), id.clone(), key.expires.0);
+    let request = CertifyRequest { signing_request, name, key_id, expire_unix_millis, hosts: Vec::new() };
+    let chain = leader::answer(context, "", Kind::Certify(request)).await?.chain;
+    Ok((key_out((id, key)), pem(chain.first().ok_or(ApiError::Internal("the leader sent no certificate"))?)))
+}

@@ -1,0 +1,49 @@
+//! The times at which the certificates in this agent's files expire (A16).
+
+use std::path::{Path, PathBuf};
+
+use quorate_tls::{certificates, is_issuer, validity};
+use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
+
+/// The certificates on which one end of this agent relies.
+#[derive(Clone, Debug)]
+pub struct Own {
+    /// Its own certificate.
+    pub certificate: Expiry,
+    /// The CA certificate in the same file that expires first.
+    pub intermediate: Option<Expiry>,
+    /// The root that it trusts: the one of its own chain, or else the one that lasts longest.
+    pub root: Option<Expiry>,
+}
+
+/// The validity of a certificate.
+#[derive(Clone, Debug)]
+pub struct Expiry {
+    /// Its file.
+    pub file: PathBuf,
+    /// Its start and its end, in seconds of Unix time.
+    pub valid: (i64, i64),
+}
+
+impl Expiry {
+    fn of(file: &Path, certificate: Option<&CertificateDer<'_>>) -> Self {
+        let valid = certificate.and_then(validity).map_or((0, i64::MAX), std::ops::RangeInclusive::into_inner);
+        Self { file: file.into(), valid }
+    }
+}
+
+impl Own {
+    /// Returns the times of the chain from `file`, and of its root in the file `ca`.
+    pub(super) fn of(file: &Path, certified: &CertifiedKey, ca: Option<&Path>) -> Self {
+        let chain = &certified.cert;
+        let root = ca.and_then(|ca| {
+            let roots = certificates(ca).ok()?;
+            let rank =
+                |root: &CertificateDer<'_>| (chain.iter().any(|one| is_issuer(root, one)), Expiry::of(ca, Some(root)));
+            Some(roots.iter().map(rank).max_by_key(|(is_own, expiry)| (*is_own, expiry.valid.1))?.1)
+        });
+        let intermediates = chain.iter().skip(1).map(|one| Expiry::of(file, Some(one)));
+        let intermediate = intermediates.min_by_key(|expiry| expiry.valid.1);
+        Self { certificate: Expiry::of(file, chain.first()), intermediate, root }
+    }
+}

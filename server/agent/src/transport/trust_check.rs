@@ -1,0 +1,65 @@
+//! Finds members whose certificates this node would refuse now. Open connections outlast a change of the CA file, so only a new
+//! handshake shows that.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use quorate_core::types::{Address, NodeName};
+use quorate_tls::Fault;
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    CallError, Connector,
+    connector::{Target, attempt},
+};
+use crate::problems::{Problems, Subject};
+
+/// Pause between two looks at the files, and between two handshakes with a member that has failed one.
+const EVERY: Duration = Duration::from_secs(5);
+/// Time limit of a handshake.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Tries a handshake with all other members after each change of the TLS files, and repeats those that fail. Never ends while the
+/// certificates come from files.
+pub async fn check_trust<F: Future<Output = Vec<(NodeName, Address)>>>(
+    connector: Connector,
+    members: impl Fn() -> F,
+    problems: Problems,
+) {
+    let Some(tls) = connector.tls.filter(|tls| tls.credentials().is_none()) else { return };
+    let (mut config, mut suspects) = (tls.dialling(), BTreeSet::new());
+    loop {
+        sleep(EVERY).await;
+        let files = tls.clone();
+        let Ok(Some(present)) = spawn_blocking(move || files.dialling()).await else { return };
+        let is_new = config.replace(present.clone()).is_none_or(|before| !Arc::ptr_eq(&before, &present));
+        if !is_new && suspects.is_empty() {
+            continue;
+        }
+        let before = std::mem::take(&mut suspects);
+        for (name, address) in members().await.into_iter().filter(|(name, _)| is_new || before.contains(name)) {
+            let cut = CancellationToken::new();
+            let handshake = attempt(&connector.dns, Target::new(address.as_str(), &cut), Some(present.clone()));
+            match timeout(PATIENCE, handshake).await {
+                Ok(Err(CallError::Untrusted(fault @ (Fault::UnknownIssuer | Fault::Refused(_))))) => {
+                    let text =
+                        format!("a new connection to {name} fails, so a restart would split the cluster: {fault}");
+                    problems.begin(Subject::Certificate, &problem(&name), text);
+                    suspects.insert(name);
+                }
+                Ok(Ok(_) | Err(CallError::Untrusted(_))) => problems.end(Subject::Certificate, &problem(&name)),
+                // The member is tried again.
+                _ => suspects.extend([name]),
+            }
+            cut.cancel();
+        }
+        before.difference(&suspects).for_each(|name| problems.end(Subject::Certificate, &problem(name)));
+    }
+}
+
+fn problem(name: &NodeName) -> String {
+    format!("trust {name}")
+}

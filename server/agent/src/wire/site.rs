@@ -1,0 +1,75 @@
+//! The state of a site in the report of its seat.
+
+use std::time::Duration;
+
+use quorate_core::{
+    types::ServiceName,
+    wire::{SiteState, SiteTicket, Trouble},
+};
+use quorate_proto::peer::v1 as pb;
+
+use super::{
+    bounds::{WireError, clip, list, text},
+    words::{nanos, service_name},
+};
+
+pub(super) fn state_out(SiteState { ready, tickets }: &SiteState) -> pb::SiteState {
+    pb::SiteState {
+        ready: ready.iter().map(ToString::to_string).collect(),
+        tickets: tickets.iter().map(ticket_out).collect(),
+    }
+}
+
+pub(super) fn state(from: pb::SiteState) -> Result<SiteState, WireError> {
+    Ok(SiteState {
+        ready: list("site.ready", from.ready, |name| service_name("site.ready", &name))?.into_iter().collect(),
+        tickets: list("site.tickets", from.tickets, ticket)?.into_iter().collect(),
+    })
+}
+
+fn ticket_out((name, SiteTicket { slowest, trouble }): (&ServiceName, &SiteTicket)) -> pb::SiteTicket {
+    let kind = match trouble {
+        None => pb::Trouble::Unspecified,
+        Some((Trouble::EarlierFailure, _)) => pb::Trouble::EarlierFailure,
+        Some((Trouble::Failure, _)) => pb::Trouble::Failure,
+        Some((Trouble::NoNode, _)) => pb::Trouble::NoNode,
+    };
+    pb::SiteTicket {
+        ticket: name.to_string(),
+        slowest_service: slowest.0.to_string(),
+        loss_timeout_nanos: nanos(slowest.1),
+        trouble: kind.into(),
+        why: trouble.as_ref().map(|(_, why)| clip(why)).unwrap_or_default(),
+    }
+}
+
+fn ticket(from: pb::SiteTicket) -> Result<(ServiceName, SiteTicket), WireError> {
+    let kind = match from.trouble() {
+        pb::Trouble::Unspecified => None,
+        pb::Trouble::EarlierFailure => Some(Trouble::EarlierFailure),
+        pb::Trouble::Failure => Some(Trouble::Failure),
+        pb::Trouble::NoNode => Some(Trouble::NoNode),
+    };
+    let slowest = service_name("site.slowest_service", &from.slowest_service)?;
+    let ticket = SiteTicket {
+        slowest: (slowest, Duration::from_nanos(from.loss_timeout_nanos)),
+        trouble: kind.zip(Some(text("site.why", from.why)?)),
+    };
+    Ok((service_name("site.ticket", &from.ticket)?, ticket))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn state_survives_the_wire() {
+        let name = |text: &str| ServiceName::new(text).unwrap();
+        for kind in [None, Some(Trouble::EarlierFailure), Some(Trouble::Failure), Some(Trouble::NoNode)] {
+            let trouble = kind.map(|kind| (kind, "db keeps failing".to_owned()));
+            let ticket = SiteTicket { slowest: (name("db"), Duration::from_secs(2)), trouble };
+            let site = SiteState { ready: [name("copy")].into(), tickets: [(name("shop"), ticket)].into() };
+            assert_eq!(state(state_out(&site)), Ok(site));
+        }
+    }
+}

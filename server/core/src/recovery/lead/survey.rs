@@ -1,0 +1,127 @@
+//! The survey of a site: which tickets its processes use, and whether the services of each ticket work (H10).
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+};
+
+use super::{Lead, forecast::obstacles_text};
+use crate::{
+    recovery::{
+        Survey, TicketSurvey,
+        placement::{Facts, Obstacle, of_service, place},
+    },
+    types::{
+        Instant, NodeName, ServiceName, Slot,
+        service::{LossTimes, Service},
+    },
+    wire::{Stage, UnitState},
+};
+
+/// Services, each with a reason.
+type Reasons<'a> = BTreeMap<&'a ServiceName, String>;
+
+impl Lead {
+    /// Returns the survey; none until all members have reported, and the tickets of the site are known.
+    pub(in crate::recovery) fn survey(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool) -> Option<Survey> {
+        let held = &self.tickets.as_ref().filter(|_| self.stage != Stage::Prepare)?.held;
+        let mut survey = Survey { in_use: held.clone(), ..Survey::default() };
+        self.find_processes(now, has_name, &mut survey);
+        let units = self.posts.values().flat_map(|post| post.units.values());
+        let ready = units.filter(|unit| unit.state == UnitState::Ready).map(|unit| &unit.slot);
+        let finished = self.goal.units.iter().filter(|(slot, node)| self.catalog.is_finished(slot, node));
+        survey.ready = ready.chain(finished.map(|(slot, _)| slot)).map(|slot| slot.service.clone()).collect();
+        let tickets: BTreeSet<_> = self.order.iter().filter_map(|service| service.ticket.clone()).collect();
+        if tickets.is_empty() {
+            return Some(survey);
+        }
+        let (mut failures, mut obstacles) = (self.service_failures(&survey.ready), self.service_obstacles(tickets));
+        for service in self.order.iter() {
+            let (name, Some(ticket)) = (&service.name, &service.ticket) else { continue };
+            let slowest = (name.clone(), service.loss_timeout);
+            let new =
+                TicketSurvey { slowest: slowest.clone(), is_ready: true, failure: None, obstacle: None, generation: 0 };
+            let services = survey.tickets.entry(ticket.clone()).or_insert(new);
+            if slowest.1 > services.slowest.1 {
+                services.slowest = slowest;
+            }
+            services.is_ready &= self.is_ready_or_stopped(name);
+            services.failure = services.failure.take().or(failures.remove(name));
+            services.obstacle = services.obstacle.take().or(obstacles.remove(name));
+            services.generation += service.revision + self.generations.get(name).copied().unwrap_or_default();
+        }
+        Some(survey)
+    }
+
+    /// Notes the tickets under which a process may run.
+    fn find_processes(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool, survey: &mut Survey) {
+        // A node that was lost before this grant may have run any service, also one that is not defined any more.
+        let is_recent = |time: Instant| now.since(time) < LossTimes::LOCAL.ttl;
+        survey.has_unknown_process = is_recent(self.since);
+        let starts = self.unconfirmed_starts.iter().filter(|(_, time)| is_recent(**time));
+        survey.in_use.extend(starts.map(|(ticket, _)| ticket.clone()));
+        for post in self.posts.values() {
+            for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
+                survey.in_use.extend(self.ticket_of(unit).cloned());
+                survey.has_unknown_process |= post.safety.is_none() && unit.state.is_live() && !self.is_current(unit);
+            }
+        }
+        for (slot, duty) in &self.catalog.fencing.duties {
+            match self.catalog.services.get(&slot.service) {
+                Some(service) => survey.in_use.extend(service.ticket.clone()),
+                None => survey.has_unknown_process |= self.unit(slot, &duty.holder.name).is_none(),
+            }
+        }
+        let with_name = self.order.iter().filter(|service| service.ticket.is_some() && has_name(&service.name));
+        survey.in_use.extend(with_name.filter_map(|service| service.ticket.clone()));
+    }
+
+    fn is_ready_or_stopped(&self, name: &ServiceName) -> bool {
+        let is_ready = |(slot, node): &(Slot, NodeName)| {
+            self.catalog.is_finished(slot, node)
+                || self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
+        };
+        let mut units = of_service(&self.goal.units, name).peekable();
+        !self.catalog.is_wanted(name) || units.peek().is_some() && units.all(is_ready)
+    }
+
+    /// Returns the services that keep failing, or require one that does. Placement tries all other nodes first.
+    fn service_failures(&self, ready: &BTreeSet<ServiceName>) -> Reasons<'_> {
+        let mut failures = Reasons::new();
+        for service in self.order.iter().filter(|one| !ready.contains(&one.name) && self.catalog.is_wanted(&one.name)) {
+            let failure = |at @ (slot, node): &(Slot, NodeName)| {
+                let unit = self.unit(slot, node).filter(|unit| self.is_current(unit) && !self.restarts.contains(at))?;
+                (unit.late && unit.tries > service.restart.tries).then_some(&unit.why)
+            };
+            let mut units = of_service(&self.goal.units, &service.name).map(failure);
+            let own = units.next().flatten().filter(|_| units.all(|why| why.is_some()));
+            let own = own.map(|why| format!("{} keeps failing: {why}", service.name));
+            let why = own.or_else(|| self.catalog.requirements(service).find_map(|on| failures.get(on).cloned()));
+            failures.extend(why.map(|why| (&service.name, why)));
+        }
+        failures
+    }
+
+    /// Returns the services that would have no node if the site had these tickets. A service that waits for an operator or
+    /// for fencing is not among them: another site must not take over for that.
+    fn service_obstacles(&self, tickets: BTreeSet<ServiceName>) -> Reasons<'_> {
+        let goal = place(&self.catalog, &self.levels, &Facts { tickets: Some(tickets), ..self.facts() });
+        let (mut reasons, mut waiting) = (Reasons::new(), BTreeSet::new());
+        let is_unplaced = |service: &&Service| of_service(&goal.units, &service.name).next().is_none();
+        for service in self.order.iter().map(AsRef::as_ref).filter(is_unplaced) {
+            let waits = |(_, why): &(NodeName, Obstacle)| {
+                matches!(why, Obstacle::Unfenced | Obstacle::After(_) | Obstacle::Kept | Obstacle::Maintenance)
+            };
+            let mut required = service.requires.iter().chain(&service.placement.with);
+            match goal.unplaced.get(&Slot { service: service.name.clone(), index: 0 }) {
+                Some(obstacles) if !obstacles.iter().any(waits) && !required.any(|on| waiting.contains(on)) => {
+                    let why = format!("{} can run on no node ({})", service.name, obstacles_text(obstacles));
+                    reasons.insert(&service.name, why);
+                }
+                _ => waiting.extend([&service.name]),
+            }
+        }
+        reasons
+    }
+}

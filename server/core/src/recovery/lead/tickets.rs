@@ -1,0 +1,89 @@
+//! Tickets at the primary. The primary of a site follows the tickets that it has, and the one above places them.
+
+use alloc::collections::BTreeSet;
+
+use super::{Lead, Say};
+use crate::{
+    recovery::placement::Facts,
+    types::{Instant, ServiceName, Slot, service::Failover},
+    wire::{UnitReport, UnitState},
+};
+
+/// The tickets of a cluster in the cluster above.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Tickets {
+    /// Those that it has.
+    pub held: BTreeSet<ServiceName>,
+    /// Those that it gives back when all that needs them has stopped.
+    pub ending: BTreeSet<ServiceName>,
+}
+
+impl Lead {
+    /// The cluster has these tickets now.
+    pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets) -> Say {
+        if self.tickets.as_ref() == Some(tickets) {
+            return Say::new();
+        }
+        if let Some(before) = self.tickets.replace(tickets.clone()) {
+            tickets.held.difference(&before.held).for_each(|ticket| self.forget_failures(ticket));
+            for ticket in before.held.difference(&tickets.held) {
+                if self.has_unconfirmed_start(ticket) {
+                    self.unconfirmed_starts.insert(ticket.clone(), now);
+                }
+            }
+        }
+        self.review(now)
+    }
+
+    /// Gives the services of a ticket all their attempts again.
+    fn forget_failures(&mut self, ticket: &ServiceName) {
+        let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
+        let failed = units.filter(|(unit, _)| unit.state == UnitState::Failed && self.ticket_of(unit) == Some(ticket));
+        let failed: BTreeSet<_> = failed.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
+        self.restarts.extend(failed);
+    }
+
+    /// Returns whether a member may be starting an instance that neither a report nor a name shows yet.
+    fn has_unconfirmed_start(&self, ticket: &ServiceName) -> bool {
+        self.posts.values().any(|post| {
+            let mut orders = post.sent.iter().flat_map(|orders| &orders.units).filter(|order| order.start);
+            orders.any(|order| {
+                let service = self.catalog.services.get(&order.slot.service);
+                service.is_some_and(|service| service.ticket.as_ref() == Some(ticket) && !service.is_exclusive())
+                    && post.units.get(&order.slot).is_none_or(|unit| unit.state == UnitState::Failed)
+            })
+        })
+    }
+
+    /// Whether the cluster has a ticket.
+    pub(in crate::recovery) fn has_ticket(&self, ticket: &ServiceName) -> bool {
+        self.tickets.as_ref().is_some_and(|tickets| tickets.held.contains(ticket))
+    }
+
+    /// Whether the cluster has lost a ticket without a time to stop.
+    pub(super) fn has_lost(&self, ticket: &ServiceName) -> bool {
+        let has = |tickets: &Tickets| tickets.held.contains(ticket) || tickets.ending.contains(ticket);
+        self.tickets.as_ref().is_some_and(|tickets| !has(tickets))
+    }
+
+    /// Returns the ticket under which an instance runs. A member of an earlier release does not report it.
+    pub(super) fn ticket_of<'a>(&'a self, unit: &'a UnitReport) -> Option<&'a ServiceName> {
+        unit.ticket.as_ref().or_else(|| self.catalog.services.get(&unit.slot.service)?.ticket.as_ref())
+    }
+
+    /// Adds what seats report about their sites. A site keeps its ticket whatever becomes of the ticket's `needs`.
+    pub(super) fn add_site_facts(&self, facts: &mut Facts) {
+        for (node, post) in &self.posts {
+            let Some(site) = post.safety.as_ref().and_then(|safety| safety.site.as_ref()) else { continue };
+            for (name, ticket) in &self.catalog.services {
+                let key = (name.clone(), node.clone());
+                let is_there =
+                    post.units.get(&Slot { service: name.clone(), index: 0 }).is_some_and(|unit| unit.state.is_live());
+                facts.site_obstacles.extend(site.obstacle(ticket).filter(|_| !is_there).map(|why| (key.clone(), why)));
+                let trouble = site.tickets.get(name).and_then(|services| services.trouble.clone());
+                let stays = is_there && ticket.failover == Failover::Manual;
+                facts.troubles.extend(trouble.filter(|_| !stays).map(|trouble| (key, trouble)));
+            }
+        }
+    }
+}

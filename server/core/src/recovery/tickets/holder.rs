@@ -1,0 +1,297 @@
+//! The tickets of one seat. The holder turns the orders of the cluster above into names and rights in its site, and the
+//! state of the site's services into facts for the seat.
+
+use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
+
+use super::{ENDING_TICKETS, Survey, TICKET_TOKENS, TICKETS, TicketRight, TicketRights};
+use crate::{
+    recovery::{ProcessFact, ProcessFactKind, ProcessOrder},
+    types::{Duration, Instant, Path, ServiceName, Slot, Token, service::Service},
+    wire::{SiteState, SiteTicket, Trouble},
+};
+
+/// Time for which a new seat keeps the names of the last one, until it has a right of its own.
+const INHERITED: Duration = Duration::from_secs(5);
+/// Time before the end of its right at which a ticket lapses.
+const MARGIN: Duration = Duration::from_millis(500);
+/// Length of the lease of a ticket whose right has no end.
+const ENDLESS_LEASE: Duration = Duration::from_secs(5);
+/// Time for which a service may be without a node before its ticket may leave. It covers the restart of an agent.
+const PLACEMENT_PATIENCE: Duration = Duration::from_secs(10);
+/// Time for which the services of a ticket must be ready before their earlier failure is forgotten.
+const PROBATION: Duration = Duration::from_secs(10);
+/// Pause before a ticket returns to a site that it has left for a failure: at first, and at most. It doubles each time.
+const RETURN_PAUSE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
+
+/// One grant of a ticket to this site. The next seat continues with it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TicketRun {
+    /// Number of the run.
+    pub run: u64,
+    /// The ticket.
+    pub service: Arc<Service>,
+    /// Number of restarts that operators had requested.
+    pub generation: u64,
+    /// Level of the ticket.
+    pub level: u32,
+    /// Fencing token of the ticket; none if a seat of an earlier release has received it.
+    pub token: Option<Token>,
+}
+
+/// A name that the site must have.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TicketName<'a> {
+    /// A name whose value is the run.
+    Run(Path, &'a Slot, &'a TicketRun),
+    /// A name whose value is the number of a run and its token.
+    Token(Path, u64, Token),
+}
+
+/// The tickets of one seat.
+#[derive(Clone, Debug, Default)]
+pub struct TicketHolder {
+    tickets: BTreeMap<Slot, Ticket>,
+    /// The last survey.
+    survey: Option<Survey>,
+    /// The tickets that have left this site for a failure, and were not ready here since.
+    failures: BTreeMap<ServiceName, Failure>,
+    facts: Vec<ProcessFact>,
+}
+
+#[derive(Clone, Debug)]
+struct Ticket {
+    run: TicketRun,
+    stage: Stage,
+    /// The end of its right; none if it has no end.
+    until: Option<Instant>,
+    /// Whether that end is a guess, because an earlier seat has started the run.
+    is_inherited: bool,
+    /// The last fact about its health that the seat has.
+    health: Option<ProcessFactKind>,
+    /// The time since which one of its services has had no node.
+    unplaced_since: Option<Instant>,
+    /// The time since which all its services have been ready.
+    ready_since: Option<Instant>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Stage {
+    /// Its right is too short to begin. The cluster above renews it or takes the ticket back.
+    Waiting,
+    /// Its services run.
+    Held,
+    /// Its services stop within their `stop_timeout`.
+    Ending,
+    /// Its services stop within their `loss_timeout`.
+    Lapsed,
+}
+
+#[derive(Clone, Debug)]
+struct Failure {
+    why: String,
+    count: u32,
+    pause_end: Instant,
+    /// The [`TicketSurvey::generation`](super::TicketSurvey::generation) that has failed.
+    generation: u64,
+}
+
+impl Ticket {
+    fn new(run: TicketRun, stage: Stage, until: Option<Instant>) -> Self {
+        Self { run, stage, until, is_inherited: false, health: None, unplaced_since: None, ready_since: None }
+    }
+
+    /// Returns the reason why its services do not work in this site.
+    fn trouble(&self, now: Instant, survey: &Survey) -> Option<(Trouble, String)> {
+        let services = survey.tickets.get(&self.run.service.name)?;
+        let has_waited = self.unplaced_since.is_some_and(|since| now.since(since) >= PLACEMENT_PATIENCE);
+        let obstacle = services.obstacle.clone().filter(|_| has_waited).map(|why| (Trouble::NoNode, why));
+        services.failure.clone().map(|why| (Trouble::Failure, why)).or(obstacle)
+    }
+}
+
+impl TicketHolder {
+    /// Continues with a run of an earlier seat.
+    pub fn adopt(&mut self, now: Instant, slot: Slot, run: TicketRun, is_ending: bool) {
+        let TicketRun { run: number, ref service, generation, level, .. } = run;
+        let kind = ProcessFactKind::Adopted { service: service.clone(), generation, level, ready: true, kept: false };
+        let ticket = Ticket::new(run, if is_ending { Stage::Ending } else { Stage::Held }, Some(now + INHERITED));
+        let ticket = Ticket { is_inherited: true, health: Some(ProcessFactKind::Ready), ..ticket };
+        if self.tickets.insert(slot.clone(), ticket).is_none() {
+            self.facts.push(ProcessFact { slot, run: number, kind });
+        }
+    }
+
+    /// Follows an order of the seat. `until` is the end of the right that comes with a launch.
+    pub fn on_order(&mut self, now: Instant, order: ProcessOrder, until: Option<Instant>) {
+        match order {
+            ProcessOrder::Launch { slot, run, service, generation, level, token, .. } => {
+                if let Some(why) = self.survey.as_ref().and_then(|_| self.site_state(now).obstacle(&service)) {
+                    return self.facts.push(ProcessFact { slot, run, kind: ProcessFactKind::Unfit(why) });
+                }
+                let run = TicketRun { run, service, generation, level, token };
+                self.tickets.insert(slot, Ticket::new(run, Stage::Waiting, until));
+            }
+            ProcessOrder::Stop { slot, run, .. } => self.stop(now, &slot, run),
+            ProcessOrder::Define { slot, run, service } => {
+                if let Some(ticket) = self.ticket(&slot, run) {
+                    ticket.run.service = service;
+                }
+            }
+            ProcessOrder::Keep { slot, run, keep } => {
+                self.facts.push(ProcessFact { slot, run, kind: ProcessFactKind::Kept(keep) });
+            }
+            ProcessOrder::Freeze { .. }
+            | ProcessOrder::Thaw { .. }
+            | ProcessOrder::Signal { .. }
+            | ProcessOrder::Probe { .. }
+            | ProcessOrder::Clean { .. }
+            | ProcessOrder::RequireFencing { .. }
+            | ProcessOrder::StopTimeout { .. }
+            | ProcessOrder::Dependents { .. } => {}
+        }
+    }
+
+    fn ticket(&mut self, slot: &Slot, run: u64) -> Option<&mut Ticket> {
+        self.tickets.get_mut(slot).filter(|ticket| ticket.run.run == run)
+    }
+
+    fn stop(&mut self, now: Instant, slot: &Slot, run: u64) {
+        let is_up =
+            |ticket: &&mut Ticket| ticket.run.run == run && matches!(ticket.stage, Stage::Waiting | Stage::Held);
+        let Some(ticket) = self.tickets.get_mut(slot).filter(is_up) else { return };
+        ticket.stage = Stage::Ending;
+        let services = self.survey.as_ref().and_then(|survey| survey.tickets.get(&slot.service));
+        if let Some((why, generation)) = services.and_then(|one| Some((one.failure.clone()?, one.generation))) {
+            let count = self.failures.get(&slot.service).map_or(0, |failure| failure.count + 1);
+            let pause_end = now + RETURN_PAUSE.0.saturating_mul(1 << count.min(8)).min(RETURN_PAUSE.1);
+            self.failures.insert(slot.service.clone(), Failure { why, count, pause_end, generation });
+        }
+    }
+
+    /// Notes the end of a run's right, as the seat has it now.
+    pub fn on_right(&mut self, slot: &Slot, run: u64, until: Option<Instant>) {
+        if let Some(ticket) = self.ticket(slot, run) {
+            (ticket.until, ticket.is_inherited) = (until, false);
+        }
+    }
+
+    /// Begins the tickets whose right lasts, and ends the others. Returns the tickets that have lapsed.
+    pub fn check_rights(&mut self, now: Instant) -> Vec<ServiceName> {
+        let mut lapsed = Vec::new();
+        for (slot, ticket) in &mut self.tickets {
+            match (ticket.stage, ticket.until.is_none_or(|until| until >= now + MARGIN)) {
+                (Stage::Waiting, true) => ticket.stage = Stage::Held,
+                (Stage::Held | Stage::Ending, false) => {
+                    ticket.stage = Stage::Lapsed;
+                    lapsed.push(slot.service.clone());
+                }
+                _ => {}
+            }
+        }
+        lapsed
+    }
+
+    /// Takes the present state of the site, and tells the seat about the health and the end of its tickets.
+    pub fn on_survey(&mut self, now: Instant, survey: Survey) {
+        self.failures.retain(|name, failure| {
+            survey.tickets.get(name).is_some_and(|services| services.generation == failure.generation)
+        });
+        for (slot, mut ticket) in core::mem::take(&mut self.tickets) {
+            let services = survey.tickets.get(&slot.service);
+            let is_unplaced = services.is_some_and(|services| services.obstacle.is_some());
+            ticket.unplaced_since = ticket.unplaced_since.or(Some(now)).filter(|_| is_unplaced);
+            let is_free = survey.is_free(&slot.service);
+            let fact = match (ticket.stage, ticket.trouble(now, &survey)) {
+                (Stage::Ending, _) if is_free => Some(ProcessFactKind::Gone(String::from("stopped"))),
+                (Stage::Lapsed, _) if is_free => Some(ProcessFactKind::Lapsed),
+                (Stage::Held, Some((_, why))) => Some(ProcessFactKind::Degraded(why)),
+                (Stage::Held, None) if services.is_none_or(|services| services.is_ready) => {
+                    Some(ProcessFactKind::Ready)
+                }
+                _ => None,
+            };
+            let has_ended = matches!(fact, Some(ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed));
+            if let Some(kind) = fact.filter(|fact| ticket.health.as_ref() != Some(fact)) {
+                ticket.health = Some(kind.clone());
+                self.facts.push(ProcessFact { slot: slot.clone(), run: ticket.run.run, kind });
+            }
+            // A service without a readiness check is ready for a moment at each start.
+            let is_ready = ticket.stage == Stage::Held && services.is_some_and(|services| services.is_ready);
+            ticket.ready_since = ticket.ready_since.or(Some(now)).filter(|_| is_ready);
+            if ticket.ready_since.is_some_and(|since| now.since(since) >= PROBATION) {
+                self.failures.remove(&slot.service);
+            }
+            if !has_ended {
+                self.tickets.insert(slot, ticket);
+            }
+        }
+        self.survey = Some(survey);
+    }
+
+    /// Returns the facts for the seat since the last call.
+    pub fn take_facts(&mut self) -> Vec<ProcessFact> {
+        core::mem::take(&mut self.facts)
+    }
+
+    /// Returns whether the site has no ticket, and waits for the end of none.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.tickets.is_empty()
+    }
+
+    /// Returns whether a ticket waits for the end of its processes. Only a survey that is made after this call may show that end.
+    #[must_use]
+    pub fn awaits_end(&self) -> bool {
+        self.tickets.values().any(|ticket| matches!(ticket.stage, Stage::Ending | Stage::Lapsed))
+    }
+
+    /// Returns the rights for the leases of the site's members. A right that this seat has only taken over does not count.
+    #[must_use]
+    pub fn rights(&self, now: Instant) -> TicketRights {
+        let right = |ticket: &Ticket| TicketRight {
+            until: ticket.until.unwrap_or(now + ENDLESS_LEASE),
+            stop_within: ticket.run.service.loss_timeout,
+            token: ticket.run.token,
+        };
+        let own = self.tickets.iter().filter(|(_, ticket)| !ticket.is_inherited && ticket.stage != Stage::Lapsed);
+        own.map(|(slot, ticket)| (slot.service.clone(), right(ticket))).collect()
+    }
+
+    /// Returns the names that the site must have. The caller binds them in this order, and then unbinds all others.
+    #[must_use]
+    pub fn names(&self) -> Vec<TicketName<'_>> {
+        let mut names = Vec::new();
+        for (slot, Ticket { run, stage, .. }) in &self.tickets {
+            let path = |prefix: &str| Path::new(&format!("{prefix}{}", slot.service)).ok();
+            let prefix = match stage {
+                Stage::Held => TICKETS,
+                Stage::Ending => ENDING_TICKETS,
+                Stage::Waiting | Stage::Lapsed => continue,
+            };
+            names.extend(
+                path(TICKET_TOKENS).zip(run.token).map(|(path, token)| TicketName::Token(path, run.run, token)),
+            );
+            names.extend(path(prefix).map(|path| TicketName::Run(path, slot, run)));
+        }
+        names
+    }
+
+    /// Returns the state of the site for the placement of tickets. Before the first survey the site suits no ticket.
+    #[must_use]
+    pub fn site_state(&self, now: Instant) -> SiteState {
+        let Some(survey) = &self.survey else { return SiteState::default() };
+        let mut state = SiteState { ready: survey.ready.clone(), tickets: BTreeMap::new() };
+        for (name, services) in &survey.tickets {
+            let ticket = self.tickets.get(&Slot { service: name.clone(), index: 0 });
+            let failure = self.failures.get(name).map(|Failure { why, pause_end, .. }| {
+                (if now < *pause_end { Trouble::Failure } else { Trouble::EarlierFailure }, why.clone())
+            });
+            let trouble = match ticket.filter(|ticket| matches!(ticket.stage, Stage::Waiting | Stage::Held)) {
+                Some(ticket) => ticket.trouble(now, survey),
+                None => services.obstacle.clone().map(|why| (Trouble::NoNode, why)).or(failure),
+            };
+            state.tickets.insert(name.clone(), SiteTicket { slowest: services.slowest.clone(), trouble });
+        }
+        state
+    }
+}

@@ -1,0 +1,101 @@
+//! The lease of a ticket, from the seat down to each member (H3).
+//!
+//! ```text
+//!   cluster above --right--> seat --rights--> primary <--question with the member's time-- member --deadline--> runner
+//!                                                     --how long each ticket still lasts-->
+//! ```
+//!
+//! The seat and the primary share one clock. A member counts from the moment of its question, so a late answer gives it less
+//! time, never more. No step extends a lease: only the cluster above does.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use crate::{
+    types::{Duration, Instant, ServiceName, Token, service::Service},
+    wire::TicketLease,
+};
+
+/// Pause between two questions of a member whose leases last.
+const RENEWAL: Duration = Duration::from_millis(250);
+
+/// The right of a site to run the services of a ticket, by the clock of this node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct TicketRight {
+    /// The right ends then. No service starts later.
+    pub until: Instant,
+    /// The time after `until` within which all services must have stopped.
+    pub stop_within: Duration,
+    /// The fencing token of the ticket.
+    pub token: Option<Token>,
+}
+
+/// The rights of tickets that a node knows.
+pub type TicketRights = BTreeMap<ServiceName, TicketRight>;
+
+/// The rights that last, as leases for a member. Each is 1/32 shorter, for clocks that differ by 1 % in each direction.
+pub fn leases(rights: &TicketRights, now: Instant) -> Vec<TicketLease> {
+    let shortened = |span: Duration| span.saturating_sub(span / 32);
+    let lease = |(ticket, right): (&ServiceName, &TicketRight)| TicketLease {
+        ticket: ticket.clone(),
+        left: shortened(right.until.since(now)),
+        stop_within: right.stop_within,
+        token: right.token,
+    };
+    rights.iter().filter(|(_, right)| right.until > now).map(lease).collect()
+}
+
+/// The leases of a member.
+#[derive(Clone, Hash, Debug, Default)]
+pub struct Leases {
+    rights: TicketRights,
+    /// When the primary was last asked.
+    asked: Instant,
+    /// Whether the primary is to be asked now.
+    is_due: bool,
+}
+
+impl Leases {
+    /// These tickets are needed now. The primary is asked if a lease is missing, or is due for renewal.
+    pub fn need(&mut self, now: Instant, tickets: &[&ServiceName]) {
+        self.rights.retain(|ticket, _| tickets.contains(&ticket));
+        let is_missing = |ticket: &&ServiceName| self.right(ticket).until <= now;
+        self.is_due = tickets.iter().any(is_missing) || !tickets.is_empty() && now.since(self.asked) >= RENEWAL;
+    }
+
+    /// Whether to ask the primary. The question counts as sent.
+    pub fn ask(&mut self, now: Instant) -> bool {
+        if self.is_due {
+            self.asked = now;
+        }
+        core::mem::take(&mut self.is_due)
+    }
+
+    /// The answer to the question that was sent at `asked`.
+    pub fn on_answer(&mut self, asked: Instant, leases: Vec<TicketLease>) {
+        let from = asked.min(self.asked);
+        for TicketLease { ticket, left, stop_within, token } in leases {
+            self.rights.insert(ticket, TicketRight { until: from + left, stop_within, token });
+        }
+    }
+
+    /// Until when a service may start, if it needs a ticket.
+    pub fn last_start(&self, service: &Service) -> Option<Instant> {
+        Some(self.right(service.ticket.as_ref()?).until.min(self.deadline(service)?))
+    }
+
+    /// When a service must begin to stop, if it needs a ticket.
+    pub fn deadline(&self, service: &Service) -> Option<Instant> {
+        let TicketRight { until, stop_within, .. } = self.right(service.ticket.as_ref()?);
+        Some(until + stop_within - service.loss_timeout)
+    }
+
+    /// Returns the token with which an instance starts: its `own` one, within that of its ticket.
+    pub fn token(&self, service: &Service, own: Option<Token>) -> Option<Token> {
+        let ticket = service.ticket.as_ref().and_then(|ticket| self.right(ticket).token);
+        ticket.map(|ticket| ticket.nest(own)).or(own)
+    }
+
+    fn right(&self, ticket: &ServiceName) -> TicketRight {
+        self.rights.get(ticket).copied().unwrap_or_default()
+    }
+}

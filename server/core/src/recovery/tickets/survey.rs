@@ -1,0 +1,44 @@
+//! The state of a site's tickets, as the primary of the site sees it.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+};
+
+use crate::types::{Duration, ServiceName};
+
+/// The services of a site, grouped by ticket.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Survey {
+    /// The services that have a ready instance.
+    pub ready: BTreeSet<ServiceName>,
+    /// The tickets that services name.
+    pub tickets: BTreeMap<ServiceName, TicketSurvey>,
+    /// The tickets under which a process may run or start, whatever the definitions say now.
+    pub in_use: BTreeSet<ServiceName>,
+    /// Whether a process may run whose ticket is unknown.
+    pub has_unknown_process: bool,
+}
+
+/// The services of one ticket.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TicketSurvey {
+    /// The service with the longest `loss_timeout`, and that time.
+    pub slowest: (ServiceName, Duration),
+    /// Whether all of them are ready or stopped.
+    pub is_ready: bool,
+    /// The failure of a service that has been tried on all its nodes.
+    pub failure: Option<String>,
+    /// The reason why a service can run on no node, even with the ticket.
+    pub obstacle: Option<String>,
+    /// A number that changes when an operator changes or restarts one of the services.
+    pub generation: u64,
+}
+
+impl Survey {
+    /// Returns whether no process runs or starts under a ticket.
+    #[must_use]
+    pub fn is_free(&self, ticket: &ServiceName) -> bool {
+        !self.has_unknown_process && !self.in_use.contains(ticket)
+    }
+}

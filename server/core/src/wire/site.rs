@@ -1,0 +1,60 @@
+//! The state of a site, by which the primary of a cluster of clusters places tickets (U9, H10).
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+};
+
+use crate::types::{Duration, ServiceName, service::Service};
+
+/// The services of a site, as its seat reports them.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct SiteState {
+    /// The services that have a ready instance.
+    pub ready: BTreeSet<ServiceName>,
+    /// The tickets that services name.
+    pub tickets: BTreeMap<ServiceName, SiteTicket>,
+}
+
+/// The services of one ticket in a site.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct SiteTicket {
+    /// The service with the longest `loss_timeout`, and that time.
+    pub slowest: (ServiceName, Duration),
+    /// The reason to prefer another site, with its text.
+    pub trouble: Option<(Trouble, String)>,
+}
+
+/// A reason to prefer another site for a ticket.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Trouble {
+    /// A service kept failing when the site last had the ticket, a while ago.
+    EarlierFailure,
+    /// A service keeps failing, or did so a moment ago.
+    Failure,
+    /// A service can run on no node.
+    NoNode,
+}
+
+impl SiteState {
+    /// Returns the reason why the site must not get a ticket.
+    #[must_use]
+    pub fn obstacle(&self, ticket: &Service) -> Option<String> {
+        let Some(SiteTicket { slowest: (service, needed), .. }) = self.tickets.get(&ticket.name) else {
+            return Some(String::from("no service there has this ticket"));
+        };
+        // The next site waits no longer than the ticket says.
+        let allowed = ticket.loss_timeout;
+        if *needed > allowed {
+            return Some(format!(
+                "{service} may need {needed:?} to stop (`loss_timeout`), but its ticket allows {allowed:?} (`stop_within`)"
+            ));
+        }
+        let missing = ticket
+            .site_needs
+            .iter()
+            .find(|name| !ServiceName::new(name).is_ok_and(|name| self.ready.contains(&name)))?;
+        Some(format!("{missing} is not ready there"))
+    }
+}

@@ -1,0 +1,202 @@
+//! Tickets on both levels (H3, H10, U9, D4). The checkers watch the processes in the sites.
+
+use std::{panic::Location, sync::Arc};
+
+use quorate_core::{
+    Command, Event,
+    database::catalog::Edit,
+    recovery::Directive,
+    types::{
+        Duration, Features, ServiceName, Slot,
+        service::{Restart, Service},
+    },
+};
+use quorate_sim::{
+    dice::Dice,
+    hierarchy::{Hierarchy, faults},
+    host,
+    network::Network,
+    run::tune_seats,
+};
+
+use crate::common::S;
+
+const DB: usize = 0;
+const COPY: usize = 1;
+const TICKET: usize = 2;
+const WEB: usize = 3;
+
+/// Two sites of three nodes that have the service of a ticket, and an arbitrator.
+struct Shop {
+    both: Hierarchy,
+    ticket: Service,
+}
+
+impl Shop {
+    /// Returns the sites while site 0 runs the service.
+    fn new(seed: u64) -> Self {
+        let mut both = Hierarchy::new(seed, &[3, 3, 1], Network::new(1, S / 500, S / 300), tune_seats);
+        both.run_tickets();
+        both.start();
+        both.run_for(S * 20);
+        let mut ticket = both.sites[2].script_service(TICKET, None);
+        (ticket.placement.preferred, ticket.placement.only_preferred) = (vec![host::name(0), host::name(1)], true);
+        (ticket.loss_timeout, ticket.start_timeout, ticket.stop_timeout) = (S * 2, S * 3600, S * 3600);
+        let mut shop = Self { both, ticket };
+        for site in 0..2 {
+            assert!(shop.both.sites[site].use_features(Features::FENCING));
+            shop.define(site, DB, b"");
+        }
+        shop.both.run_for(S);
+        shop.change_ticket(|_| ());
+        shop.expect("recovery", S * 30, |shop| shop.runs(0, DB));
+        shop
+    }
+
+    /// Defines a service in a site. All but the copy need the ticket.
+    fn define(&mut self, site: usize, number: usize, body: &[u8]) {
+        let service = Service {
+            ticket: (number != COPY).then(|| self.ticket.name.clone()),
+            body: Arc::from(body),
+            stop_timeout: S * 10,
+            restart: Restart { tries: 2, window: S * 60, pause: S / 10, pause_max: S },
+            ..self.both.sites[site].script_service(number, None)
+        };
+        assert!(self.both.sites[site].amend(vec![Edit::Put(service.into())]));
+    }
+
+    fn change_ticket(&mut self, change: impl FnOnce(&mut Service)) {
+        let is_new = self.both.above.catalog().is_none_or(|catalog| catalog.services.is_empty());
+        change(&mut self.ticket);
+        let edit = if is_new { Edit::Put } else { Edit::Refine };
+        assert!(self.both.above.amend(vec![edit(self.ticket.clone().into())]));
+    }
+
+    fn name(&mut self, number: usize) -> ServiceName {
+        self.both.sites[2].script_service(number, None).name
+    }
+
+    fn move_to(&mut self, site: usize) {
+        let slot = Slot { service: self.ticket.name.clone(), index: 0 };
+        let command = Command::Direct { ticket: 0, directive: Directive::Move(slot, host::name(site)) };
+        let primary = self.both.leading_site().unwrap();
+        self.both.above.handle(primary, Event::Command(command));
+    }
+
+    /// Returns the number of the ready process of a service in a site.
+    fn process(&self, site: usize, number: usize) -> Option<u64> {
+        let mut ready = self.both.sites[site].instances().into_iter();
+        ready.find(|(_, slot, _)| slot.service.as_str().ends_with(&number.to_string())).map(|(.., process)| process)
+    }
+
+    fn runs(&self, site: usize, number: usize) -> bool {
+        self.process(site, number).is_some()
+    }
+
+    /// Waits for a condition. An invariant is violated if it does not come true.
+    #[track_caller]
+    fn expect(&mut self, invariant: &'static str, limit: Duration, holds: impl Fn(&Self) -> bool) {
+        let end = self.both.above.time + limit;
+        while !holds(self) && self.both.above.time < end && self.both.violation().is_none() {
+            self.both.run_for(S / 10);
+        }
+        if !holds(self) {
+            let ready: Vec<_> = self.both.sites.iter().map(|site| site.instances()).collect();
+            self.both.above.check.fail(end, invariant, format!("{}: {ready:?} are ready", Location::caller()));
+        }
+        assert_eq!(self.both.violation(), None);
+    }
+
+    /// Checks that the process of the database runs on for so long.
+    #[track_caller]
+    fn expect_no_stop(&mut self, site: usize, span: Duration) {
+        let process = self.process(site, DB);
+        self.both.run_for(span);
+        self.expect("U9", Duration::ZERO, |shop| process.is_some() && shop.process(site, DB) == process);
+    }
+}
+
+#[test]
+fn h10_ticket_waits_for_a_removed_service() {
+    for seed in 0..12 {
+        let mut shop = Shop::new(seed);
+        let db = shop.name(DB);
+        shop.define(0, WEB, b"");
+        assert!(shop.both.sites[0].amend(vec![Edit::Remove(db)]));
+        shop.move_to(1);
+        shop.expect("recovery", S * 30, |shop| shop.runs(1, DB));
+    }
+}
+
+#[test]
+fn h10_ticket_leaves_a_site_whose_service_keeps_failing_and_does_not_fail_back() {
+    let mut shop = Shop::new(1);
+    shop.change_ticket(|ticket| ticket.placement.keep = false);
+    shop.define(0, DB, b"broken");
+    shop.expect("H10", S * 40, |shop| shop.runs(1, DB));
+    shop.expect_no_stop(1, S * 120);
+    shop.define(0, DB, b"repaired");
+    shop.expect("recovery", S * 40, |shop| shop.runs(0, DB));
+}
+
+#[test]
+fn u9_failing_service_stops_nothing_while_no_other_site_can_take_the_ticket() {
+    let mut shop = Shop::new(2);
+    let db = shop.name(DB);
+    assert!(shop.both.sites[1].amend(vec![Edit::Remove(db)]));
+    shop.define(0, WEB, b"broken");
+    shop.expect_no_stop(0, S * 60);
+    shop.define(1, DB, b"");
+    shop.expect("H10", S * 40, |shop| shop.runs(1, DB));
+}
+
+#[test]
+fn u9_neither_move_nor_failback_goes_to_a_site_whose_needs_are_unmet() {
+    let mut shop = Shop::new(3);
+    let copy = shop.name(COPY).to_string();
+    shop.change_ticket(|ticket| ticket.site_needs = vec![copy]);
+    shop.move_to(1);
+    shop.expect_no_stop(0, S * 20);
+    shop.define(1, COPY, b"");
+    shop.expect("recovery", S * 10, |shop| shop.runs(1, COPY));
+    shop.both.run_for(S);
+    shop.move_to(1);
+    shop.expect("recovery", S * 30, |shop| shop.runs(1, DB));
+    shop.change_ticket(|ticket| ticket.placement.keep = false);
+    let leader = shop.both.leader(0).unwrap();
+    shop.both.sites[0].crash(leader);
+    shop.expect_no_stop(1, S * 20);
+    shop.define(0, COPY, b"");
+    shop.expect("recovery", S * 30, |shop| shop.runs(0, DB));
+}
+
+#[test]
+fn d4_token_rises_from_a_site_with_a_high_epoch_to_one_with_a_low_epoch() {
+    let mut shop = Shop::new(4);
+    for host in 0..3 {
+        shop.both.sites[0].crash(host);
+        shop.both.run_for(S * 8);
+        shop.both.sites[0].start(host);
+        shop.both.run_for(S * 8);
+    }
+    shop.expect("recovery", S * 30, |shop| shop.runs(0, DB));
+    (0..3).for_each(|host| shop.both.sites[0].crash(host));
+    shop.expect("recovery", S * 60, |shop| shop.runs(1, DB));
+}
+
+#[test]
+fn h3_services_of_a_ticket_run_in_one_site_through_random_faults_and_moves() {
+    for seed in 0..12 {
+        println!("seed {seed}");
+        let (mut shop, mut dice) = (Shop::new(seed), Dice::new(seed));
+        for _ in 0..20 {
+            faults::strike(&mut shop.both, &mut dice);
+            if shop.both.leading_site().is_some() && dice.chance(0.3) {
+                shop.move_to(dice.below(2));
+            }
+            shop.both.run_for(dice.span(Duration::ZERO, S * 6));
+        }
+        faults::converge(&mut shop.both);
+        shop.expect("recovery", S * 90, |shop| shop.runs(0, DB) || shop.runs(1, DB));
+    }
+}
