@@ -33,6 +33,12 @@ pub fn agent_program() -> &'static Path {
     &binaries().quorated
 }
 
+/// The CLI under test.
+#[must_use]
+pub fn cli_program() -> &'static Path {
+    &binaries().quorate
+}
+
 /// Returns the folders with `quorated` and `quorate` of the releases from which clusters upgrade, the oldest first.
 /// `make check-upgrade` builds them, and lists their folders in `QUORATE_PREVIOUS_PROGRAMS`, separated by colons.
 ///

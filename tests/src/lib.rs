@@ -48,7 +48,7 @@ mod wait;
 pub mod web;
 
 pub use agent::{Agent, Spec};
-pub use binaries::{agent_program, build_programs, previous_programs};
+pub use binaries::{agent_program, build_programs, cli_program, previous_programs};
 pub use calm::Calm;
 pub use cli::{Cli, Following, Output, quorated};
 pub use cluster::{Cluster, Plan};

@@ -166,7 +166,7 @@ mod as_root {
         as_nobody(n1.api(), async |client| {
             assert_eq!(refused(&[("", client.clone())]).await, BTreeSet::new());
             denied(client.backup().await);
-            denied(client.apply_services(<_>::default()).await);
+            assert!(denied(client.apply_services(<_>::default()).await).contains("at that member's own agent"));
             denied(client.values("_quorate/").await);
         })
         .await;

@@ -56,3 +56,20 @@ async fn an_endpoint_that_does_not_answer_is_unknown() {
     let row = text.lines().find(|line| line.starts_with(&dead)).unwrap();
     assert!(row.contains("unknown") && row.contains("no answer") && !row.contains("down"), "{text}");
 }
+
+#[tokio::test]
+async fn top_ends_when_q_is_typed() {
+    use std::process::Stdio;
+    use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+
+    let cluster = quorate_tests::Cluster::form(1).await;
+    let command = format!("{} top --endpoint {}", quorate_tests::cli_program().display(), cluster.agent("n1").api());
+    // script(1) gives the command a terminal.
+    let mut script = tokio::process::Command::new("script");
+    script.args(["-qec", &command, "/dev/null"]).stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
+    let mut top = script.spawn().unwrap();
+    let (mut keys, mut screen) = (top.stdin.take().unwrap(), BufReader::new(top.stdout.take().unwrap()).lines());
+    while !screen.next_line().await.unwrap().unwrap().contains("q or Ctrl-C") {}
+    keys.write_all(b"q").await.unwrap();
+    assert!(tokio::time::timeout(quorate_tests::LIMIT, top.wait()).await.unwrap().unwrap().success());
+}

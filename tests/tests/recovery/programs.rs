@@ -95,3 +95,20 @@ async fn r1_programs_recover_level_by_level_across_the_cluster() {
         now.nodes.iter().flat_map(|node| &node.participants).map(|one| (one.name.as_str(), one.isolated)).collect();
     assert_eq!(programs, [("low", false), ("high", true)]);
 }
+
+#[tokio::test]
+async fn a15_status_names_the_participant_that_recovery_waits_for() {
+    let mut cluster = Plan::new(3).flags(&PATIENT).quorate().form().await;
+    cluster.quorum_all().await;
+    let mut slow = Program::join(cluster.agent("n1"), "slow", 1, 120_000).await;
+    for phase in [Phase::Prepare, Phase::Recover, Phase::Resume] {
+        slow.does(phase).await;
+    }
+    cluster.agent_mut("n3").kill_dash_nine();
+    slow.is_told(Phase::Prepare).await;
+    wait_for("status to name it", LIMIT, async || {
+        let status = cluster.cli(&["n2"]).run(&["status"]).await.stdout;
+        if status.contains("recovery waits for the participant slow") { Ok(()) } else { Err(status) }
+    })
+    .await;
+}

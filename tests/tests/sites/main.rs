@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod addresses;
+mod health;
 mod levels;
 mod tickets;
 
@@ -295,7 +296,7 @@ async fn of_two_sites_an_operator_moves_the_ticket_when_one_is_lost() {
     above.stdout(&["--at", LEVEL, "force-new-cluster", "--cluster-uid", &uid]).await;
     wait_for("the advice to free the ticket", LIMIT, async || {
         let why = above.run(&["--at", LEVEL, "service", "why", "shop"]).await.stdout;
-        if why.contains("quorate free _quorate/services/shop/0") { Ok(()) } else { Err(why) }
+        if why.contains("quorate --at eu free _quorate/services/shop/0") { Ok(()) } else { Err(why) }
     })
     .await;
     // The state of the lost site is lost, too.

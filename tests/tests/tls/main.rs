@@ -5,6 +5,7 @@
 mod admission;
 mod clients;
 mod damage;
+mod files;
 mod invited;
 mod modes;
 mod peers;

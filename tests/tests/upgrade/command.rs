@@ -64,6 +64,8 @@ async fn nothing_restarts_with_a_bad_configuration_a_bad_program_or_a_missing_vo
     refused("no_such_key").await;
     let why = client.restart_agent("n2", &before[1].boot_id).await.unwrap_err();
     assert_eq!(why.reason(), Some(&quorate::Reason::ClusterState), "{why}");
+    fs::write(&file, "tls.peer = { mode = 'allow', certificate = '/no.pem', key = '/no.key', ca = '/no.ca' }").unwrap();
+    refused("cannot read /no.").await;
     fs::write(&file, "").unwrap();
 
     cluster.agent_mut("n2").spec_mut().install("/bin/false".as_ref());
@@ -108,6 +110,7 @@ async fn an_upgrade_stops_at_a_node_that_does_not_return_and_a_later_run_complet
 
     let output = cli.run(&[&RUN[..], &["--all", "--wait=10s"]].concat()).await;
     assert!(output.code == 11 && output.stderr.contains(&format!("stopped at {first}")), "{output:?}");
+    assert!(output.stderr.contains(&format!("{first} is still in maintenance")), "{output:?}");
     assert_eq!((others().await, cluster.agent_mut(&first).exit().await.code()), (before, Some(1)));
 
     cluster.agent_mut(&first).spec_mut().install(agent_program());
@@ -115,4 +118,27 @@ async fn an_upgrade_stops_at_a_node_that_does_not_return_and_a_later_run_complet
     cluster.quorum_all().await;
     cli.stdout(&RUN).await;
     assert_eq!(client.services().await.unwrap().maintenance, []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn q7_two_upgrades_at_once_take_turns() {
+    let mut plan = Plan::new(3).flags(&PATIENT).quorate();
+    plan.specs().iter_mut().for_each(|spec| spec.install(agent_program()));
+    let cluster = plan.start();
+    cluster.quorum_all().await;
+    let (cli, client) = (cli(&cluster), client(&cluster));
+    let before = client.programs(None).await.unwrap().programs;
+    // Both commands wait behind this holder, so they start at the same time.
+    let session = client.open_session(<_>::default()).await.unwrap();
+    session.acquire(v1::LockClaim { path: "quorate-upgrade".into(), ..<_>::default() }).await.unwrap();
+    let upgrade = async |node| cli.run(&[&RUN[..], &["--all", node]].concat()).await;
+    let release = async {
+        wait_until("two waiters", async || client.lock("quorate-upgrade").await.unwrap().waiters.len() == 2).await;
+        assert_eq!(client.programs(None).await.unwrap().programs, before);
+        session.close().await.unwrap();
+    };
+    let (first, second, ()) = tokio::join!(upgrade("n1"), upgrade("n2"), release);
+    assert_eq!((first.code, second.code), (0, 0), "{first:?} {second:?}");
+    let views = cluster.agent("n3").log();
+    assert!(!views.contains(r#"members=["n3"]"#), "{views}");
 }

@@ -1,0 +1,136 @@
+//! The life of access keys (A16), and what no restore or flood takes away (A15).
+
+use std::{fs, os::unix::fs::MetadataExt, time::Duration};
+
+use quorate::{Client, ClientOptions, v1};
+use quorate_tests::{Cli, LIMIT, Plan, cli_program, metrics, services::Stage, tls::Certificates, wait_for, wait_until};
+
+use crate::support::*;
+
+fn key_id(secret: &str) -> &str {
+    secret.split('.').nth(1).unwrap()
+}
+
+#[tokio::test]
+async fn a16_expiry_of_a_key_in_use_is_in_status_log_and_metrics() {
+    let cluster = enforced(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    let secret = root(n1).create_access_key("bob", Duration::from_secs(40)).await.unwrap().secret;
+    let (bob, words) = (with_key(n1, &secret), format!("the access key {} of account bob expires", key_id(&secret)));
+    wait_for("the announcement", LIMIT, async || {
+        bob.view().await.unwrap();
+        let (status, figures) = (Cli::new([n1.socket()]).run(&["status"]).await.stdout, metrics(n1).await.unwrap());
+        if status.contains(&words) && figures.contains(key_id(&secret)) { Ok(()) } else { Err(status + &figures) }
+    })
+    .await;
+    n1.logged(&["WARN", &words]).await;
+}
+
+#[tokio::test]
+async fn a16_holder_keeps_its_lock_when_its_key_file_is_renewed_and_the_old_key_is_revoked() {
+    let cluster = enforced(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    let (old, file) = (key(n1, "bob").await, n1.spec().log.with_extension("key"));
+    fs::write(&file, &old).unwrap();
+    let bob = Client::new(options(n1.api()).key_file(&file)).unwrap();
+    let held = session(&bob).await;
+    let token = held.acquire(claim("a")).await.unwrap().token;
+    fs::write(&file, key(n1, "bob").await).unwrap();
+    root(n1).revoke_access_key(key_id(&old)).await.unwrap();
+    assert!(with_key(n1, &old).view().await.is_err());
+    held.acquire(claim("b")).await.unwrap();
+    assert_eq!(bob.lock("a").await.unwrap().holders[0].token, token);
+}
+
+#[tokio::test]
+async fn a15_repeated_actions_of_an_account_are_folded_in_the_history() {
+    let cluster = enforced(1, "accounts.team.may = ['operate:web']").await;
+    let (n1, stage) = (cluster.agent("n1"), Stage::default());
+    let (cli, team) = (Cli::new([n1.socket()]), client(n1, "team").await);
+    let services = vec![stage.single("web")];
+    root(n1).apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    cli.stdout(&["service", "stop", "web"]).await;
+    for _ in 0..300 {
+        team.restart_service("web").await.unwrap();
+    }
+    cli.stdout(&["service", "restart", "web"]).await;
+    let history = wait_for("the last action", LIMIT, async || {
+        let history = cli.stdout(&["history", "--kind=action", "--last=1000"]).await;
+        if history.contains("restart of web requested\n    by root") { Ok(history) } else { Err(history) }
+    })
+    .await;
+    assert!((60..=200).contains(&history.matches("restart of web").count()), "{history}");
+}
+
+#[tokio::test]
+async fn a15_removed_account_stays_removed_after_a_forced_cluster_and_a_restore() {
+    let mut cluster = enforced(3, &format!("{RULES}accounts.former.may = ['root']")).await;
+    let (secret, admin) = (key(cluster.agent("n1"), "former").await, root(cluster.agent("n1")));
+    let (backup, uid) = (admin.backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
+    apply(cluster.agent("n1"), RULES).await;
+    // A read of a value waits until the agent has applied all earlier changes.
+    admin.put_value("a", "1").await.unwrap();
+    admin.value("a").await.unwrap();
+    ["n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    wait_until("a forced cluster", async || admin.force_new_cluster(&uid, false).await.is_ok()).await;
+    cluster.quorum_of(&["n1"]).await;
+    admin.restore(&backup, Some(&uid), false).await.unwrap();
+    let former = Client::new(options(cluster.agent("n1").api()).key(&secret).rounds(1)).unwrap();
+    assert!(former.backup().await.is_err());
+    let rules = Cli::new([cluster.agent("n1").socket()]).stdout(&["access", "rules"]).await;
+    assert!(rules.contains("alice") && !rules.contains("former"), "{rules}");
+}
+
+#[tokio::test]
+async fn service_reaches_an_agent_that_asks_for_client_certificates() {
+    let (certificates, stage, mut plan) = (Certificates::new("ours"), Stage::default(), Plan::new(1).quorate());
+    certificates.secure(plan.specs());
+    let cluster = form(plan).await;
+    let script = format!("echo $({} access whoami 2>&1); exec sleep 600", cli_program().display());
+    let services = vec![stage.script("job", &script)];
+    root(cluster.agent("n1")).apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    let cli = Cli::new([cluster.agent("n1").socket()]);
+    wait_for("the answer", LIMIT, async || {
+        let logs = cli.run(&["service", "logs", "job"]).await.stdout;
+        if logs.contains("service:job") { Ok(()) } else { Err(logs) }
+    })
+    .await;
+    let stranger = ClientOptions::new([cluster.agent("n1").api()]).rounds(1);
+    assert!(Client::new(stranger).unwrap().view().await.is_err(), "others may not speak plain text");
+}
+
+#[tokio::test]
+async fn backup_is_private_and_status_shows_a_trial_of_rules() {
+    let cluster = form(Plan::new(1).quorate()).await;
+    let n1 = cluster.agent("n1");
+    let (cli, file) = (Cli::new([n1.socket()]), n1.spec().log.with_extension("backup"));
+    cli.stdout(&["backup", file.to_str().unwrap()]).await;
+    assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o600);
+    assert!(cli.json(&["status"]).await["access_trial_end_time"].is_null());
+    apply(n1, RULES).await;
+    cli.stdout(&["access", "enforce"]).await;
+    assert!(cli.json(&["status"]).await["access_trial_end_time"].is_string());
+}
+
+#[tokio::test]
+async fn service_show_escapes_control_characters() {
+    let (cluster, stage) = (form(Plan::new(1).quorate()).await, Stage::default());
+    let services = vec![v1::Service { description: "x\u{9b}31m\nforged line".into(), ..stage.single("web") }];
+    root(cluster.agent("n1")).apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    let shown = cluster.cli(&["n1"]).stdout(&["service", "show", "web"]).await;
+    assert!(shown.contains("forged line") && !shown.contains('\u{9b}') && !shown.contains("\nforged"), "{shown}");
+}
+
+#[tokio::test]
+async fn watch_beyond_the_limit_of_its_account_names_the_limit() {
+    let cluster = enforced(1, &format!("{RULES}accounts.bob.limits.watches = 1")).await;
+    let n1 = cluster.agent("n1");
+    let file = n1.spec().log.with_extension("key");
+    fs::write(&file, key(n1, "bob").await).unwrap();
+    root(n1).put_value("a", "1").await.unwrap();
+    let (cli, args) = (Cli::new([n1.api()]), ["--key-file", file.to_str().unwrap(), "value", "watch"]);
+    let mut first = cli.follow(&args);
+    first.next().await;
+    let second = cli.run(&args).await;
+    assert!(second.code != 0 && second.stderr.contains("limit"), "{second:?}");
+}

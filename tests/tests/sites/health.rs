@@ -1,0 +1,248 @@
+//! Tickets follow the state of their services (H3, H10), and each site reports the state of the whole.
+
+use std::fs;
+
+use quorate_tests::{
+    Cli, LIMIT,
+    shop::Shop,
+    sites::{LEVEL, Sites},
+    tls::Certificates,
+    wait_for, wait_until,
+};
+
+const THREE: [(&str, usize); 3] = [("berlin", 1), ("paris", 1), ("rome", 1)];
+const TICKET: &str = "sites = ['berlin', 'paris']\nstop_within = '2s'\n";
+
+fn cli(sites: &Sites, site: &str) -> Cli {
+    Cli::new(sites.site(site).agents().iter().map(|agent| agent.socket()))
+}
+
+/// Runs the shop in berlin. `keys` are further lines of its ticket.
+async fn open(sites: &Sites, keys: &str) -> Shop {
+    let shop = Shop::default();
+    shop.open(sites, &["berlin", "paris"]).await;
+    shop.allow(&cli(sites, "paris"), &format!("{TICKET}{keys}")).await;
+    shop.runs_in("berlin").await;
+    shop
+}
+
+/// Waits until a command prints these words. Returns its output.
+async fn says(cli: &Cli, args: &[&str], words: &str) -> String {
+    wait_for(format!("{args:?} to say {words:?}"), LIMIT, async || {
+        let output = cli.run(args).await;
+        if output.stdout.contains(words) { Ok(output.stdout) } else { Err(format!("{output:?}")) }
+    })
+    .await
+}
+
+async fn is_healthy(cli: &Cli) {
+    wait_for("a status without problems", LIMIT, async || {
+        let output = cli.run(&["status", "--check"]).await;
+        if output.code == 0 { Ok(()) } else { Err(output.stdout) }
+    })
+    .await;
+}
+
+/// Runs the first command that a text suggests after this label, as it is printed.
+async fn follow_hint(cli: &Cli, text: &str, label: &str, more: &[&str]) {
+    let hint = text.lines().find_map(|line| line.trim().strip_prefix(label)?.strip_prefix(" quorate ")).unwrap();
+    cli.stdout(&[&Vec::from_iter(hint.split(' ')), more].concat()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_ticket_waits_for_the_process_of_a_removed_service() {
+    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let slow = format!(
+        "trap left=100 TERM; left=-1; while [ $left -ne 0 ]; do echo berlin $$ >> {}; left=$((left - 1)); sleep 0.05; done",
+        shop.log().display()
+    );
+    shop.define(&sites, "berlin", &slow, "stop_timeout = '60s'\n").await;
+    shop.open(&sites, &["paris"]).await;
+    let berlin = cli(&sites, "berlin");
+    shop.allow(&berlin, TICKET).await;
+    shop.runs_in("berlin").await;
+    is_healthy(&berlin).await;
+
+    let renamed = shop.file("renamed.toml");
+    fs::write(&renamed, "services.new = { command = ['sleep', '600'], ticket = 'shop' }").unwrap();
+    berlin.stdout(&["service", "apply", "--prune", "--yes", renamed.to_str().unwrap()]).await;
+    berlin.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
+    shop.runs_in("paris").await;
+    berlin.stdout(&["recovery", "--wait"]).await;
+    assert_eq!(shop.sites(), ["berlin", "paris"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h3_token_of_a_service_rises_across_sites() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    for site in ["berlin", "paris"] {
+        shop.define(&sites, site, &shop.script(site).replace("$$", "$QUORATE_TOKEN"), "").await;
+    }
+    // The site's own tokens get ahead of those of the other site.
+    for _ in 0..5 {
+        cli(&sites, "berlin").stdout(&["lock", "job", "--", "true"]).await;
+    }
+    shop.allow(&cli(&sites, "paris"), TICKET).await;
+    let numbers = |token: String| Vec::from_iter(token.split('.').map(|number| number.parse::<u64>().unwrap()));
+    let before = numbers(shop.runs_in("berlin").await);
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    let after = numbers(shop.runs_in("paris").await);
+    assert!(after > before, "{after:?} after {before:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_ticket_leaves_a_site_whose_service_keeps_failing_and_is_degraded_when_all_fail() {
+    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    for site in ["berlin", "paris"] {
+        let script = shop.script(site).replace("while :", &format!("while [ ! -e {} ]", shop.file(site).display()));
+        shop.define(&sites, site, &format!("{script}; exit 3"), "").await;
+    }
+    let rome = cli(&sites, "rome");
+    shop.allow(&rome, TICKET).await;
+    shop.runs_in("berlin").await;
+    fs::write(shop.file("berlin"), "").unwrap();
+    shop.runs_in("paris").await;
+    says(&rome, &["status"], "berlin: db keeps failing").await;
+
+    fs::write(shop.file("paris"), "").unwrap();
+    says(&rome, &["status"], "shop: degraded").await;
+    assert_ne!(rome.run(&["status", "--check"]).await.code, 0);
+    assert_eq!(shop.sites(), ["berlin", "paris"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_neither_a_move_nor_a_failback_stops_anything_for_a_site_that_lacks_a_need() {
+    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    for site in ["berlin", "paris"] {
+        let check = format!("{{ command = ['test', '-e', {:?}], interval = '200ms' }}", shop.file(site));
+        let copy = format!("[services.copy]\ncommand = ['sleep', '600']\nstart_timeout = '1h'\nreadiness = {check}\n");
+        shop.define(&sites, site, &shop.script(site), &copy).await;
+    }
+    fs::write(shop.file("paris"), "").unwrap();
+    let rome = cli(&sites, "rome");
+    shop.allow(&rome, &format!("{TICKET}needs = ['copy']\nfailback = true\n")).await;
+    let process = shop.runs_in("paris").await;
+
+    let status =
+        says(&rome, &["status"], "no other site can take the ticket shop over: berlin: copy is not ready").await;
+    assert!(status.contains("next: quorate --at eu recovery what-if --drain paris"), "{status}");
+    let moved = rome.run(&["--at", LEVEL, "service", "move", "shop", "berlin"]).await;
+    assert!(moved.code != 0 && moved.stderr.contains("copy is not ready"), "{moved:?}");
+    assert_eq!(shop.runs_in("paris").await, process);
+
+    fs::write(shop.file("berlin"), "").unwrap();
+    shop.runs_in("berlin").await;
+    assert_eq!(shop.sites(), ["paris", "berlin"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn isolated_site_says_so_and_lists_no_ticket() {
+    let mut sites = Sites::form(&THREE).await;
+    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    is_healthy(&berlin).await;
+    let ticket = &berlin.json(&["status"]).await["above"][0]["tickets"][0];
+    assert_eq!((&ticket["site_name"], &ticket["standby"]), (&"berlin".into(), &"paris".into()), "{ticket}");
+    says(&berlin, &["sites"], "shop").await;
+
+    ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
+    says(&berlin, &["status"], "eu: no quorum, so no ticket runs here").await;
+    assert_ne!(berlin.run(&["status", "--check"]).await.code, 0);
+    let listed = berlin.stdout(&["sites"]).await;
+    assert!(!listed.contains("shop"), "{listed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hints_for_a_manual_ticket_work_as_printed() {
+    let mut sites = Sites::form(&THREE).await;
+    let (shop, paris) = (open(&sites, "failover = 'manual'\n").await, cli(&sites, "paris"));
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    let why = says(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    follow_hint(&paris, &paris.stdout(&["status"]).await, "next:", &[]).await;
+    follow_hint(&paris, &why, "What helps:", &["--yes"]).await;
+    shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h3_former_voter_stands_down_when_it_meets_its_successor() {
+    let (mut sites, shop) = (Sites::form(&THREE[..2]).await, Shop::default());
+    let paris = cli(&sites, "paris");
+    paris.stdout(&["--at", LEVEL, "voters", "pin", "berlin"]).await;
+    shop.open(&sites, &["berlin", "paris"]).await;
+    shop.allow(&paris, &format!("{TICKET}failover = 'manual'\n")).await;
+    shop.runs_in("berlin").await;
+    wait_until("a copy of the database in paris", async || {
+        sites.client("paris").voters().await.is_ok_and(|answer| answer.copy_names == ["paris"])
+    })
+    .await;
+    wait_until("paris to know the ticket", async || {
+        sites.client("paris").services().await.is_ok_and(|answer| !answer.services.is_empty())
+    })
+    .await;
+
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    let uid = wait_for("the loss of quorum", LIMIT, async || {
+        let quorum = sites.client("paris").quorum().await.map_err(|why| why.to_string())?.quorum.unwrap_or_default();
+        if quorum.granted { Err(format!("{quorum:?}")) } else { Ok(quorum.cluster_uid) }
+    })
+    .await;
+    paris.stdout(&["--at", LEVEL, "force-new-cluster", "--cluster-uid", &uid]).await;
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    paris.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes"]).await;
+    shop.runs_in("paris").await;
+
+    sites.site_mut("berlin").agent_mut("n1").restart();
+    says(&cli(&sites, "berlin"), &["status"], "rejoin").await;
+    shop.runs_in("paris").await;
+    assert_eq!(shop.sites(), ["berlin", "paris"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_agent_that_can_represent_its_site_gets_the_seat_back() {
+    let mut sites = Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await;
+    for name in ["n2", "n3"] {
+        let agent = sites.site_mut("berlin").agent_mut(name);
+        fs::write(agent.spec().data.with_extension("toml"), "").unwrap();
+        agent.kill_dash_nine();
+        agent.restart();
+        sites.site("berlin").quorum_all().await;
+    }
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    sites.site("berlin").held_by_another("n2", "n1").await;
+    sites.site_mut("berlin").agent_mut("n1").restart();
+    sites.site("berlin").quorum_all().await;
+    wait_until("n1 to lead again", async || sites.site("berlin").holder().await == "n1").await;
+    sites.quorum().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_with_bad_certificate_files_is_reported_and_does_not_get_the_seat() {
+    let authority = Certificates::new("sites");
+    let mut sites = Sites::form_with_tls(&[("berlin", 3), ("paris", 1), ("rome", 1)], &authority).await;
+    let berlin = cli(&sites, "berlin");
+    is_healthy(&berlin).await;
+    let leader = sites.site("berlin").holder().await;
+    let bad = sites.site("berlin").others(&leader)[0].to_owned();
+    let file = sites.site("berlin").agent(&bad).spec().data.with_extension("toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("berlin.pem", "missing.pem")).unwrap();
+    let plan = berlin.run(&["upgrade", "--run", "--all", "--yes", &bad]).await;
+    assert!(plan.code == 5 && plan.stderr.contains("missing.pem"), "{plan:?}");
+
+    sites.site_mut("berlin").agent_mut(&bad).kill_dash_nine();
+    sites.site_mut("berlin").agent_mut(&bad).restart();
+    sites.site("berlin").quorum_all().await;
+    says(&Cli::new([sites.site("berlin").agent(&leader).socket()]), &["status"], &format!("{bad} cannot represent"))
+        .await;
+    sites.site_mut("berlin").agent_mut(&leader).kill_dash_nine();
+    sites.site("berlin").held_by_another(&bad, &leader).await;
+    wait_until("the third agent to lead", async || sites.site("berlin").quorum(&bad).await.holder != bad).await;
+    sites.quorum().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgrade_plan_of_a_site_with_one_agent_says_that_its_services_stop() {
+    let sites = Sites::form(&THREE).await;
+    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    is_healthy(&berlin).await;
+    let step = &berlin.json(&["upgrade", "--all", "--end-quorum"]).await["nodes"][0];
+    assert_eq!((&step["stopped_services"][0], step["moved_services"].get(0)), (&"db".into(), None), "{step}");
+}

@@ -1,0 +1,154 @@
+//! Certificate files as people get and change them, and the certificates of clients (A16).
+
+use std::{
+    fs,
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use quorate::{Client, ClientOptions, TlsOptions};
+use quorate_tests::{
+    Agent, Cli, LIMIT, Plan, quorated,
+    services::PATIENT,
+    tls::{Certificates, node},
+    wait_for, wait_until,
+};
+use quorate_tls::{Pair, Subject};
+
+use crate::invited::{OWN_AUTHORITY, admit, expiry, founded};
+
+const ACCOUNTS: &str = "accounts.monitor.may = ['see']\naccounts.app = { shows = ['dns:app'], may = ['see'] }";
+
+fn text(path: &Path) -> &str {
+    path.to_str().unwrap()
+}
+
+async fn status_says(agent: &Agent, words: &str) {
+    wait_for(format!("status to say {words:?}"), LIMIT, async || {
+        let status = Cli::new([agent.socket()]).run(&["status"]).await.stdout;
+        if status.contains(words) { Ok(()) } else { Err(status) }
+    })
+    .await;
+}
+
+/// Enforces [`ACCOUNTS`]. Returns a key of `monitor`.
+async fn enforce(agent: &Agent) -> String {
+    let (cli, file) = (Cli::new([agent.socket()]), agent.spec().log.with_extension("rules"));
+    fs::write(&file, ACCOUNTS).unwrap();
+    for args in [&["apply", "--yes", text(&file)][..], &["enforce"], &["confirm"]] {
+        cli.stdout(&[&["access"], args].concat()).await;
+    }
+    cli.stdout(&["access", "key", "create", "monitor"]).await.trim().to_owned()
+}
+
+fn options(agent: &Agent, tls: TlsOptions) -> ClientOptions {
+    ClientOptions::new([agent.api()]).tls(tls).call_timeout(LIMIT).rounds(2)
+}
+
+async fn is_served(options: ClientOptions) -> bool {
+    Client::new(options).unwrap().view().await.is_ok()
+}
+
+#[tokio::test]
+async fn config_check_takes_usable_files_and_names_the_fault_of_others() {
+    let certificates = Certificates::new("ours");
+    let (pair, file) = (certificates.node("n1"), certificates.ca().with_extension("toml"));
+    let check = async |Pair { certificate, key }: &Pair| {
+        let tls = format!("certificate = {certificate:?}, key = {key:?}, ca = {:?}", certificates.ca());
+        fs::write(&file, format!("cluster = 't'\nnode_name = 'n1'\ntls.peer = {{ {tls} }}\n")).unwrap();
+        quorated(&["config", "check", text(&file)]).await
+    };
+    let pem = fs::read_to_string(&pair.certificate).unwrap();
+    let utf16 = [0xff, 0xfe].into_iter().chain(pem.encode_utf16().flat_map(u16::to_le_bytes)).collect();
+    let der = quorate_tls::certificates(&pair.certificate).unwrap()[0].to_vec();
+    let variants: [(Vec<u8>, &str); 5] = [
+        (format!("\u{feff}{pem}").into(), ""),
+        (pem.replace('\n', "\r\n").into(), ""),
+        (utf16, "UTF-16"),
+        (der, "DER"),
+        (pem[..pem.len() / 2].into(), "cut off"),
+    ];
+    for (bytes, cause) in variants {
+        fs::write(&pair.certificate, bytes).unwrap();
+        let output = check(&pair).await;
+        assert!((output.code == 0) == cause.is_empty() && output.stderr.contains(cause), "{cause}: {output:?}");
+    }
+    let output = check(&certificates.node("other")).await;
+    assert!(output.code == 2 && output.stderr.contains("this node is n1"), "{output:?}");
+}
+
+#[tokio::test]
+async fn a16_certificate_that_arrives_early_is_used_once_it_is_valid() {
+    let (certificates, mut plan) = (Certificates::new("ours"), Plan::new(1).flags(&PATIENT));
+    certificates.secure_peers(&mut plan.specs()[0]);
+    let cluster = plan.form().await;
+    let before = expiry(cluster.agent("n1"), |_| true).await;
+    let from = SystemTime::now() + Duration::from_secs(5);
+    let _ = certificates.issue(&Subject { from, until: node("n1").until + Duration::from_secs(3600), ..node("n1") });
+    expiry(cluster.agent("n1"), |end| end > before).await;
+}
+
+#[tokio::test]
+async fn a16_member_with_a_certificate_of_a_removed_ca_is_reported() {
+    let (old, new, mut plan) = (Certificates::new("old"), Certificates::new("new"), Plan::new(2).flags(&PATIENT));
+    new.secure_peers(&mut plan.specs()[0]);
+    old.secure_peers(&mut plan.specs()[1]);
+    let [old_ca, new_ca] = [&old, &new].map(|authority| fs::read_to_string(authority.ca()).unwrap());
+    [&old, &new].into_iter().for_each(|authority| fs::write(authority.ca(), format!("{old_ca}{new_ca}")).unwrap());
+    let cluster = plan.form().await;
+    fs::write(new.ca(), new_ca).unwrap();
+    status_says(cluster.agent("n1"), "a new connection to n2 fails").await;
+}
+
+#[tokio::test]
+async fn one_port_serves_keys_and_certificates() {
+    let (certificates, plan) = (Certificates::new("ours"), Plan::new(1).quorate());
+    let mut plan = plan.flags(&PATIENT).flags(&["--api-tls-require-certificate=off"]);
+    certificates.secure(plan.specs());
+    let cluster = plan.start();
+    cluster.quorum_all().await;
+    let n1 = cluster.agent("n1");
+    let (key, without) = (enforce(n1).await, options(n1, TlsOptions::new(certificates.ca())));
+    assert!(is_served(without.clone().key(&key)).await);
+    assert!(is_served(options(n1, certificates.client("app"))).await);
+    assert!(!is_served(without).await);
+}
+
+#[tokio::test]
+async fn a16_own_ca_serves_the_api_and_issues_renews_and_revokes_client_certificates() {
+    let plan = Plan::new(1).quorate().flags(&PATIENT).flags(&[OWN_AUTHORITY, "--api-tls-authority=cluster"]);
+    let cluster = plan.start();
+    cluster.quorum_all().await;
+    let n1 = cluster.agent("n1");
+    let (key, root) = (enforce(n1).await, Cli::new([n1.socket()]));
+    let [ca, pem] = ["ca", "pem"].map(|extension| n1.spec().log.with_extension(extension));
+    fs::write(&ca, root.stdout(&["node", "ca"]).await).unwrap();
+    wait_until("the API to speak TLS", async || is_served(options(n1, TlsOptions::new(&ca)).key(&key)).await).await;
+
+    let created = root.json(&["access", "certificate", "create", "app", text(&pem), "--ttl=30s"]).await;
+    let app = Client::new(options(n1, TlsOptions::new(&ca).certificate(&pem, &pem))).unwrap();
+    app.view().await.unwrap();
+    assert!(app.put_value("a", "1").await.is_err(), "the certificate has the rights of its account");
+    let tls = ["--tls-ca", text(&ca), "--tls-certificate", text(&pem), "--tls-key", text(&pem)];
+    let renew = [&tls[..], &["access", "certificate", "renew", text(&pem)]].concat();
+    let renewed = wait_for("a later end", LIMIT, async || {
+        let renewed = Cli::new([n1.api()]).json(&renew).await;
+        if renewed["key"]["expire_time"] == created["key"]["expire_time"] { Err(renewed) } else { Ok(renewed) }
+    })
+    .await;
+    app.view().await.unwrap();
+
+    root.stdout(&["access", "key", "revoke", renewed["key"]["key_id"].as_str().unwrap()]).await;
+    assert!(app.view().await.is_err());
+}
+
+#[tokio::test]
+async fn readmit_says_that_the_node_needs_an_invitation() {
+    let mut cluster = founded().await;
+    admit(&mut cluster, "n1", "n4").await;
+    cluster.quorum_all().await;
+    let cli = cluster.cli(&["n1"]);
+    cli.stdout(&["evict", "n4", "--reason=test", "--yes"]).await;
+    let said = cli.run(&["readmit", "n4"]).await;
+    assert!(said.code == 0 && format!("{said:?}").contains("quorate node invite n4"), "{said:?}");
+}
