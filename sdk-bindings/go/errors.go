@@ -122,7 +122,8 @@ const (
 	// ErrAccessDenied: the access rules do not allow the call. The metadata account names the caller, and lacks what it
 	// needs. Do not retry: show another credential, or change the rules.
 	ErrAccessDenied Reason = "ACCESS_DENIED"
-	// ErrBadKey: the access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry.
+	// ErrBadKey: the access key is unknown, revoked or expired, or would go to another machine without TLS. Do not retry:
+	// the client has already looked for a new key in its key file.
 	ErrBadKey Reason = "BAD_KEY"
 	// ErrStale: the agent is cut off or has not joined, and the call requires quorum. The client asks other agents. With
 	// [Options.RequireQuorum], the call then fails with [ErrUnavailable], and [ReasonOf] returns this reason.

@@ -17,6 +17,8 @@ type failure struct {
 	isLocal bool
 	// isUnsent tells whether it is certain that the request never left this process.
 	isUnsent bool
+	// isKeyRenewed tells whether the agent refused the key, and the client has another one by now.
+	isKeyRenewed bool
 }
 
 func failed(endpoint string, err error) failure {
@@ -56,7 +58,7 @@ func (f *failure) isFinal() bool {
 	switch f.Code {
 	case codes.InvalidArgument, codes.NotFound, codes.AlreadyExists, codes.FailedPrecondition, codes.OutOfRange,
 		codes.PermissionDenied, codes.Unauthenticated, codes.Unimplemented:
-		return true
+		return !f.isKeyRenewed
 	}
 	return false
 }

@@ -10,11 +10,15 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
+	"time"
 )
 
 const (
 	keyVariable = "QUORATE_KEY_FILE"
 	maxKeyFile  = 4096
+	// keyMaxAge is how long a key is used before its file is read again.
+	keyMaxAge = time.Second
 )
 
 var keyText = regexp.MustCompile(`^[!-~]{1,512}$`)
@@ -36,7 +40,61 @@ func (k Key) Format(state fmt.State, _ rune) { _, _ = io.WriteString(state, k.St
 // MarshalText hides the key.
 func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// loadKey returns the key of a client; empty if it has none. No error quotes a key or the content of a key file.
+// currentKey is the key of a client, which follows its key file.
+type currentKey struct {
+	// path is empty if the key never changes.
+	path string
+
+	lock   sync.Mutex
+	key    Key
+	readAt instant
+}
+
+func newCurrentKey(options *Options) (*currentKey, error) {
+	key, err := options.loadKey()
+	current := &currentKey{key: key, readAt: now()}
+	if key != "" && options.Key == "" {
+		current.path = absolute(options.keyPath())
+	}
+	return current, err
+}
+
+// get returns the key for a call; empty if the client has none.
+func (c *currentKey) get() Key { return c.notOlderThan(keyMaxAge) }
+
+// reload reads the file at once, and returns the key.
+func (c *currentKey) reload() Key { return c.notOlderThan(0) }
+
+func (c *currentKey) notOlderThan(age time.Duration) Key {
+	if c.path == "" {
+		return c.key
+	}
+	c.lock.Lock()
+	defer c.lock.Unlock()
+	if c.readAt.passed() >= age {
+		c.readAt = now()
+		c.key = cmp.Or(renewedKey(c.path, c.key), c.key)
+	}
+	return c.key
+}
+
+// renewedKey returns the key in a file; empty if the file cannot be used.
+func renewedKey(path string, last Key) Key {
+	if !isRegularFile(path) {
+		return ""
+	}
+	content, err := readKeyFile(path)
+	key, _ := checkedKey(path, string(content))
+	// The start of a key is well-formed too. It is shorter than a key, and no end of line follows it.
+	if err != nil || len(key) < len(last) && strings.HasSuffix(string(content), string(key)) {
+		return ""
+	}
+	return key
+}
+
+func (o *Options) keyPath() string { return cmp.Or(o.KeyFile, os.Getenv(keyVariable)) }
+
+// loadKey returns the first key of a client; empty if it has none. No error quotes a key or the content of a file.
 func (o *Options) loadKey() (Key, error) {
 	if o.Key != "" && o.KeyFile != "" {
 		return "", &OptionsError{"set Key or KeyFile, not both"}
@@ -44,7 +102,7 @@ func (o *Options) loadKey() (Key, error) {
 	if o.Key != "" {
 		return checkedKey("Key", string(o.Key))
 	}
-	path := cmp.Or(o.KeyFile, os.Getenv(keyVariable))
+	path := o.keyPath()
 	if path == "" {
 		return "", nil
 	}
@@ -86,11 +144,11 @@ func checkedKey(source, content string) (Key, error) {
 }
 
 // bearer sends a key with each call. Interceptors do not see it.
-type bearer struct{ Key }
+type bearer struct{ key *currentKey }
 
 func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{"authorization": "Bearer " + string(b.Key)}, nil
+	return map[string]string{"authorization": "Bearer " + string(b.key.get())}, nil
 }
 
-// RequireTransportSecurity leaves the decision to the agent, which accepts plain text from its own machine.
+// RequireTransportSecurity allows plain text, which localOnly keeps on this machine.
 func (bearer) RequireTransportSecurity() bool { return false }

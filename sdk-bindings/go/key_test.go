@@ -60,6 +60,37 @@ func TestKeyFiles(t *testing.T) {
 	}
 }
 
+func TestTheLastGoodKeyStays(t *testing.T) {
+	folder := t.TempDir()
+	write := func(content string) {
+		if err := os.WriteFile(filepath.Join(folder, "key"), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("first-key")
+	t.Setenv(keyVariable, "key")
+	t.Chdir(folder)
+	key, _ := newCurrentKey(&Options{})
+	t.Chdir(t.TempDir())
+	for _, content := range []string{"", "second", "two words\n"} {
+		if write(content); key.reload() != "first-key" {
+			t.Errorf("%q has replaced the key", content)
+		}
+	}
+	if err := os.Remove(filepath.Join(folder, "key")); err != nil || key.reload() != "first-key" {
+		t.Error("the key is gone with its file", err)
+	}
+	write("short\n")
+	key.readAt = now() + instant(time.Hour)
+	if key.get() != "first-key" {
+		t.Error("the file is read for each call")
+	}
+	key.readAt = now() - instant(keyMaxAge)
+	if key.get() != "short" {
+		t.Error("the file is not read again")
+	}
+}
+
 func TestKeysAreNotPrinted(t *testing.T) {
 	options := Options{Key: "secret"}
 	var out bytes.Buffer
@@ -117,7 +148,7 @@ func TestRefusalsAreFinal(t *testing.T) {
 func TestSocketsHaveNoTLS(t *testing.T) {
 	path, _ := refusing(t, codes.Unauthenticated, ErrBadKey)
 	options, _ := Options{Endpoints: []string{"unix:" + path}}.checked()
-	conn, err := dial(options.Endpoints[0], &options, credentials.NewTLS(&tls.Config{}), "secret")
+	conn, err := dial(options.Endpoints[0], &options, credentials.NewTLS(&tls.Config{}), &currentKey{key: "secret"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,12 +1,9 @@
 package quorate
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -50,9 +47,13 @@ type Options struct {
 	// instrumentation. They take precedence over those of this package.
 	DialOptions []grpc.DialOption
 	// Key is the access key, which is sent with every call. Not allowed with KeyFile.
+	//
+	// Without TLS, a client with a key skips the endpoints on other machines. If none is left, calls fail with
+	// [ErrBadKey]. Set the variable QUORATE_ALLOW_PLAINTEXT_KEY to 1 if a proxy encrypts the connections.
 	Key Key
-	// KeyFile is the file with the access key. It is read when the client is made. Default without Key: the file in the
-	// variable QUORATE_KEY_FILE, unless it is missing or may not be read.
+	// KeyFile is the file with the access key. A new key in it is used after 1 s at the latest, and at once when an agent
+	// refuses the old one. While the file cannot be used, the last good key stays. Default without Key: the file in the
+	// variable QUORATE_KEY_FILE, unless it is missing or may not be read when the client is made.
 	KeyFile string
 	// RequireQuorum refuses the data of agents that are cut off or have not joined, even if there is no other agent.
 	// Calls then fail with [ErrUnavailable] and the reason [ErrStale], and watches reconnect until they give up.
@@ -60,14 +61,14 @@ type Options struct {
 	RequireQuorum bool
 }
 
-// TLS has the certificates for TLS. All files are in PEM format.
+// TLS has the certificates for TLS. All files are in PEM format. They are read for each connection, so renewed files
+// need no new client. While they cannot be used together, the last good ones stay.
 type TLS struct {
-	// CA is the file with the authorities that sign the certificates of the agents. It is read when the client is made.
+	// CA is the file with the authorities that sign the certificates of the agents.
 	CA string
-	// Certificate is the file with the certificate of the client, for agents that ask for one. It is read for each
-	// connection, so a renewed certificate is used from the next connection on.
+	// Certificate is the file with the certificate of the client, for agents that ask for one.
 	Certificate string
-	// Key is the file with the key of that certificate. The key must have no password.
+	// Key is the file with the key of that certificate, without a password. It may be the file of the certificate.
 	Key string
 	// ServerName is the name that the certificates of the agents must have. Default: the host of the endpoint.
 	ServerName string
@@ -185,31 +186,4 @@ func parseEndpoint(text string) (endpoint, why string) {
 		return "", "the host has characters that no host name has"
 	}
 	return fmt.Sprintf("%s:%d", host, port), ""
-}
-
-// config makes the configuration of the TLS library.
-func (t *TLS) config() (*tls.Config, error) {
-	pem, err := os.ReadFile(t.CA)
-	if err != nil {
-		return nil, &OptionsError{fmt.Sprintf("cannot read the CA: %v", err)}
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, &OptionsError{fmt.Sprintf("%s has no certificate in PEM", t.CA)}
-	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: t.ServerName}
-	if (t.Certificate == "") != (t.Key == "") {
-		return nil, &OptionsError{"a certificate needs its key, and a key its certificate"}
-	}
-	if t.Certificate != "" {
-		read := func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			certificate, err := tls.LoadX509KeyPair(t.Certificate, t.Key)
-			return &certificate, err
-		}
-		if _, err := read(nil); err != nil {
-			return nil, &OptionsError{fmt.Sprintf("the certificate cannot be used: %v", err)}
-		}
-		config.GetClientCertificate = read
-	}
-	return config, nil
 }

@@ -25,13 +25,14 @@ type participation = grpc.BidiStreamingClient[v1.ParticipateRequest, v1.Particip
 // run takes part until every agent would refuse the program, or the context ends.
 func (l *link) run(ctx context.Context) error {
 	rotation := newRotation(len(l.pool.stubs), int(l.pool.preferred.Load()))
+	retry := l.pool.newKeyRetry()
 	for {
 		next := rotation.step()
 		if err := l.pool.pause(ctx, next.pause); err != nil {
 			return err
 		}
 		begun := time.Now()
-		heard, why := l.takePart(ctx, next.index)
+		heard, why := l.takePart(ctx, next.index, &retry)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -54,12 +55,13 @@ func (l *link) run(ctx context.Context) error {
 }
 
 // takePart takes part through one agent until that fails. heard tells whether the agent has sent a message.
-func (l *link) takePart(ctx context.Context, index int) (heard bool, why failure) {
+func (l *link) takePart(ctx context.Context, index int, retry *keyRetry) (heard bool, why failure) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silent := time.AfterFunc(l.pool.options.CallTimeout, cancel)
 	defer silent.Stop()
 	stubs := l.pool.stubs[index]
+	retry.begin()
 	stream, err := l.open(ctx, stubs)
 	for err == nil {
 		silent.Reset(l.options.IdleTimeout)
@@ -78,7 +80,7 @@ func (l *link) takePart(ctx context.Context, index int) (heard bool, why failure
 	if errors.Is(err, io.EOF) {
 		err = status.Error(codes.Unavailable, "the stream was ended")
 	}
-	return heard, failed(stubs.Endpoint, err)
+	return heard, retry.failed(stubs.Endpoint, err)
 }
 
 // open sends the introduction, and waits until the agent has accepted it.

@@ -98,6 +98,10 @@ func (p *plan) searchLimit() time.Duration {
 func (p *plan) failed(f failure) (search bool, err error) {
 	lasted := time.Since(p.started)
 	p.wasCut = f.isCut() && f.wasSent() && lasted >= lastedAfter && (p.limit == 0 || lasted < p.attemptLimit-early)
+	if f.isKeyRenewed {
+		p.route.repeat()
+		return false, nil
+	}
 	if f.Reason == ErrStale && p.route.requiresQuorum() {
 		if p.route.strict {
 			p.tried.note(f.tried())
@@ -179,6 +183,10 @@ func (r *resume) searched(found int) {
 func (r *resume) failed(f failure) (search bool, err error) {
 	if f.isFinal() {
 		return false, f.refused()
+	}
+	if f.isKeyRenewed {
+		r.route.repeat()
+		return false, nil
 	}
 	isRefusal := f.Reason == ErrStale && r.route.requiresQuorum()
 	if r.route.strict || !isRefusal {

@@ -49,6 +49,7 @@ type Stubs struct {
 // pool has the endpoints of a client, in the order in which calls try them.
 type pool struct {
 	options Options
+	key     *currentKey
 	stubs   []*Stubs
 	// preferred is the index of the endpoint that answered last.
 	preferred atomic.Int64
@@ -67,19 +68,17 @@ func newPool(options Options) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := options.loadKey()
+	key, err := newCurrentKey(&options)
 	if err != nil {
 		return nil, err
 	}
 	transport := insecure.NewCredentials()
 	if options.TLS != nil {
-		config, err := options.TLS.config()
-		if err != nil {
+		if transport, err = newRenewingTLS(*options.TLS); err != nil {
 			return nil, err
 		}
-		transport = credentials.NewTLS(config)
 	}
-	p := &pool{options: options, panics: panics, stale: make([]atomic.Bool, len(options.Endpoints))}
+	p := &pool{options: options, key: key, panics: panics, stale: make([]atomic.Bool, len(options.Endpoints))}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	for _, endpoint := range options.Endpoints {
 		conn, err := dial(endpoint, &options, transport, key)
@@ -110,15 +109,20 @@ func newPool(options Options) (*pool, error) {
 }
 
 // dial makes the connection to an endpoint, which connects when it is first used.
-func dial(target string, options *Options, transport credentials.TransportCredentials, key Key) (*grpc.ClientConn, error) {
+func dial(target string, options *Options, transport credentials.TransportCredentials, key *currentKey) (*grpc.ClientConn, error) {
 	if path, ok := strings.CutPrefix(target, "unix:/"); ok {
 		target = (&url.URL{Scheme: "unix", Path: "/" + path}).String()
 		transport = insecure.NewCredentials()
+	} else if key.get() != "" && options.needsGuard() {
+		local := newLocalOnly(target)
+		// A dialer of the program replaces this one. Its credentials have no TLS, and must not replace the guard.
+		all := append([]grpc.DialOption{grpc.WithContextDialer(local.dial)}, dialOptions(options, transport, key)...)
+		return grpc.NewClient(target, append(all, grpc.WithTransportCredentials(local))...)
 	}
 	return grpc.NewClient(target, dialOptions(options, transport, key)...)
 }
 
-func dialOptions(options *Options, transport credentials.TransportCredentials, key Key) []grpc.DialOption {
+func dialOptions(options *Options, transport credentials.TransportCredentials, key *currentKey) []grpc.DialOption {
 	ours := []grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
 		grpc.WithUserAgent("quorate-go/" + Version),
@@ -138,7 +142,7 @@ func dialOptions(options *Options, transport credentials.TransportCredentials, k
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 	}
-	if key != "" {
+	if key.get() != "" {
 		ours = append(ours, grpc.WithPerRPCCredentials(bearer{key}))
 	}
 	if options.At != "" {
@@ -191,6 +195,7 @@ func call[T any](
 // runPlan makes the attempts of a call.
 func runPlan[T any](ctx context.Context, p *pool, plan *plan, invoke func(context.Context, *Stubs) (T, error)) (T, error) {
 	var none T
+	retry := p.newKeyRetry()
 	for {
 		next, err := plan.step()
 		if err != nil {
@@ -200,6 +205,7 @@ func runPlan[T any](ctx context.Context, p *pool, plan *plan, invoke func(contex
 			return none, err
 		}
 		stubs, started, delivery := p.stubs[next.index], now(), &delivery{before: plan.uncertainty}
+		retry.begin()
 		attempt := withDelivery(attemptContext(ctx, &plan.route), delivery)
 		answer, err := once(attempt, next.limit, func(ctx context.Context) (T, error) {
 			if plan.waits {
@@ -212,7 +218,7 @@ func runPlan[T any](ctx context.Context, p *pool, plan *plan, invoke func(contex
 			p.noteAnswer(next.index, answer)
 			return answer, nil
 		}
-		failure := failed(stubs.Endpoint, err)
+		failure := retry.failed(stubs.Endpoint, err)
 		failure.isUnsent = delivery.isUnsent()
 		plan.uncertainty.record(started, delivery, &failure)
 		if err := p.over(ctx); err != nil {

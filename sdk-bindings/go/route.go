@@ -45,6 +45,9 @@ func (r *route) step() turn {
 	return next
 }
 
+// repeat makes the next attempt at the same endpoint.
+func (r *route) repeat() { r.isMoving = true }
+
 // refused records a STALE refusal. It returns whether to search for a current agent.
 func (r *route) refused() bool {
 	if r.refusals++; r.refusals < r.rotation.endpoints {

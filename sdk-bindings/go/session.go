@@ -289,7 +289,7 @@ func (s *Session) end() (before error) {
 // keep sends keepalives until an agent reports that the session is over.
 func (s *Session) keep(ctx context.Context) {
 	rotation := newRotation(len(s.pool.stubs), int(s.pool.preferred.Load()))
-	pace := s.ttl / 3
+	pace, retry := s.ttl/3, s.pool.newKeyRetry()
 	log, wasValid := s.pool.options.Logger.With("session", s.id), true
 	if pause(ctx, pace) != nil {
 		return
@@ -300,6 +300,7 @@ func (s *Session) keep(ctx context.Context) {
 			return
 		}
 		stubs := s.pool.stubs[next.index]
+		retry.begin()
 		heard, err := s.keepAt(ctx, stubs, pace)
 		if heard {
 			rotation.reset()
@@ -307,7 +308,7 @@ func (s *Session) keep(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if failure := failed(stubs.Endpoint, err); failure.isFinal() {
+		if failure := retry.failed(stubs.Endpoint, err); failure.isFinal() {
 			log.Warn("session lost", "error", failure.refused())
 			s.change(func() { s.ended = cmp.Or(s.ended, failure.refused()) })
 			s.stop()

@@ -58,6 +58,7 @@ type Watch[M any] struct {
 
 	lock   sync.Mutex
 	resume resume
+	retry  keyRetry
 	reader *reader[M]
 	search *search
 	// ready has the messages of complete batches that the program has not read, and cursor the position before them.
@@ -91,7 +92,9 @@ func newWatch[M any](
 ) *Watch[M] {
 	ctx, stop := context.WithCancel(pool.ctx)
 	resume := newResume(len(pool.stubs), int(pool.preferred.Load()), pool.options.RequireQuorum, options)
-	return &Watch[M]{pool: pool, open: open, ctx: ctx, stop: stop, resume: resume, cursor: options.Cursor}
+	return &Watch[M]{
+		pool: pool, open: open, ctx: ctx, stop: stop, resume: resume, retry: pool.newKeyRetry(), cursor: options.Cursor,
+	}
 }
 
 // Cursor returns the position after the last message. Another watch, also in another process, can resume there. Empty
@@ -274,6 +277,7 @@ func (w *Watch[M]) current(ctx context.Context) (*reader[M], error) {
 	}
 	if w.reader == nil {
 		w.resume.opened = time.Now()
+		w.retry.begin()
 		w.reader = w.read(next.index, w.resume.cursor)
 	}
 	return w.reader, nil
@@ -330,7 +334,7 @@ func (w *Watch[M]) take(from *reader[M], next received[M]) error {
 	case errors.Is(next.err, io.EOF):
 		w.resume.ended(Tried{Endpoint: endpoint, What: "the stream was ended"})
 	default:
-		search, err := w.resume.failed(failed(endpoint, next.err))
+		search, err := w.resume.failed(w.retry.failed(endpoint, next.err))
 		if search {
 			w.startSearch(from.index)
 		}
