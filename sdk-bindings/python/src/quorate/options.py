@@ -21,14 +21,17 @@ _HOUR = 3600.0
 
 @dataclass(frozen=True)
 class TlsOptions:
-    """Certificates for TLS. All files are in PEM format, and are read when the client is made."""
+    """Certificates for TLS. All files are in PEM format.
+
+    Renewed files are used from the next connection on. While they cannot be used together, the last good ones stay.
+    """
 
     ca: str | Path
     """File with the authorities that sign the certificates of the agents."""
     certificate: str | Path | None = None
     """File with the certificate of the client, for agents that ask for one."""
     key: str | Path | None = None
-    """File with the key of that certificate. The key must have no password."""
+    """File with the key of that certificate, without a password. It may be the file of the certificate."""
     server_name: str | None = None
     """Name that the certificates of the agents must have. Default: the host of the endpoint."""
 
@@ -75,11 +78,20 @@ class ClientOptions:
     The agents pass the calls on. Default: their own cluster.
     """
     key: str | None = field(default=None, repr=False)
-    """Access key, which is sent with every call. Not allowed with ``key_file``."""
-    key_file: str | Path | None = None
-    """File with the access key. It is read when the client is made.
+    """Access key, which is sent with every call. Not allowed with ``key_file``.
 
-    Default without ``key``: the file in the variable ``QUORATE_KEY_FILE``, unless it is missing or may not be read.
+    Without TLS, a client with a key skips the endpoints on other machines. If none is left, calls raise
+    :class:`~quorate.errors.BadKey`. Set the variable ``QUORATE_ALLOW_PLAINTEXT_KEY`` to 1 if a proxy encrypts the
+    connections.
+    """
+    key_file: str | Path | None = None
+    """File with the access key.
+
+    A new key in it is used after 1 s at the latest, and at once when an agent refuses the old one. While the file cannot be
+    used, the last good key stays.
+
+    Default without ``key``: the file in the variable ``QUORATE_KEY_FILE``, unless it is missing or may not be read when the
+    client is made.
     """
     require_quorum: bool = False
     """Whether to refuse the data of agents that are cut off or have not joined, even if there is no other agent.

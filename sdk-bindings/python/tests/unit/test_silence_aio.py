@@ -27,7 +27,7 @@ def opened(client: Client) -> Session:
 async def signs_of_life_move_on(_: list[str]) -> None:
     with Mute() as agent:
         async with Client([agent.endpoint]) as client:
-            stubs = client._pool.stubs[0]
+            stubs = await client._pool.stubs(0, client._pool.key_retry())
 
             async def probe() -> None:
                 await client._pool.probe(stubs)

@@ -26,7 +26,7 @@ def opened(client: Client) -> Session:
 
 def signs_of_life_move_on(_: list[str]) -> None:
     with Mute() as agent, Client([agent.endpoint]) as client:
-        stubs = client._pool.stubs[0]
+        stubs = client._pool.stubs(0, client._pool.key_retry())
 
         def probe() -> None:
             client._pool.probe(stubs)

@@ -7,6 +7,7 @@ import os
 import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
+from concurrent import futures
 from contextlib import nullcontext, suppress
 from typing import Any, Generic, TypeVar
 from weakref import WeakSet
@@ -15,7 +16,7 @@ import grpc
 import grpc.aio
 
 from quorate._core.clock import now
-from quorate._core.transport import Metadata, channel_arguments, is_socket, target, wrap_methods
+from quorate._core.transport import CallMetadata, Setup, channel_arguments, target, wrap_methods
 from quorate.errors import Forked
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest
@@ -38,20 +39,35 @@ _CHANNELS: dict[int, WeakSet[Channel]] = {}
 
 
 def open_channel(
-    endpoint: str, options: ClientOptions, metadata: Metadata = (), tls: grpc.ChannelCredentials | None = None
+    endpoint: str, options: ClientOptions, metadata: CallMetadata | None = None, setup: Setup | None = None
 ) -> Channel:
     """Makes the channel to an endpoint, which connects when it is first used."""
     if any(channels and pid != os.getpid() for pid, channels in _CHANNELS.copy().items()):
         raise Forked("gRPC for asyncio does not survive a fork: make no asyncio client before it, or spawn the process")
-    arguments = channel_arguments(endpoint, options)
+    setup = setup or Setup()
+    arguments = channel_arguments(endpoint, options, setup)
     interceptors = options.interceptors
-    if tls is None or is_socket(endpoint):
-        channel = grpc.aio.insecure_channel(target(endpoint), arguments, interceptors=interceptors)
+    if setup.tls is None:
+        channel = grpc.aio.insecure_channel(target(endpoint, setup), arguments, interceptors=interceptors)
     else:
-        channel = grpc.aio.secure_channel(endpoint, tls, arguments, interceptors=interceptors)
+        channel = grpc.aio.secure_channel(endpoint, setup.tls.credentials(), arguments, interceptors=interceptors)
     wrap_methods(channel, metadata)
     _CHANNELS.setdefault(os.getpid(), WeakSet()).add(channel)
     return channel
+
+
+def is_connected(channel: Channel) -> bool:
+    """Whether a channel has a connection for the next call."""
+    return channel.get_state() is grpc.ChannelConnectivity.READY
+
+
+async def wait_for(work: futures.Future[None], timeout: float) -> None:
+    """Waits up to ``timeout`` seconds for the running work of another thread."""
+    waiting = asyncio.wrap_future(work)
+    try:
+        await asyncio.wait({waiting}, timeout=timeout)
+    finally:
+        waiting.cancel()
 
 
 class Signal:

@@ -11,7 +11,6 @@ from quorate._aio import io
 from quorate._aio.participant import Participant
 from quorate._aio.phases import Order, OrderStream, PhaseRunner
 from quorate._aio.pool import Pool
-from quorate._core.failure import Failure
 from quorate._core.fork import Origin
 from quorate._core.log import LOG
 from quorate._core.messages import introduction, phase_name
@@ -30,6 +29,7 @@ class Participation:
         self._options = options
         self._program = program
         self._phases = PhaseRunner(program, self._failed)
+        self._retry = pool.key_retry()
         self._joined = False
         """Whether the current agent has sent a message."""
         self._leaving = False
@@ -122,7 +122,7 @@ class Participation:
 
     async def _take_part(self) -> None:
         """Takes part through one agent after the other, until all of them refuse the program."""
-        rotation = Rotation(len(self._pool.stubs), self._pool.preferred)
+        rotation = Rotation(len(self._pool.options.endpoints), self._pool.preferred)
         while True:
             step = rotation.step()
             await self._pause(step.pause)
@@ -142,7 +142,10 @@ class Participation:
         """Takes part through one agent until that fails. Returns the failure, and the refusal if every agent would repeat
         it.
         """
-        stubs = self._pool.stubs[index]
+        try:
+            stubs = await self._pool.stubs(index, self._retry)
+        except grpc.RpcError as error:
+            return self._end_of(index, error)
         idle = self._options.idle_timeout
         first = min(idle, self._pool.options.call_timeout)
         stream: OrderStream = io.BidiStream(stubs.recovery.Participate, first, self._stopping)
@@ -158,11 +161,14 @@ class Participation:
         except io.Silence:
             return Tried(stubs.endpoint, "silent", silent=True), None
         except grpc.RpcError as error:
-            failure = Failure(stubs.endpoint, error)
-            return failure.tried(), failure.refused() if failure.is_final else None
+            return self._end_of(index, error)
         finally:
             await stream.close()
         return Tried(stubs.endpoint, "the stream was ended"), None
+
+    def _end_of(self, index: int, error: grpc.RpcError) -> tuple[Tried, Refused | None]:
+        failure = self._retry.failure(self._pool.options.endpoints[index], error)
+        return failure.tried(), failure.refused() if failure.is_final else None
 
     def _hand_on(self, told: v1.ParticipateResponse, stream: OrderStream) -> None:
         kind = told.WhichOneof("message")

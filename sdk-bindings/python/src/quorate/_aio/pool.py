@@ -2,20 +2,28 @@
 
 from __future__ import annotations
 
+import math
 import os
+import time
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 import grpc
 
 from quorate import v1
 from quorate._aio import io
-from quorate._core.failure import Failure
+from quorate._aio.link import Link
+from quorate._core.failure import Failure, NotConnected
 from quorate._core.fork import warn_of_inherited_streams
+from quorate._core.key import CurrentKey
+from quorate._core.key_retry import KeyRetry
 from quorate._core.log import LOG
 from quorate._core.outcome import Outcome
+from quorate._core.plaintext import Resolver, needs_guard
 from quorate._core.plan import Plan
-from quorate._core.transport import Fallback, call_metadata, credentials
+from quorate._core.tls import TlsFiles
+from quorate._core.transport import CallMetadata, Fallback, is_socket
 from quorate.errors import ClientClosed, DeadlineExceeded, QuorateError
 from quorate.options import ClientOptions
 from quorate.v1 import access_pb2_grpc as access
@@ -56,6 +64,8 @@ Search: TypeAlias = io.Race[v1.GetQuorumRequest, v1.GetQuorumResponse]
 """A search for a current agent. Its winner is the index of the endpoint."""
 _ABOUT_AGENT = (v1.GetQuorumResponse, v1.GetAgentResponse)
 """Responses that describe the agent itself, and so are never out of date."""
+_LEAST = 0.001
+"""The timeout of an attempt whose time was used up by resolving a name, in seconds."""
 
 
 class _Move(io.Silence):
@@ -98,25 +108,53 @@ class Pool:
         """Whether the client is closed."""
         self._stale: dict[int, object] = {}
         """The endpoints whose last data was stale, each with a marker of the call that noticed it."""
-        self._metadata = call_metadata(options)
-        self._tls = credentials(options)
-        self._stubs = {os.getpid(): self._connect()}
-        """The stubs by process id. A child keeps those of its parent, because dropping them would close the channels."""
+        self._key = CurrentKey(options.key, options.key_file)
+        uses_tcp = not all(map(is_socket, options.endpoints))
+        self._tls = TlsFiles(options.tls) if options.tls and uses_tcp else None
+        self._has_prefetched = False
+        self._links_by_pid = {os.getpid(): self._connect()}
+        """A child keeps the links of its parent, because dropping them would close the channels."""
 
     @property
-    def stubs(self) -> list[Stubs]:
-        """The stubs of all endpoints. After a fork, the child gets its own connections."""
+    def _links(self) -> list[Link[Stubs]]:
+        """The links to all endpoints. After a fork, the child gets its own connections."""
         pid = os.getpid()
-        if pid not in self._stubs:
+        if pid not in self._links_by_pid:
             if self.closed:
                 raise ClientClosed
-            self._stubs.setdefault(pid, self._connect())
-        return self._stubs[pid]
+            self._links_by_pid.setdefault(pid, self._connect())
+            self._has_prefetched = False
+        return self._links_by_pid[pid]
 
-    def _connect(self) -> list[Stubs]:
+    def _connect(self) -> list[Link[Stubs]]:
         warn_of_inherited_streams()
-        options = self.options
-        return [Stubs(one, io.open_channel(one, options, self._metadata, self._tls)) for one in options.endpoints]
+        metadata = CallMetadata(self.options, self._key)
+        return [Link(one, self.options, metadata, Stubs, self._source(one)) for one in self.options.endpoints]
+
+    def _source(self, endpoint: str) -> TlsFiles | Resolver | None:
+        """What may change between two connections to an endpoint."""
+        if is_socket(endpoint):
+            return None
+        return self._tls or (Resolver(endpoint) if self._key.get() and needs_guard(endpoint) else None)
+
+    def key_retry(self) -> KeyRetry:
+        """Makes the record of the key for a call or a stream."""
+        return KeyRetry(self._key, len(self.options.endpoints))
+
+    async def stubs(self, index: int, retry: KeyRetry, timeout: float | None = None) -> Stubs:
+        """Begins an attempt at an endpoint. Keep the stubs until the attempt is over.
+
+        Raises:
+            grpc.RpcError: The name was not resolved within ``timeout`` seconds, or the endpoint must not get the key.
+        """
+        links = self._links
+        if not self._has_prefetched:
+            # A search does not wait for addresses.
+            self._has_prefetched = True
+            for link in links:
+                link.prefetch()
+        retry.begin()
+        return await links[index].stubs(min(self.options.connect_timeout, timeout or math.inf))
 
     async def call(
         self,
@@ -138,18 +176,21 @@ class Pool:
             raise outcome.error(error) from None
 
     async def _follow(self, plan: Plan, outcome: Outcome, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
+        retry = self.key_retry()
         while True:
             attempt = plan.step()
             if attempt.pause:
                 await io.sleep(attempt.pause)
             if self.closed:
                 raise ClientClosed
-            stubs = self.stubs[attempt.index]
+            endpoint, begun = self.options.endpoints[attempt.index], time.monotonic()
             try:
+                stubs = await self.stubs(attempt.index, retry, attempt.timeout)
+                left = attempt.timeout and max(attempt.timeout - (time.monotonic() - begun), _LEAST)
                 with Fallback(plan.route.has_fallen_back), outcome:
-                    answer = await invoke(stubs, attempt.timeout)
+                    answer = await invoke(stubs, left)
             except grpc.RpcError as error:
-                failure = Failure(stubs.endpoint, error)
+                failure = retry.failure(endpoint, error)
                 if failure.is_uncertain:
                     outcome.mark_uncertain()
                 must_search = plan.failed(failure)
@@ -161,8 +202,8 @@ class Pool:
                 plan.route.searched(move.index)
             except io.Silence:
                 outcome.mark_uncertain()
-                plan.silent(stubs.endpoint)
-                LOG.info("%s does not respond while a call waits there, trying the next agent", stubs.endpoint)
+                plan.silent(endpoint)
+                LOG.info("%s does not respond while a call waits there, trying the next agent", endpoint)
             else:
                 self.prefer(attempt.index)
                 header = getattr(answer, "header", None)
@@ -172,8 +213,13 @@ class Pool:
 
     def search(self, stale: int, timeout: float) -> Search:
         """Starts to search for a current agent, at all endpoints but the ``stale`` one."""
-        methods = {index: stubs.quorum.GetQuorum for index, stubs in enumerate(self.stubs) if index != stale}
-        return io.Race({} if self.closed else methods, v1.GetQuorumRequest(), timeout, _is_current)
+        others: dict[int, Stubs] = {}
+        for index, link in enumerate(self._links):
+            if index != stale and not self.closed:
+                with suppress(NotConnected):
+                    others[index] = link.stubs_now()
+        methods = {index: stubs.quorum.GetQuorum for index, stubs in others.items()}
+        return io.Race(methods, v1.GetQuorumRequest(), timeout, _is_current)
 
     async def _find_current(self, stale: int, timeout: float) -> int | None:
         search = self.search(stale, timeout)
@@ -192,12 +238,12 @@ class Pool:
         if not stale:
             self._stale.pop(index, None)
         elif self._stale.setdefault(index, marker) is marker:
-            LOG.warning("%s is cut off or has not joined: its data may be stale", self.stubs[index].endpoint)
+            LOG.warning("%s is cut off or has not joined: its data may be stale", self.options.endpoints[index])
 
     def prefer(self, index: int) -> None:
         """Lets later calls start at this endpoint."""
         if self.preferred != index:
-            LOG.info("using agent %s", self.stubs[index].endpoint)
+            LOG.info("using agent %s", self.options.endpoints[index])
             self.preferred = index
 
     async def ask(self, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
@@ -211,7 +257,7 @@ class Pool:
         async def probe(stubs: Stubs) -> None:
             answer = await self._probe(stubs)
             if answer.header.stale and plan.route.has_fallen_back:
-                found = await self._find_current(self.stubs.index(stubs), plan.search_time)
+                found = await self._find_current(self.options.endpoints.index(stubs.endpoint), plan.search_time)
                 if found is not None:
                     raise _Move(found)
 
@@ -234,22 +280,23 @@ class Pool:
                 raise io.Silence from None
             return v1.GetQuorumResponse()
         if not answer.header.stale:
-            self.prefer(self.stubs.index(stubs))
+            self.prefer(self.options.endpoints.index(stubs.endpoint))
         return answer
 
     async def answers(self, error: DeadlineExceeded) -> bool:
         """Returns whether the agent where a call timed out has quorum. If so, the call waited for other sessions."""
-        last = next((stubs for stubs in self.stubs if error.tried and stubs.endpoint == error.tried[-1].endpoint), None)
+        if not error.tried:
+            return False
         try:
-            return last is not None and await self.probe(last)
-        except io.Silence:
+            return await self.probe(self._links[self.options.endpoints.index(error.tried[-1].endpoint)].stubs_now())
+        except (io.Silence, NotConnected):
             return False
 
     async def close(self) -> None:
         """Closes all connections, and ends all calls."""
         self.closed = True
-        for stubs in self._stubs.get(os.getpid(), ()):
-            await stubs.channel.close()
+        for link in self._links_by_pid.get(os.getpid(), ()):
+            await link.close()
 
 
 def _is_current(answer: v1.GetQuorumResponse) -> bool:

@@ -17,7 +17,7 @@ from quorate._aio.lock import Lock
 from quorate._aio.pool import Pool
 from quorate._core.checks import a_number, a_text, some_bytes
 from quorate._core.clock import now
-from quorate._core.failure import Failure, refusal
+from quorate._core.failure import refusal
 from quorate._core.fork import Origin
 from quorate._core.log import LOG
 from quorate._core.messages import Departure, Loss, Mode, plan, request_id
@@ -302,15 +302,17 @@ class Session:
 
     async def _keep(self) -> None:
         """Sends keepalives until an agent reports that the session is over."""
-        rotation = Rotation(len(self._pool.stubs), self._pool.preferred)
+        rotation = Rotation(len(self._pool.options.endpoints), self._pool.preferred)
+        retry = self._pool.key_retry()
         pace = self._ttl / 3
         await self._pause(pace)
         while not self._closed:
             step = rotation.step()
             await self._pause(min(step.pause, pace))
-            stubs = self._pool.stubs[step.index]
+            endpoint = self._pool.options.endpoints[step.index]
             before = self._until
             try:
+                stubs = await self._pool.stubs(step.index, retry, pace)
                 await io.keep_alive(
                     stubs.sessions.KeepAlive,
                     self._token,
@@ -320,9 +322,9 @@ class Session:
                     self._stopping,
                 )
             except io.Silence:
-                LOG.info("%s does not respond, keeping session %s alive through the next agent", stubs.endpoint, self._id)
+                LOG.info("%s does not respond, keeping session %s alive through the next agent", endpoint, self._id)
             except grpc.RpcError as error:
-                failure = Failure(stubs.endpoint, error)
+                failure = retry.failure(endpoint, error)
                 if failure.is_final:
                     self._ended = failure.refused()
                     LOG.warning("session %s ended: %s", self._id, self._ended)

@@ -12,7 +12,7 @@ from quorate._aio import io
 from quorate._aio.local_queue import Hold
 from quorate._aio.owner import Owner
 from quorate._aio.pool import Stubs
-from quorate._core.failure import Failure, is_answer
+from quorate._core.failure import is_answer
 from quorate._core.log import LOG
 from quorate._core.rotation import Rotation
 from quorate._core.transport import Fallback
@@ -45,6 +45,7 @@ class Withdrawal:
         """The refusal of the agent, such as NameNotHeld."""
         self.was_free = False
         """Whether the repeated call was granted, so that the session had not waited for others."""
+        self._retry = session._pool.key_retry()
         self._worker = io.Worker(self._run, f"quorate session {session.id} releases {hold.key[1]}")
         session._add(self._worker)
 
@@ -72,7 +73,7 @@ class Withdrawal:
 
     async def _insist(self) -> None:
         pool = self._session._pool
-        rotation = Rotation(len(pool.stubs), pool.preferred)
+        rotation = Rotation(len(pool.options.endpoints), pool.preferred)
         while not self._is_void:
             step = rotation.step()
             await self._session._pause(step.pause)
@@ -83,11 +84,12 @@ class Withdrawal:
                     return
 
     async def _attempt(self, index: int, limit: float) -> bool:
-        stubs = self._session._pool.stubs[index]
+        pool = self._session._pool
         try:
+            stubs = await pool.stubs(index, self._retry, limit)
             self.answer = await self._ask(stubs, limit)
         except grpc.RpcError as error:
-            failure = Failure(stubs.endpoint, error)
+            failure = self._retry.failure(pool.options.endpoints[index], error)
             LOG.debug("cannot release %s yet: %s", self._hold.key[1], failure.tried())
             if not failure.is_final:
                 self._hold.unanswered = True
@@ -105,7 +107,8 @@ class Withdrawal:
         """
         self._again = None
         with suppress(grpc.RpcError):
-            await again(self._session._pool.stubs[index], GRACE)
+            stubs = await self._session._pool.stubs(index, self._retry, GRACE)
+            await again(stubs, GRACE)
             self.was_free = True
         return await self._attempt(index, GRACE)
 

@@ -41,6 +41,19 @@ UNCERTAIN = frozenset({"OUTCOME_UNKNOWN", "INTERNAL", "REQUEST_FORGOTTEN"})
 """The reasons that leave open whether an attempt made its change."""
 
 
+class NotConnected(grpc.RpcError):
+    """The SDK has not passed an attempt to gRPC."""
+
+    def code(self) -> grpc.StatusCode:
+        return grpc.StatusCode.UNAVAILABLE
+
+    def details(self) -> str:
+        return str(self)
+
+    def trailing_metadata(self) -> tuple[()]:
+        return ()
+
+
 class Failure:
     """The error of an attempt at one endpoint."""
 
@@ -50,6 +63,11 @@ class Failure:
         info = _error_info(error)
         metadata = dict(info.metadata) if info else {}
         self.answer = Answer(endpoint, code, message, info.reason if info else None, metadata)
+        self.is_key_renewed = False
+        """Whether the agent refused the key, and the client has another one by now."""
+        self._is_unconnected = isinstance(error, NotConnected) or (
+            code is grpc.StatusCode.UNAVAILABLE and message.startswith(_UNCONNECTED)
+        )
 
     @property
     def is_silence(self) -> bool:
@@ -77,13 +95,12 @@ class Failure:
     @property
     def is_final(self) -> bool:
         """Whether every agent would refuse the call in the same way, now and later."""
-        return self.answer.code in _FINAL
+        return self.answer.code in _FINAL and not self.is_key_renewed
 
     @property
     def was_sent(self) -> bool:
         """Whether the request may have left this process, and no agent has answered it."""
-        unconnected = self.answer.code is grpc.StatusCode.UNAVAILABLE and self.answer.message.startswith(_UNCONNECTED)
-        return self.answer.reason is None and not unconnected
+        return self.answer.reason is None and not self._is_unconnected
 
     @property
     def is_uncertain(self) -> bool:

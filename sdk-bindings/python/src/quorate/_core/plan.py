@@ -87,6 +87,9 @@ class Plan:
         """
         lasted = time.monotonic() - self._started
         self._was_cut = failure.is_cut and failure.was_sent and _LASTED <= lasted < self._timeout - _EARLY
+        if failure.is_key_renewed:
+            self.route.repeat()
+            return False
         if failure.is_stale and self.route.requires_quorum:
             if self.route.strict:
                 self._note(failure.tried())
@@ -171,6 +174,9 @@ class Resume:
         """
         if failure.is_final:
             raise failure.refused()
+        if failure.is_key_renewed:
+            self.route.repeat()
+            return False
         is_refusal = failure.is_stale and self.route.requires_quorum
         if self.route.strict or not is_refusal:
             self.ended(failure.tried())

@@ -42,6 +42,10 @@ class Route:
         self._index, self._move = step.index, None
         return step
 
+    def repeat(self) -> None:
+        """Makes the next attempt at the same endpoint."""
+        self._move = self._index
+
     def refused(self) -> bool:
         """Records a ``STALE`` refusal. Returns whether to search for a current agent."""
         self.refusals += 1

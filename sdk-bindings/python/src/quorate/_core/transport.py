@@ -1,18 +1,17 @@
-"""Options and credentials of gRPC channels."""
+"""Options of gRPC channels, and the metadata of their calls."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextvars import ContextVar
-from pathlib import Path
+from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
 
-import grpc
-
-from quorate._core.key import load_key
+from quorate._core.key import CurrentKey
 from quorate._core.outcome import CURRENT, is_change
-from quorate.errors import OptionsError
+from quorate._core.plaintext import Address
+from quorate._core.tls import Certificates
 from quorate.options import ClientOptions
 
 VERSION = "0.4.0"
@@ -43,12 +42,29 @@ def is_socket(endpoint: str) -> bool:
     return endpoint.startswith("unix:/")
 
 
-def target(endpoint: str) -> str:
-    """The name of an endpoint for gRPC, which reads that of a socket as a URI."""
-    return quote(endpoint, safe=":/") if is_socket(endpoint) else endpoint
+@dataclass(frozen=True)
+class Setup:
+    """What cannot change during the life of a channel."""
+
+    tls: Certificates | None = None
+    """``None`` for plain text."""
+    addresses: tuple[Address, ...] = ()
+    """The only addresses to connect to. Without them, gRPC resolves the name."""
 
 
-def channel_arguments(endpoint: str, options: ClientOptions) -> list[tuple[str, str | int]]:
+def target(endpoint: str, setup: Setup) -> str:
+    """The name of an endpoint for gRPC, which reads it as a URI."""
+    if not setup.addresses:
+        return quote(endpoint, safe=":/") if is_socket(endpoint) else endpoint
+    port = endpoint.rpartition(":")[2]
+    if all(one.version == 4 for one in setup.addresses):
+        return "ipv4:" + ",".join(f"{one}:{port}" for one in setup.addresses)
+    # A list has one address family.
+    hosts = (f"::ffff:{one}" if one.version == 4 else quote(str(one), safe=":") for one in setup.addresses)
+    return "ipv6:" + ",".join(f"[{host}]:{port}" for host in hosts)
+
+
+def channel_arguments(endpoint: str, options: ClientOptions, setup: Setup) -> list[tuple[str, str | int]]:
     """The options of gRPC for a channel."""
     arguments: list[tuple[str, str | int]] = [
         ("grpc.primary_user_agent", f"quorate-python/{VERSION}"),
@@ -71,6 +87,8 @@ def channel_arguments(endpoint: str, options: ClientOptions) -> list[tuple[str, 
     if is_socket(endpoint):
         # The default is the escaped path, which agents refuse as an authority.
         arguments.append(("grpc.default_authority", "localhost"))
+    elif setup.addresses:
+        arguments.append(("grpc.default_authority", endpoint))
     elif options.tls and options.tls.server_name:
         arguments.append(("grpc.ssl_target_name_override", options.tls.server_name))
     return arguments
@@ -80,39 +98,41 @@ def _ms(seconds: float) -> int:
     return round(seconds * 1000)
 
 
-def call_metadata(options: ClientOptions) -> Metadata:
-    """The metadata of all calls of a client: its level, its key, and whether it requires quorum.
+class CallMetadata:
+    """The metadata of all calls of a client: its level, its key, and whether it requires quorum."""
 
-    Raises:
-        OptionsError: The key file cannot be read, or the key is malformed.
-    """
-    key = load_key(options.key, options.key_file)
-    pairs = (("quorate-at", options.at), ("authorization", key and f"Bearer {key}"))
-    metadata = tuple((name, value) for name, value in pairs if value)
-    return (*metadata, _REQUIRE_QUORUM) if options.require_quorum or len(options.endpoints) > 1 else metadata
+    def __init__(self, options: ClientOptions, key: CurrentKey) -> None:
+        self._key = key
+        self._level: Metadata = (("quorate-at", options.at),) if options.at else ()
+        self._requires_quorum = options.require_quorum or len(options.endpoints) > 1
+
+    def get(self) -> Metadata:
+        """Returns the metadata for a call that starts now."""
+        key = self._key.get()
+        metadata = (*self._level, ("authorization", f"Bearer {key}")) if key else self._level
+        return (*metadata, _REQUIRE_QUORUM) if self._requires_quorum and not _FALLBACK.get() else metadata
 
 
-def wrap_methods(channel: Any, metadata: Metadata) -> None:
+def wrap_methods(channel: Any, metadata: CallMetadata | None) -> None:
     """Adds metadata to all calls of a channel, of :mod:`grpc` or :mod:`grpc.aio`, and reports them to their outcome."""
     for kind in ("unary_unary", "unary_stream", "stream_unary", "stream_stream"):
         setattr(channel, kind, _with_metadata(getattr(channel, kind), metadata))
 
 
-def _with_metadata(make: Callable[..., Any], metadata: Metadata) -> Callable[..., _Method]:
+def _with_metadata(make: Callable[..., Any], metadata: CallMetadata | None) -> Callable[..., _Method]:
     return lambda method, *rest, **named: _Method(make(method, *rest, **named), metadata, is_change(method))
 
 
 class _Method:
     """A method of a channel that adds metadata to its calls, and reports them to their outcome."""
 
-    def __init__(self, call: Any, metadata: Metadata, changes: bool) -> None:
+    def __init__(self, call: Any, metadata: CallMetadata | None, changes: bool) -> None:
         self._changes = changes
         self._call = call
         self._metadata = metadata
 
     def _added(self, given: Iterable[Any] | None) -> tuple[Any, ...]:
-        own = [pair for pair in self._metadata if pair != _REQUIRE_QUORUM] if _FALLBACK.get() else self._metadata
-        return (*(given or ()), *own)
+        return (*(given or ()), *(self._metadata.get() if self._metadata else ()))
 
     def _start(
         self,
@@ -138,29 +158,3 @@ class _Method:
 
     def with_call(self, *arguments: Any, **options: Any) -> Any:
         return self._start(self._call.with_call, *arguments, **options)
-
-
-def credentials(options: ClientOptions) -> grpc.ChannelCredentials | None:
-    """Makes the TLS credentials; ``None`` if no endpoint uses TLS.
-
-    Raises:
-        OptionsError: A file cannot be read, or the certificate or its key is missing.
-    """
-    tls = options.tls
-    if tls is None or all(is_socket(endpoint) for endpoint in options.endpoints):
-        return None
-    if (tls.certificate is None) != (tls.key is None):
-        raise OptionsError("a certificate needs its key, and a key its certificate")
-    return grpc.ssl_channel_credentials(_read(tls.ca), _read(tls.key), _read(tls.certificate))
-
-
-def _read(path: str | Path | None) -> bytes | None:
-    if path is None:
-        return None
-    try:
-        text = Path(path).read_bytes()
-    except OSError as error:
-        raise OptionsError(f"cannot read {path}: {error.strerror}") from error
-    if b"-----BEGIN " not in text:
-        raise OptionsError(f"{path} is no PEM file")
-    return text

@@ -7,13 +7,14 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent import futures
 from functools import partial
 from typing import Any, Generic, TypeVar
 
 import grpc
 
 from quorate._core.clock import now
-from quorate._core.transport import Metadata, channel_arguments, is_socket, target, wrap_methods
+from quorate._core.transport import CallMetadata, Setup, channel_arguments, target, wrap_methods
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest
 
@@ -32,14 +33,15 @@ Abandoned = BaseException
 
 
 def open_channel(
-    endpoint: str, options: ClientOptions, metadata: Metadata = (), tls: grpc.ChannelCredentials | None = None
+    endpoint: str, options: ClientOptions, metadata: CallMetadata | None = None, setup: Setup | None = None
 ) -> Channel:
     """Makes the channel to an endpoint, which connects when it is first used."""
-    arguments = channel_arguments(endpoint, options)
-    if tls is None or is_socket(endpoint):
-        channel = grpc.insecure_channel(target(endpoint), arguments)
+    setup = setup or Setup()
+    arguments = channel_arguments(endpoint, options, setup)
+    if setup.tls is None:
+        channel = grpc.insecure_channel(target(endpoint, setup), arguments)
     else:
-        channel = grpc.secure_channel(endpoint, tls, arguments)
+        channel = grpc.secure_channel(endpoint, setup.tls.credentials(), arguments)
     channel = grpc.intercept_channel(channel, *options.interceptors)
     wrap_methods(channel, metadata)
     _make_cancellable(channel)
@@ -64,6 +66,24 @@ def _make_cancellable(channel: Channel) -> None:
         return begin
 
     channel.unary_stream = unary_stream  # type: ignore[method-assign, assignment]
+
+
+def is_connected(channel: Channel) -> bool:
+    """Whether a channel has a connection for the next call."""
+    # The public way, `subscribe`, polls in a thread that fails when the channel is closed. Each wrapper has a `_channel`.
+    core: Any = channel
+    while hasattr(core, "_channel"):
+        core = core._channel
+    try:
+        return bool(core.check_connectivity_state(False) == grpc.ChannelConnectivity.READY.value[0])
+    except (AttributeError, ValueError):
+        # The channel is of an unknown kind, or closed.
+        return False
+
+
+def wait_for(work: futures.Future[None], timeout: float) -> None:
+    """Waits up to ``timeout`` seconds for the running work of another thread."""
+    futures.wait({work}, timeout)
 
 
 class Signal:

@@ -9,7 +9,7 @@ from typing import TypeAlias, TypeVar
 
 import grpc
 
-from quorate._core.failure import Failure, is_answer
+from quorate._core.failure import is_answer
 from quorate._core.log import LOG
 from quorate._core.rotation import Rotation
 from quorate._core.transport import Fallback
@@ -46,6 +46,7 @@ class Withdrawal:
         """The refusal of the agent, such as NameNotHeld."""
         self.was_free = False
         """Whether the repeated call was granted, so that the session had not waited for others."""
+        self._retry = session._pool.key_retry()
         self._worker = io.Worker(self._run, f"quorate session {session.id} releases {hold.key[1]}")
         session._add(self._worker)
 
@@ -73,7 +74,7 @@ class Withdrawal:
 
     def _insist(self) -> None:
         pool = self._session._pool
-        rotation = Rotation(len(pool.stubs), pool.preferred)
+        rotation = Rotation(len(pool.options.endpoints), pool.preferred)
         while not self._is_void:
             step = rotation.step()
             self._session._pause(step.pause)
@@ -84,11 +85,12 @@ class Withdrawal:
                     return
 
     def _attempt(self, index: int, limit: float) -> bool:
-        stubs = self._session._pool.stubs[index]
+        pool = self._session._pool
         try:
+            stubs = pool.stubs(index, self._retry, limit)
             self.answer = self._ask(stubs, limit)
         except grpc.RpcError as error:
-            failure = Failure(stubs.endpoint, error)
+            failure = self._retry.failure(pool.options.endpoints[index], error)
             LOG.debug("cannot release %s yet: %s", self._hold.key[1], failure.tried())
             if not failure.is_final:
                 self._hold.unanswered = True
@@ -106,7 +108,8 @@ class Withdrawal:
         """
         self._again = None
         with suppress(grpc.RpcError):
-            again(self._session._pool.stubs[index], GRACE)
+            stubs = self._session._pool.stubs(index, self._retry, GRACE)
+            again(stubs, GRACE)
             self.was_free = True
         return self._attempt(index, GRACE)
 

@@ -11,7 +11,6 @@ import grpc
 
 from quorate._core.batch import Batcher
 from quorate._core.checks import a_text
-from quorate._core.failure import Failure
 from quorate._core.fork import Origin
 from quorate._core.plan import Resume
 from quorate._core.route import SEARCH_TIME
@@ -69,6 +68,9 @@ class Watch(Iterator[M], Generic[M]):
         self._resume = Resume(pool.options.endpoints, pool.preferred, a_text("cursor", cursor), limit, strict=strict)
         self._search: Search | None = None
         self._reader: io.Reader[M] | None = None
+        self._stubs: Stubs | None = None
+        """Keeps the channel of the stream open."""
+        self._retry = pool.key_retry()
         self._index = 0
         self._closed = False
         self._closing = io.Signal()
@@ -124,8 +126,7 @@ class Watch(Iterator[M], Generic[M]):
             message = reader.read()
         except grpc.RpcError as error:
             self._drop()
-            if not self._closed and self._resume.failed(Failure(endpoint, error)):
-                self._search = self._pool.search(self._index, SEARCH_TIME)
+            self._failed(error)
         except io.Silence:
             self._drop()
             self._resume.ended(Tried(endpoint, "silent", silent=True))
@@ -135,6 +136,11 @@ class Watch(Iterator[M], Generic[M]):
             self._drop()
             self._resume.ended(Tried(endpoint, "the stream was ended"))
         return None
+
+    def _failed(self, error: grpc.RpcError) -> None:
+        endpoint = self._pool.options.endpoints[self._index]
+        if not self._closed and self._resume.failed(self._retry.failure(endpoint, error)):
+            self._search = self._pool.search(self._index, SEARCH_TIME)
 
     def _tried(self) -> tuple[Tried, ...]:
         """The endpoints that have not delivered the next message, for an error."""
@@ -168,16 +174,23 @@ class Watch(Iterator[M], Generic[M]):
         if self._batcher:
             self._batcher.discard()
         self._index = attempt.index
-        with Fallback(self._resume.route.has_fallen_back):
-            call = self._open_stream(self._pool.stubs[attempt.index], self._resume.cursor)
         self._resume.opened()
+        try:
+            self._stubs = stubs = self._pool.stubs(attempt.index, self._retry)
+        except grpc.RpcError as error:
+            self._failed(error)
+            return
+        if self._closed:
+            return
+        with Fallback(self._resume.route.has_fallen_back):
+            call = self._open_stream(stubs, self._resume.cursor)
         self._reader = io.Reader(call, self._idle)
         if self._closed:
             # Another thread has closed the watch, and may have missed this stream.
             self._drop()
 
     def _drop(self) -> None:
-        reader, self._reader = self._reader, None
+        reader, self._reader, self._stubs = self._reader, None, None
         if reader:
             reader.close()
 
