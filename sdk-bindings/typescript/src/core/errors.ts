@@ -334,7 +334,10 @@ export class ValueChanged extends Refused {}
  */
 export class AccessDenied extends Refused {}
 
-/** The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry. */
+/**
+ * The access key is unknown, revoked or expired, or would go to another machine without TLS. Do not retry: the client
+ * has already looked for a new key in its key file.
+ */
 export class BadKey extends Refused {}
 
 /**

@@ -12,6 +12,8 @@ const DOMAIN = "quorate.v1";
 
 /** Cause of the error of a request that got no connection. */
 const NOT_CONNECTED = Symbol("not connected");
+/** Cause of the error of a request to an endpoint that must not get the key. */
+const KEY_WITHHELD = Symbol("key withheld");
 
 /** Reasons that leave open whether an attempt made its change. */
 export const UNCERTAIN: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "INTERNAL", "REQUEST_FORGOTTEN"]);
@@ -48,11 +50,16 @@ const OWN = new Set([
 
 /** The error of an attempt at one endpoint. */
 export class Failure {
-  readonly answer: Answer;
+  answer: Answer;
+  /** Whether the agent refused the key, and the client has another one by now. */
+  isKeyRenewed = false;
+  /** Whether the endpoint was skipped, because it must not get the key. */
+  readonly isKeyWithheld: boolean;
   readonly #wasConnected: boolean;
 
   private constructor(endpoint: string, error: ConnectError) {
-    this.#wasConnected = error.cause !== NOT_CONNECTED;
+    this.isKeyWithheld = isKeyWithheld(error);
+    this.#wasConnected = error.cause !== NOT_CONNECTED && !this.isKeyWithheld;
     const tooLarge = TOO_LARGE.exec(error.rawMessage);
     if (tooLarge) {
       const message = `request: has ${tooLarge[1]} bytes; allowed are at most ${tooLarge[2]}`;
@@ -97,7 +104,7 @@ export class Failure {
 
   /** Whether every agent would refuse the call in the same way, now and later. */
   get isFinal(): boolean {
-    return FINAL.has(this.answer.code);
+    return FINAL.has(this.answer.code) && !this.isKeyRenewed;
   }
 
   /** Whether the request may have left this process, and no agent has answered it. */
@@ -132,6 +139,16 @@ export class Failure {
 /** The error of a request that got no connection, and so was not sent. No call under way may get it. */
 export function notConnected(why: string): ConnectError {
   return new ConnectError(`failed to connect: ${why}`, Code.Unavailable, undefined, undefined, NOT_CONNECTED);
+}
+
+/** The error of a request to an endpoint that must not get the key. */
+export function keyWithheld(why: string): ConnectError {
+  return new ConnectError(why, Code.Unavailable, undefined, undefined, KEY_WITHHELD);
+}
+
+/** Whether {@link keyWithheld} has made an error. */
+export function isKeyWithheld(error: ConnectError): boolean {
+  return error.cause === KEY_WITHHELD;
 }
 
 /** A refusal that the SDK makes itself, as if an agent had sent it. */

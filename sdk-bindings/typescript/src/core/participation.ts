@@ -7,7 +7,7 @@
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "../v1.js";
 import type { Refused, Tried } from "./errors.js";
-import { Failure } from "./failure.js";
+import type { KeyRetry } from "./key-retry.js";
 import { thrown } from "./log.js";
 import { HOUR_MS, within } from "./options.js";
 import { introduction, type Notice, type Participant, type ParticipantOptions, phaseName } from "./participant.js";
@@ -37,11 +37,13 @@ export class Participation {
   readonly #idleMs: number;
   readonly #phases: PhaseRunner;
   readonly #scope: Scope;
+  readonly #retry: KeyRetry;
   /** Whether the current agent has sent a message. */
   #joined = false;
 
   constructor(pool: Pool, options: ParticipantOptions, program: Participant) {
     this.#pool = pool;
+    this.#retry = pool.keyRetry();
     this.#program = program;
     this.#signal = options.signal;
     this.#introduction = introduction(options);
@@ -86,13 +88,14 @@ export class Participation {
   async #takePartAt(index: number): Promise<End> {
     const stubs = this.#pool.at(index);
     const stream = this.#pool.open(this.#scope.signal);
+    this.#retry.begin();
     try {
       await this.#listen(index, stubs, stream);
       return { tried: { endpoint: stubs.endpoint, what: "the stream was ended", silent: false } };
     } catch (error) {
       if (stream.signal.reason === SILENT) return { tried: { endpoint: stubs.endpoint, what: "silent", silent: true } };
       this.#scope.signal.throwIfAborted();
-      const failure = Failure.of(stubs.endpoint, error);
+      const failure = this.#retry.failure(stubs.endpoint, error);
       return { tried: failure.tried(), refused: failure.isFinal ? failure.refused() : undefined };
     } finally {
       stream.close();

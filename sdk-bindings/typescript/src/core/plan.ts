@@ -101,7 +101,7 @@ export class Plan {
    * @throws ConnectionLost - The call is not safe to repeat, and may have been carried out.
    */
   failed(failure: Failure): boolean {
-    if (!(failure.mayPass || (this.#repeat && failure.isCut))) throw failure.refused();
+    if (!(failure.mayPass || failure.isKeyRenewed || (this.#repeat && failure.isCut))) throw failure.refused();
     if (!this.#repeat && failure.wasSent) throw new ConnectionLost(failure.tried());
     if (this.#isIdleCut(failure)) this.route.resetRounds();
     const { search, counts } = this.route.failed(failure);

@@ -6,7 +6,8 @@
 
 import { object, signal } from "./checks.js";
 import { ClientClosed } from "./errors.js";
-import { Failure } from "./failure.js";
+import type { CurrentKey } from "./key.js";
+import { KeyRetry } from "./key-retry.js";
 import { limit, type Settings } from "./options.js";
 import { Outcome } from "./outcome.js";
 import { type Attempt, Plan, type Terms } from "./plan.js";
@@ -27,12 +28,14 @@ export class Pool {
   /** The endpoint that answered last. */
   preferred = 0;
   readonly #channels: readonly Channel[];
+  readonly #key: CurrentKey | undefined;
   readonly #requiringQuorum: readonly Stubs[];
   /** The endpoints whose last data was stale. */
   readonly #stale = new Set<string>();
   readonly #underWay = new Scopes();
 
-  constructor(settings: Settings, channels: readonly Channel[]) {
+  constructor(settings: Settings, channels: readonly Channel[], key?: CurrentKey) {
+    this.#key = key;
     this.settings = settings;
     this.#channels = channels;
     const stubs = (requireQuorum: boolean) =>
@@ -67,10 +70,12 @@ export class Pool {
   }
 
   async #follow<T>(send: Send<T>, plan: Plan, outcome: Outcome, signal: AbortSignal): Promise<T> {
+    const retry = this.keyRetry();
     for (;;) {
       const attempt = plan.step();
       const { index, pauseMs, timeoutMs } = attempt;
       await pause(pauseMs, signal);
+      retry.begin();
       const how = { signal, contextValues: outcome.begin() };
       try {
         const answer = await send(attempt, timeoutMs === undefined ? how : { ...how, timeoutMs }, plan.route);
@@ -80,7 +85,7 @@ export class Pool {
         if (signal.aborted || error === MOVED) outcome.markUncertain();
         signal.throwIfAborted();
         if (error === MOVED) continue;
-        const failure = Failure.of(this.at(index).endpoint, error);
+        const failure = retry.failure(this.at(index).endpoint, error);
         if (failure.isUncertain) outcome.markUncertain();
         this.settings.log.debug(`a call failed at ${failure.shown}`);
         if (plan.failed(failure)) await this.search(index, plan.route, signal, plan.searchMs);
@@ -147,6 +152,11 @@ export class Pool {
     const stubs = (requireQuorum ? this.#requiringQuorum : this.stubs)[index];
     if (!stubs) throw new RangeError(`there is no endpoint ${index}`);
     return stubs;
+  }
+
+  /** Makes the record of the key for a call or a stream. */
+  keyRetry(): KeyRetry {
+    return new KeyRetry(this.#key, this.stubs.length);
   }
 
   /** Starts an activity, which ends when the signal is aborted or the client is closed. */

@@ -50,11 +50,16 @@ export class Route {
   }
 
   /**
-   * Records a failed attempt, and prepares the fallback if the agent has refused it as stale.
+   * Records a failed attempt. Prepares the fallback if the agent has refused it as stale, and its repetition if the key
+   * was renewed.
    *
    * @returns `search`: whether to search for a current agent now. `counts`: whether the attempt counts as failed.
    */
   failed(failure: Failure): { search: boolean; counts: boolean } {
+    if (failure.isKeyRenewed) {
+      this.#isMove = true;
+      return { search: false, counts: false };
+    }
     if (!(failure.isStale && this.#requiresQuorum)) return { search: false, counts: true };
     this.#refusals += 1;
     this.#searched = performance.now();

@@ -12,8 +12,9 @@ import { callable, milliseconds, object, revision, text } from "./checks.js";
 import { elapsed, type Moment, now } from "./clock.js";
 import { Election } from "./election.js";
 import { BadKey, type QuorateError, SessionError } from "./errors.js";
-import { Failure, refusal } from "./failure.js";
+import { refusal } from "./failure.js";
 import { keepAlive } from "./keep-alive.js";
+import type { KeyRetry } from "./key-retry.js";
 import { type Hold, LocalQueues } from "./local-queue.js";
 import { Lock } from "./lock.js";
 import { thrown } from "./log.js";
@@ -359,13 +360,14 @@ export class Session implements AsyncDisposable {
     const { signal } = this.#scope;
     const rotation = new Rotation(this.pool.stubs.length, this.pool.preferred);
     const paceMs = this.ttlMs / 3;
+    const retry = this.pool.keyRetry();
     try {
       await pause(paceMs, signal);
       while (!this.#ended) {
         const { index, pauseMs } = rotation.step();
         await pause(Math.min(pauseMs, paceMs), signal);
         const before = this.#sent;
-        await this.#keepAt(this.pool.at(index), paceMs, signal);
+        await this.#keepAt(this.pool.at(index), paceMs, retry, signal);
         if (this.#sent !== before) rotation.reset();
       }
     } catch (error) {
@@ -373,29 +375,30 @@ export class Session implements AsyncDisposable {
     }
   }
 
-  async #keepAt(stubs: Stubs, paceMs: number, signal: AbortSignal): Promise<void> {
+  async #keepAt(stubs: Stubs, paceMs: number, retry: KeyRetry, signal: AbortSignal): Promise<void> {
     const stream = this.pool.open(signal);
     const renewed = (sent: Moment) => {
       this.#sent = sent;
       this.#change.notify();
     };
+    retry.begin();
     try {
       await keepAlive(stubs, this.token, paceMs, renewed, stream);
     } catch (error) {
       signal.throwIfAborted();
-      this.#failed(stubs.endpoint, error);
+      this.#failed(stubs.endpoint, error, retry);
     } finally {
       stream.close();
     }
   }
 
-  #failed(endpoint: string, error: unknown): void {
+  #failed(endpoint: string, error: unknown, retry: KeyRetry): void {
     const { log } = this.pool.settings;
     if (!(error instanceof ConnectError)) {
       log.error(`a sign of life of session ${this.id} has failed: ${thrown(error)}`);
       return;
     }
-    const failure = Failure.of(endpoint, error);
+    const failure = retry.failure(endpoint, error);
     if (!failure.isFinal) {
       log.info(`session ${this.id} is to be kept alive by another agent: ${failure.shown}`);
       return;

@@ -6,7 +6,7 @@
 
 import type { Batcher } from "./batch.js";
 import type { Tried } from "./errors.js";
-import { Failure } from "./failure.js";
+import type { KeyRetry } from "./key-retry.js";
 import { Resume } from "./plan.js";
 import type { Pool } from "./pool.js";
 import type { Scope } from "./scope.js";
@@ -66,6 +66,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   readonly #pool: Pool;
   readonly #openStream: OpenStream<M>;
   readonly #resume: Resume;
+  readonly #retry: KeyRetry;
   readonly #signal: AbortSignal | undefined;
   readonly #batcher: Batcher<M> | undefined;
   /** The messages that the program has yet to read, the next one last. */
@@ -82,6 +83,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
   constructor(pool: Pool, openStream: OpenStream<M>, options: CursorOptions, batcher?: Batcher<M>) {
     this.#batcher = batcher;
     this.#pool = pool;
+    this.#retry = pool.keyRetry();
     this.#openStream = openStream;
     this.#signal = options.signal;
     const { cursor = "", giveUpAfterMs } = options;
@@ -200,7 +202,8 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
         watchdog.close();
         this.#stream = undefined;
         const { route } = this.#resume;
-        if (this.#resume.failed(Failure.of(endpoint, error))) await this.#pool.search(index, route, scope.signal);
+        const failure = this.#retry.failure(endpoint, error);
+        if (this.#resume.failed(failure)) await this.#pool.search(index, route, scope.signal);
       }
       return undefined;
     }
@@ -223,6 +226,7 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     const { index, pauseMs, requireQuorum } = this.#resume.step();
     await pause(pauseMs, scope.signal);
     const stubs = this.#pool.at(index, requireQuorum);
+    this.#retry.begin();
     const messages = this.#openStream(stubs, this.#resume.cursor, { signal: scope.signal })[Symbol.asyncIterator]();
     this.#resume.opened();
     const watchdog = new Watchdog(IDLE_MS, () => scope.close(SILENT));

@@ -4,16 +4,15 @@
  * @module
  */
 
-import { readFileSync } from "node:fs";
 import type { ClientHttp2Stream, SecureClientSessionOptions } from "node:http2";
 import { connect } from "node:net";
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
-import { OptionsError } from "../core/errors.js";
-import { notConnected } from "../core/failure.js";
+import { isKeyWithheld, notConnected } from "../core/failure.js";
 import type { Channel } from "../core/stubs.js";
 import { inTime, LATE } from "../core/wait.js";
-import type { Connecting, TlsOptions } from "./options.js";
+import type { Connecting } from "./options.js";
+import { connectLocally, needsGuard } from "./plaintext.js";
 
 const AGENT = "quorate-typescript/0.4.0";
 /** Maximum size of a request, as in the agents. */
@@ -28,7 +27,7 @@ const MAX_SESSION_MEMORY = 1024;
 
 /** Makes the connection to an endpoint, which connects when it is first used. */
 export function openChannel(endpoint: string, options: Connecting): Channel {
-  const [baseUrl, session] = route(endpoint, options.tls);
+  const [baseUrl, session] = route(endpoint, options);
   const connection = new Connection(baseUrl, { maxSessionMemory: MAX_SESSION_MEMORY, ...session }, options);
   const open = (writeMaxBytes: number) =>
     createGrpcTransport({
@@ -43,11 +42,18 @@ export function openChannel(endpoint: string, options: Connecting): Channel {
 }
 
 /** The URL of an endpoint, and how to connect to it. */
-function route(endpoint: string, tls: TlsOptions | undefined): [string, SecureClientSessionOptions] {
+function route(endpoint: string, { tls, key }: Connecting): [string, SecureClientSessionOptions] {
   if (endpoint.startsWith("unix:/")) {
     return ["http://localhost", { createConnection: () => connect({ path: endpoint.slice("unix:".length) }) }];
   }
-  return tls ? [`https://${endpoint}`, credentials(tls)] : [`http://${endpoint}`, {}];
+  const colon = endpoint.lastIndexOf(":");
+  const [written, port] = [endpoint.slice(0, colon), Number(endpoint.slice(colon + 1))];
+  const host = written.replace(/^\[|\]$/g, "");
+  // Node makes the authority of requests from this option. By itself, it would drop the brackets of an IPv6 address.
+  const servername = tls?.serverName ?? written;
+  if (tls) return [`https://${endpoint}`, { servername, createConnection: () => tls.connect(host, port) }];
+  const guard = key && needsGuard() ? { createConnection: () => connectLocally(endpoint, host, port) } : {};
+  return [`http://${endpoint}`, { servername, ...guard }];
 }
 
 const nameAgent: Interceptor = (next) => (request) => {
@@ -82,7 +88,10 @@ class Connection implements Pick<Http2SessionManager, "authority" | "request" | 
       manager.abort(new ConnectError(why, Code.Unavailable));
       throw notConnected(why);
     }
-    if (state === "error") throw notConnected(ConnectError.from(manager.error() ?? "closed").rawMessage);
+    if (state === "error") {
+      const error = ConnectError.from(manager.error() ?? "closed");
+      throw isKeyWithheld(error) ? error : notConnected(error.rawMessage);
+    }
     return manager.request(...request);
   }
 
@@ -94,32 +103,4 @@ class Connection implements Pick<Http2SessionManager, "authority" | "request" | 
   close(): void {
     this.#manager.abort();
   }
-}
-
-/**
- * Reads the certificates.
- *
- * @throws OptionsError - A file cannot be read, or the certificate or its key is missing.
- */
-function credentials(tls: TlsOptions): SecureClientSessionOptions {
-  if ((tls.certificate === undefined) !== (tls.key === undefined)) {
-    throw new OptionsError("a certificate needs its key, and a key its certificate");
-  }
-  return {
-    ca: read(tls.ca),
-    ...(tls.certificate === undefined ? {} : { cert: read(tls.certificate) }),
-    ...(tls.key === undefined ? {} : { key: read(tls.key) }),
-    ...(tls.serverName === undefined ? {} : { servername: tls.serverName }),
-  };
-}
-
-function read(file: string | URL): Buffer {
-  let text: Buffer;
-  try {
-    text = readFileSync(file);
-  } catch (error) {
-    throw new OptionsError(`cannot read ${file}: ${error instanceof Error ? error.message : error}`);
-  }
-  if (!text.includes("-----BEGIN ")) throw new OptionsError(`${file} is no PEM file`);
-  return text;
 }

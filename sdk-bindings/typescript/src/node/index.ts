@@ -79,9 +79,10 @@ function openPool(given: readonly string[] | ClientOptions): Pool {
   const options = typeof given === "object" && "endpoints" in given ? given : { endpoints: given };
   if (!Array.isArray(options.endpoints)) throw new OptionsError("endpoints must be a list of texts");
   const checked = settings(options.endpoints.map(endpoint), options);
-  const how = connecting(options);
+  const how = connecting(options, checked.endpoints);
   return new Pool(
     checked,
     checked.endpoints.map((one) => openChannel(one, how)),
+    how.key,
   );
 }

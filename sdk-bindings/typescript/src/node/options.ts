@@ -8,16 +8,21 @@ import { isIPv6 } from "node:net";
 import type { Interceptor } from "@connectrpc/connect";
 import { wrong } from "../core/checks.js";
 import { OptionsError } from "../core/errors.js";
+import { bearer, type CurrentKey } from "../core/key.js";
 import { type CallTimes, type Hooks, intercepting, type Level, type Staleness, within } from "../core/options.js";
 import { loadKey } from "./key.js";
+import { TlsFiles } from "./tls.js";
 
-/** Certificates for TLS. All files are in PEM format, and are read when the client is made. */
+/**
+ * Certificates for TLS. All files are in PEM format. They are read for each connection, so renewed files need no new
+ * client. While they cannot be used together, the last good ones stay.
+ */
 export interface TlsOptions {
   /** File with the authorities that sign the certificates of the agents. */
   readonly ca: string | URL;
   /** File with the certificate of the client, for agents that ask for one. */
   readonly certificate?: string | URL | undefined;
-  /** File with the key of that certificate. The key must have no password. */
+  /** File with the key of that certificate, without a password. It may be the file of the certificate. */
   readonly key?: string | URL | undefined;
   /** Name that the certificates of the agents must have. Default: the host of the endpoint. */
   readonly serverName?: string | undefined;
@@ -32,11 +37,17 @@ export interface ClientOptions extends Level, CallTimes, Staleness, Hooks {
   readonly endpoints: readonly string[];
   /** Certificates, to use TLS with all endpoints but Unix sockets. Default: plain text. */
   readonly tls?: TlsOptions | undefined;
-  /** Access key, which is sent with every call. Not allowed with `keyFile`. */
+  /**
+   * Access key, which is sent with every call. Not allowed with `keyFile`.
+   *
+   * Without TLS, a client with a key skips the endpoints on other machines. If none is left, calls fail with
+   * {@link BadKey}. Set the variable `QUORATE_ALLOW_PLAINTEXT_KEY` to 1 if a proxy encrypts the connections.
+   */
   readonly key?: string | undefined;
   /**
-   * File with the access key. It is read when the client is made. Default without `key`: the file in the variable
-   * `QUORATE_KEY_FILE`, unless it is missing or may not be read.
+   * File with the access key. A new key in it is used after 1 s at the latest, and at once when an agent refuses the
+   * old one. While the file cannot be used, the last good key stays. Default without `key`: the file in the variable
+   * `QUORATE_KEY_FILE`, unless it is missing or may not be read when the client is made.
    */
   readonly keyFile?: string | URL | undefined;
   /** Maximum time for one attempt to connect, or to probe an idle connection: 10 to 60,000. Default: 1,000. */
@@ -54,7 +65,8 @@ export interface ClientOptions extends Level, CallTimes, Staleness, Hooks {
 
 /** The checked options of the connections. */
 export interface Connecting {
-  readonly tls: TlsOptions | undefined;
+  readonly tls: TlsFiles | undefined;
+  readonly key: CurrentKey | undefined;
   readonly connectTimeoutMs: number;
   readonly maxMessageSize: number;
   readonly keepAliveIntervalMs: number;
@@ -62,14 +74,17 @@ export interface Connecting {
   readonly interceptors: readonly Interceptor[];
 }
 
-export function connecting(options: ClientOptions): Connecting {
+export function connecting(options: ClientOptions, endpoints: readonly string[]): Connecting {
+  const key = loadKey(options.key, options.keyFile);
+  const usesTcp = endpoints.some((one) => !one.startsWith("unix:/"));
   return {
-    tls: options.tls,
+    tls: options.tls && usesTcp ? new TlsFiles(options.tls) : undefined,
+    key,
     connectTimeoutMs: within("connectTimeoutMs", options.connectTimeoutMs ?? 1000, 10, 60_000),
     maxMessageSize: within("maxMessageSize", options.maxMessageSize ?? 16 << 20, 64 << 10, 1 << 30),
     keepAliveIntervalMs: within("keepAliveIntervalMs", options.keepAliveIntervalMs ?? 10_000, 1000, 3_600_000),
     keepAliveTimeoutMs: within("keepAliveTimeoutMs", options.keepAliveTimeoutMs ?? 5000, 100, 3_600_000),
-    interceptors: [...intercepting(options), ...loadKey(options.key, options.keyFile)],
+    interceptors: [...intercepting(options), ...bearer(key)],
   };
 }
 

@@ -10,7 +10,7 @@
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { ClientBase } from "../core/client.js";
 import { NotSupported, OptionsError } from "../core/errors.js";
-import { bearer } from "../core/key.js";
+import { bearer, fixedKey } from "../core/key.js";
 import { type CallTimes, type Hooks, intercepting, type Level, type Staleness, settings } from "../core/options.js";
 import { Pool } from "../core/pool.js";
 import type { Session } from "../core/session.js";
@@ -73,7 +73,7 @@ function openPool(options: ClientOptions): Pool {
 function openChannel(baseUrl: string, options: ClientOptions): Channel {
   const transport = createGrpcWebTransport({
     baseUrl,
-    interceptors: [...intercepting(options), ...bearer(options.key)],
+    interceptors: [...intercepting(options), ...bearer(fixedKey(options.key))],
   });
   // Signals cancel calls, and the browser manages the connections.
   return { endpoint: baseUrl, transport, valueTransport: transport, close: () => {} };
