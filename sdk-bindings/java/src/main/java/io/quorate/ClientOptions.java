@@ -348,7 +348,7 @@ public record ClientOptions(
         /**
          * Sends the access key of a file with every call. Default without {@link #key}: {@link KeySource#environment}.
          *
-         * @param file read when the client is made
+         * @param file may be renewed while the client lives; see {@link KeySource#file}
          * @return this builder
          */
         public Builder keyFile(Path file) {

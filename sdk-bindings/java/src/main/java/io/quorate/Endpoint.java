@@ -6,14 +6,12 @@ import io.grpc.ClientInterceptor;
 import io.grpc.ConnectivityState;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
-import io.grpc.TlsChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioDomainSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.quorate.QuorateException.BadOptions;
-import java.io.IOException;
 import java.net.UnixDomainSocketAddress;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -22,30 +20,106 @@ import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
-/** An endpoint and its channel, which connects when it is first used. */
-record Endpoint(String name, ManagedChannel channel, Staleness staleness) {
+/**
+ * An endpoint and its channel, which connects when it is first used. gRPC fixes the certificates of a channel, so a
+ * channel without a connection is replaced when the TLS files have changed.
+ */
+final class Endpoint {
     private static final String VERSION = "0.4.0";
 
-    static Endpoint open(
-            String name,
+    /** What all endpoints of a client have in common. */
+    record Shared(
             ClientOptions options,
-            ChannelCredentials credentials,
-            Optional<ClientInterceptor> bearer,
+            Optional<TlsFiles> tls,
+            Optional<CurrentKey> key,
+            Optional<PlaintextGuard> guard,
             EventLoopGroup loop,
-            Executor lookups) {
+            Executor lookups) {}
+
+    private final String name;
+    private final Shared shared;
+    private final Staleness staleness;
+    /** Replaced channels, which end with their last call. */
+    private final List<ManagedChannel> replaced = new ArrayList<>();
+
+    private ChannelCredentials credentials;
+    private ManagedChannel channel;
+
+    Endpoint(String name, Shared shared) {
+        this.name = name;
+        this.shared = shared;
+        this.staleness = new Staleness(name);
+        this.credentials = shared.tls().map(TlsFiles::lastGood).orElseGet(InsecureChannelCredentials::create);
         try {
-            Staleness staleness = new Staleness(name);
-            NettyChannelBuilder builder = builder(name, options, credentials)
-                    .intercept(Delivery.TRACER)
-                    .intercept(staleness)
-                    .intercept(inOrder(options.interceptors(), bearer))
-                    .eventLoopGroup(loop)
-                    .executor(loop)
-                    .offloadExecutor(lookups);
-            return new Endpoint(name, builder.build(), staleness);
+            this.channel = open();
         } catch (IllegalArgumentException bad) {
             throw new BadOptions("TLS cannot be set up: " + bad.getMessage(), bad);
         }
+    }
+
+    String name() {
+        return name;
+    }
+
+    Staleness staleness() {
+        return staleness;
+    }
+
+    /** Returns the channel. If it failed to connect, it tries again at once, because the callers make the pauses. */
+    synchronized ManagedChannel ready() {
+        if (channel.getState(false) != ConnectivityState.READY && !channel.isShutdown() && !isSocket(name)) {
+            shared.tls().map(TlsFiles::reload).ifPresent(this::use);
+        }
+        if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
+            channel.enterIdle();
+        }
+        return channel;
+    }
+
+    /** As {@link #ready()}. With {@code requireQuorum}, a stale agent refuses the calls. */
+    Channel ready(boolean requireQuorum) {
+        return requireQuorum ? Staleness.requiringQuorum(ready()) : ready();
+    }
+
+    /** Ends all calls. Returns the channels, whose end the caller may await. */
+    synchronized List<ManagedChannel> shutdown() {
+        List<ManagedChannel> all = new ArrayList<>(replaced);
+        all.add(channel);
+        all.forEach(ManagedChannel::shutdownNow);
+        return all;
+    }
+
+    private void use(ChannelCredentials renewed) {
+        if (renewed == credentials) {
+            return;
+        }
+        credentials = renewed;
+        try {
+            ManagedChannel old = channel;
+            channel = open();
+            replaced.removeIf(ManagedChannel::isTerminated);
+            replaced.add(old.shutdown());
+        } catch (IllegalArgumentException unusable) {
+            // The channel with the last good files stays.
+        }
+    }
+
+    private ManagedChannel open() {
+        NettyChannelBuilder builder = builder(name, shared.options(), credentials)
+                .intercept(Delivery.TRACER)
+                .intercept(staleness)
+                .intercept(inOrder(shared.options().interceptors(), shared.key()))
+                .eventLoopGroup(shared.loop())
+                .executor(shared.loop())
+                .offloadExecutor(shared.lookups());
+        if (!isSocket(name)) {
+            shared.guard().ifPresent(guard -> guard.apply(name, builder));
+        }
+        return builder.build();
+    }
+
+    private static boolean isSocket(String name) {
+        return name.startsWith("unix:/");
     }
 
     private static NettyChannelBuilder builder(String name, ClientOptions options, ChannelCredentials credentials) {
@@ -63,7 +137,7 @@ record Endpoint(String name, ManagedChannel channel, Staleness staleness) {
     }
 
     private static NettyChannelBuilder route(String name, ClientOptions options, ChannelCredentials credentials) {
-        if (name.startsWith("unix:/")) {
+        if (isSocket(name)) {
             UnixDomainSocketAddress socket = UnixDomainSocketAddress.of(name.substring("unix:".length()));
             return NettyChannelBuilder.forAddress(socket, InsecureChannelCredentials.create())
                     .channelType(NioDomainSocketChannel.class, UnixDomainSocketAddress.class)
@@ -71,58 +145,19 @@ record Endpoint(String name, ManagedChannel channel, Staleness staleness) {
                     .withOption(ChannelOption.SO_KEEPALIVE, null)
                     .overrideAuthority("localhost");
         }
+        // The path of a URI has no brackets.
+        String target = "dns:///" + name.replace("[", "%5B").replace("]", "%5D");
         NettyChannelBuilder builder =
-                NettyChannelBuilder.forTarget("dns:///" + name, credentials).channelType(NioSocketChannel.class);
+                NettyChannelBuilder.forTarget(target, credentials).channelType(NioSocketChannel.class);
         options.tls().flatMap(TlsOptions::serverName).ifPresent(builder::overrideAuthority);
         return builder;
     }
 
     /** gRPC calls the last interceptor first. The key is added after the interceptors of the program. */
-    private static List<ClientInterceptor> inOrder(
-            List<ClientInterceptor> interceptors, Optional<ClientInterceptor> bearer) {
+    private static List<ClientInterceptor> inOrder(List<ClientInterceptor> interceptors, Optional<CurrentKey> key) {
         List<ClientInterceptor> reversed = new ArrayList<>(interceptors);
-        bearer.ifPresent(reversed::add);
+        key.ifPresent(reversed::add);
         Collections.reverse(reversed);
         return reversed;
-    }
-
-    /**
-     * Reads the certificates.
-     *
-     * @throws BadOptions a file cannot be read, or the certificate or its key is missing
-     */
-    static ChannelCredentials credentials(ClientOptions options) {
-        if (options.tls().isEmpty()) {
-            return InsecureChannelCredentials.create();
-        }
-        TlsOptions tls = options.tls().get();
-        if (tls.certificate().isPresent() != tls.key().isPresent()) {
-            throw new BadOptions("a certificate needs its key, and a key its certificate");
-        }
-        TlsChannelCredentials.Builder builder = TlsChannelCredentials.newBuilder();
-        try {
-            builder.trustManager(tls.ca().toFile());
-            if (tls.certificate().isPresent()) {
-                builder.keyManager(
-                        tls.certificate().get().toFile(),
-                        tls.key().orElseThrow().toFile());
-            }
-        } catch (IOException unreadable) {
-            throw new BadOptions("cannot read " + unreadable.getMessage(), unreadable);
-        }
-        return builder.build();
-    }
-
-    /** Returns the channel. If it failed to connect, it tries again at once, because the callers make the pauses. */
-    ManagedChannel ready() {
-        if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-            channel.enterIdle();
-        }
-        return channel;
-    }
-
-    /** As {@link #ready()}. With {@code requireQuorum}, a stale agent refuses the calls. */
-    Channel ready(boolean requireQuorum) {
-        return requireQuorum ? Staleness.requiringQuorum(ready()) : ready();
     }
 }

@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.rpc.ErrorInfo;
 import io.grpc.Metadata;
 import io.grpc.Status;
+import io.quorate.PlaintextGuard.KeyWithheld;
 import io.quorate.QuorateException.Answer;
 import io.quorate.QuorateException.Refused;
 import io.quorate.QuorateException.Tried;
@@ -16,6 +17,7 @@ import java.util.Set;
 /** The error of an attempt at one endpoint. */
 final class Failure {
     private static final String DOMAIN = "quorate.v1";
+    private static final Optional<String> BAD_KEY = Optional.of("BAD_KEY");
     private static final Metadata.Key<byte[]> DETAILS =
             Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
 
@@ -39,6 +41,8 @@ final class Failure {
 
     private final Answer answer;
     private final boolean connected;
+    private final boolean keyWithheld;
+    private final boolean keyRenewed;
 
     Failure(String endpoint, Status status, Metadata trailers) {
         this(endpoint, status, trailers, false);
@@ -47,13 +51,22 @@ final class Failure {
     /** With {@code unsent}, it is certain that the request never left this process. */
     Failure(String endpoint, Status status, Metadata trailers, boolean unsent) {
         Optional<ErrorInfo> info = errorInfo(trailers);
+        keyWithheld = rootCause(status) instanceof KeyWithheld;
+        keyRenewed = false;
         answer = new Answer(
                 endpoint,
                 status.getCode(),
-                message(status),
+                keyWithheld ? rootCause(status).getMessage() : message(status),
                 info.map(ErrorInfo::getReason),
                 info.map(ErrorInfo::getMetadataMap).orElse(Map.of()));
         connected = !unsent;
+    }
+
+    private Failure(Answer answer, boolean keyRenewed) {
+        this.answer = answer;
+        this.connected = false;
+        this.keyWithheld = false;
+        this.keyRenewed = keyRenewed;
     }
 
     /** The failure of an agent that does not respond. */
@@ -86,6 +99,32 @@ final class Failure {
         return answer.reason().equals(Optional.of("STALE"));
     }
 
+    /** Whether the agent refused the key. */
+    boolean isBadKey() {
+        return answer.reason().equals(BAD_KEY);
+    }
+
+    /** Whether the agent refused the key, and the client has another one by now. */
+    boolean isKeyRenewed() {
+        return keyRenewed;
+    }
+
+    /** Whether the endpoint was skipped, because it must not get the key. */
+    boolean isKeyWithheld() {
+        return keyWithheld;
+    }
+
+    /** This refusal of a key, after the client has got another one. */
+    Failure withRenewedKey() {
+        return new Failure(answer, true);
+    }
+
+    /** This failure as a refusal of the key. */
+    Failure asBadKey() {
+        return new Failure(
+                new Answer(endpoint(), Status.Code.UNAUTHENTICATED, answer.message(), BAD_KEY, Map.of()), false);
+    }
+
     /** Whether another agent, or the same one a little later, may serve the call. */
     boolean mayPass() {
         return answer.code() == Status.Code.UNAVAILABLE || isSilence();
@@ -93,7 +132,7 @@ final class Failure {
 
     /** Whether every agent would refuse the call in the same way, now and later. */
     boolean isFinal() {
-        return isFinal(answer.code());
+        return isFinal(answer.code()) && !keyRenewed;
     }
 
     static boolean isFinal(Status.Code code) {
@@ -125,14 +164,19 @@ final class Failure {
     /** The description and its root cause, without the further lines that gRPC adds. */
     private static String message(Status status) {
         String text = Optional.ofNullable(status.getDescription()).orElse("");
-        Throwable cause = status.getCause();
-        while (cause != null && cause.getCause() != null) {
-            cause = cause.getCause();
-        }
+        Throwable cause = rootCause(status);
         if (cause == null || cause.getMessage() == null) {
             return text;
         }
         return text.lines().findFirst().orElse("") + ": " + cause.getMessage();
+    }
+
+    private static Throwable rootCause(Status status) {
+        Throwable cause = status.getCause();
+        while (cause != null && cause.getCause() != null) {
+            cause = cause.getCause();
+        }
+        return cause;
     }
 
     private static Optional<ErrorInfo> errorInfo(Metadata trailers) {

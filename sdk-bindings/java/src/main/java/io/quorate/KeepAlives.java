@@ -21,6 +21,7 @@ final class KeepAlives {
     private final Consumer<Moment> heard;
     private final Consumer<QuorateException> over;
     private final Rotation rotation;
+    private final KeyRetry retry;
     private Future<?> timer = CompletableFuture.completedFuture(null);
     private Stream stream;
 
@@ -37,6 +38,7 @@ final class KeepAlives {
         this.heard = heard;
         this.over = over;
         this.rotation = new Rotation(pool.options().endpoints().size(), pool.preferred());
+        this.retry = pool.keyRetry();
     }
 
     /**
@@ -59,6 +61,7 @@ final class KeepAlives {
     }
 
     private void open(Endpoint endpoint) {
+        retry.begin();
         try {
             stream = new Stream(endpoint);
             stream.begin();
@@ -153,7 +156,7 @@ final class KeepAlives {
             if (stream != this) {
                 return;
             }
-            Failure failure = new Failure(endpoint.name(), status, trailers);
+            Failure failure = retry.judge(new Failure(endpoint.name(), status, trailers));
             if (failure.isFinal()) {
                 timer.cancel(false);
                 stream = null;

@@ -1,8 +1,5 @@
 package io.quorate;
 
-import io.grpc.ClientInterceptor;
-import io.grpc.Metadata;
-import io.grpc.stub.MetadataUtils;
 import io.quorate.QuorateException.BadOptions;
 import java.io.IOException;
 import java.io.InputStream;
@@ -15,13 +12,17 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
-/** Where a client gets its access key. Neither {@link #toString} nor an error shows the key. */
+/**
+ * Where a client gets its access key. Neither {@link #toString} nor an error shows the key.
+ *
+ * <p>Without TLS, a client with a key skips the endpoints on other machines. If none is left, calls fail with
+ * {@link QuorateException.BadKey}. Set the variable {@code QUORATE_ALLOW_PLAINTEXT_KEY} to 1 if a proxy encrypts the
+ * connections.
+ */
 public final class KeySource {
     private static final String VARIABLE = "QUORATE_KEY_FILE";
     private static final int MAX_FILE = 4096;
     private static final Pattern KEY = Pattern.compile("[!-~]{1,512}");
-    private static final Metadata.Key<String> AUTHORIZATION =
-            Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
 
     private final String key;
     private final Path file;
@@ -31,7 +32,10 @@ public final class KeySource {
         this.file = file;
     }
 
-    /** {@return the file in the variable {@code QUORATE_KEY_FILE}; no key if it is missing or may not be read} */
+    /**
+     * {@return the file in the variable {@code QUORATE_KEY_FILE}; no key if it is missing or may not be read when the
+     * client is made}
+     */
     public static KeySource environment() {
         return new KeySource(null, null);
     }
@@ -49,19 +53,33 @@ public final class KeySource {
     /**
      * {@return the key in a file}
      *
-     * @param file read when the client is made
+     * @param file a new key in it is used after 1 s at the latest, and at once when an agent refuses the old one; while
+     *     the file cannot be used, the last good key stays
      */
     public static KeySource file(Path file) {
         return new KeySource(null, Objects.requireNonNull(file, "keyFile must not be null"));
     }
 
-    /** Reads the key, and returns the interceptor that sends it; empty without a key. */
-    Optional<ClientInterceptor> bearer() {
-        return load(System.getenv(VARIABLE)).map(text -> {
-            Metadata shown = new Metadata();
-            shown.put(AUTHORIZATION, "Bearer " + text);
-            return MetadataUtils.newAttachHeadersInterceptor(shown);
-        });
+    /** Reads the key; empty without one. */
+    Optional<CurrentKey> open() {
+        String variable = System.getenv(VARIABLE);
+        return load(variable).map(text -> new CurrentKey(text, key == null ? path(variable) : null));
+    }
+
+    /** Returns the key in a file that had the key {@code last}; empty if the file cannot be used. */
+    static Optional<String> renewed(Path file, String last) {
+        // A pipe would block.
+        if (!Files.isRegularFile(file)) {
+            return Optional.empty();
+        }
+        try {
+            String content = read(file);
+            String key = checked("the key file", content);
+            // The start of a key is well-formed too. It is shorter than a key, and no end of line follows it.
+            return key.length() < last.length() && content.endsWith(key) ? Optional.empty() : Optional.of(key);
+        } catch (IOException | BadOptions beingReplaced) {
+            return Optional.empty();
+        }
     }
 
     /** Returns the key, given the value of the variable, which may be null. */
@@ -69,11 +87,10 @@ public final class KeySource {
         if (key != null || (file == null && (variable == null || variable.isEmpty()))) {
             return Optional.ofNullable(key);
         }
-        Path path = file == null ? Path.of(variable) : file;
+        Path path = path(variable);
         String source = "the key file " + path + (file == null ? " (from " + VARIABLE + ")" : "");
-        try (InputStream in = Files.newInputStream(path)) {
-            // One character for each byte.
-            String content = new String(in.readNBytes(MAX_FILE + 1), StandardCharsets.ISO_8859_1);
+        try {
+            String content = read(path);
             if (content.startsWith("\u00ff\u00fe") || content.startsWith("\u00fe\u00ff")) {
                 throw new BadOptions(source + " is in UTF-16; save it as UTF-8");
             }
@@ -87,6 +104,17 @@ public final class KeySource {
             throw new BadOptions("cannot read " + source + ": " + why, unreadable);
         } catch (IOException unreadable) {
             throw new BadOptions("cannot read " + source + ": " + unreadable.getMessage(), unreadable);
+        }
+    }
+
+    private Path path(String variable) {
+        return file == null ? Path.of(variable) : file;
+    }
+
+    /** Returns one character for each byte. */
+    private static String read(Path file) throws IOException {
+        try (InputStream in = Files.newInputStream(file)) {
+            return new String(in.readNBytes(MAX_FILE + 1), StandardCharsets.ISO_8859_1);
         }
     }
 

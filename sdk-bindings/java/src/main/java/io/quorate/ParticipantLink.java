@@ -25,6 +25,7 @@ final class ParticipantLink implements Pool.Part {
     private final ParticipateRequest introduction;
     private final long idle;
     private final Rotation rotation;
+    private final KeyRetry retry;
     private Future<?> timer = CompletableFuture.completedFuture(null);
     private Stream stream;
     private boolean over;
@@ -35,6 +36,7 @@ final class ParticipantLink implements Pool.Part {
         this.introduction = options.introduction();
         this.idle = Spans.nanos(options.idleTimeout());
         this.rotation = new Rotation(pool.options().endpoints().size(), pool.preferred());
+        this.retry = pool.keyRetry();
     }
 
     void start() {
@@ -79,6 +81,7 @@ final class ParticipantLink implements Pool.Part {
     }
 
     private void open(int index) {
+        retry.begin();
         try {
             stream = new Stream(index);
             stream.begin();
@@ -188,7 +191,7 @@ final class ParticipantLink implements Pool.Part {
         public void onClose(Status status, Metadata trailers) {
             if (stream == this) {
                 Status why = status.isOk() ? Status.UNAVAILABLE.withDescription("the stream was ended") : status;
-                failed(this, new Failure(endpoint.name(), why, trailers));
+                failed(this, retry.judge(new Failure(endpoint.name(), why, trailers)));
             }
         }
     }

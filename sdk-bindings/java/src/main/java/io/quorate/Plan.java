@@ -128,7 +128,7 @@ final class Plan {
      * @throws ConnectionLost the call is not safe to repeat, and may have been carried out
      */
     boolean failed(Failure failure) {
-        boolean mayPass = failure.mayPass() || (repeat && failure.isCut());
+        boolean mayPass = failure.mayPass() || failure.isKeyRenewed() || (repeat && failure.isCut());
         if (untilAnswered ? failure.isFinal() : !mayPass) {
             throw failure.refused();
         }

@@ -2,9 +2,8 @@ package io.quorate;
 
 import com.google.common.util.concurrent.ListenableFuture;
 import io.grpc.Channel;
-import io.grpc.ChannelCredentials;
-import io.grpc.ClientInterceptor;
 import io.grpc.ClientInterceptors;
+import io.grpc.ManagedChannel;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
 import io.quorate.QuorateException.BadOptions;
@@ -48,6 +47,7 @@ final class Pool {
     }
 
     private final ClientOptions options;
+    private final Optional<CurrentKey> key;
     private final List<Endpoint> endpoints = new ArrayList<>();
     private final Set<Thread> threads = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
     private final NioEventLoopGroup loop = new NioEventLoopGroup(1, daemon("quorate client"));
@@ -59,12 +59,19 @@ final class Pool {
     private volatile boolean closed;
 
     Pool(ClientOptions options) {
+        this(options, PlaintextGuard.ofEnvironment());
+    }
+
+    /** The guard applies if the client has a key and no TLS. */
+    Pool(ClientOptions options, Optional<PlaintextGuard> guard) {
         this.options = options;
         try {
-            ChannelCredentials credentials = Endpoint.credentials(options);
-            Optional<ClientInterceptor> bearer = options.key().bearer();
+            Optional<TlsFiles> tls = options.tls().map(TlsFiles::new);
+            key = options.key().open();
+            Optional<PlaintextGuard> needed = key.isPresent() && tls.isEmpty() ? guard : Optional.empty();
+            Endpoint.Shared shared = new Endpoint.Shared(options, tls, key, needed, loop, lookups);
             for (String name : options.endpoints()) {
-                endpoints.add(Endpoint.open(name, options, credentials, bearer, loop, lookups));
+                endpoints.add(new Endpoint(name, shared));
             }
         } catch (BadOptions bad) {
             close();
@@ -87,6 +94,11 @@ final class Pool {
 
     Endpoint endpoint(int index) {
         return endpoints.get(index);
+    }
+
+    /** Makes the record of the key for a call or a stream. */
+    KeyRetry keyRetry() {
+        return new KeyRetry(key, endpoints.size());
     }
 
     /** The index of the endpoint that answered last. */
@@ -214,11 +226,12 @@ final class Pool {
     void close() {
         closed = true;
         execute(() -> parts.forEach(Part::stop));
-        endpoints.forEach(endpoint -> endpoint.channel().shutdownNow());
+        List<ManagedChannel> channels = new ArrayList<>();
+        endpoints.forEach(endpoint -> channels.addAll(endpoint.shutdown()));
         lookups.shutdownNow();
         try {
-            for (Endpoint endpoint : endpoints) {
-                endpoint.channel().awaitTermination(LIMIT_SECONDS, TimeUnit.SECONDS);
+            for (ManagedChannel channel : channels) {
+                channel.awaitTermination(LIMIT_SECONDS, TimeUnit.SECONDS);
             }
             loop.shutdownGracefully(0, LIMIT_SECONDS, TimeUnit.SECONDS);
             for (Thread thread : Set.copyOf(threads)) {
@@ -236,6 +249,7 @@ final class Pool {
         private final Plan plan;
         private final Function<Stubs, ListenableFuture<T>> invoke;
         private final boolean waits;
+        private final KeyRetry retry;
         private final Uncertainty uncertainty = new Uncertainty();
         private final CompletableFuture<T> result = new Futures.OfCall<>(uncertainty);
         private Future<?> pending;
@@ -248,6 +262,7 @@ final class Pool {
             this.plan = plan;
             this.invoke = invoke;
             this.waits = waits;
+            this.retry = pool.keyRetry();
         }
 
         CompletableFuture<T> start() {
@@ -301,6 +316,7 @@ final class Pool {
 
         private void send(Plan.Attempt attempt, Delivery delivery) {
             Endpoint endpoint = pool.endpoint(attempt.index());
+            retry.begin();
             try {
                 Channel channel = ClientInterceptors.intercept(endpoint.ready(attempt.requireQuorum()), delivery);
                 ListenableFuture<T> asked =
@@ -368,7 +384,8 @@ final class Pool {
                 result.complete(answer);
             } catch (StatusRuntimeException error) {
                 String endpoint = pool.endpoint(index).name();
-                failed(index, new Failure(endpoint, error.getStatus(), error.getTrailers(), delivery.isUnsent()));
+                Failure failure = new Failure(endpoint, error.getStatus(), error.getTrailers(), delivery.isUnsent());
+                failed(index, retry.judge(failure));
             } catch (RuntimeException error) {
                 result.completeExceptionally(error);
             }

@@ -659,7 +659,10 @@ public class QuorateException extends RuntimeException {
         }
     }
 
-    /** The access key is unknown, revoked or expired, or came from another machine without TLS. Do not retry. */
+    /**
+     * The access key is unknown, revoked or expired, or would go to another machine without TLS. Do not retry: the
+     * client has already looked for a new key in its key file.
+     */
     public static final class BadKey extends Refused {
         private BadKey(Answer answer) {
             super(answer);

@@ -44,8 +44,15 @@ final class Route {
         return new Step(index, step.pause(), step.roundsDone(), false, requiresQuorum());
     }
 
-    /** Records a failed attempt, and prepares the fallback if the agent has refused it as stale. */
+    /**
+     * Records a failed attempt. Prepares the fallback if the agent has refused it as stale, and its repetition if the
+     * key was renewed.
+     */
     Verdict failed(Failure failure, long now) {
+        if (failure.isKeyRenewed()) {
+            move = true;
+            return new Verdict(false, false);
+        }
         if (!(failure.isStale() && requiresQuorum())) {
             return new Verdict(false, true);
         }

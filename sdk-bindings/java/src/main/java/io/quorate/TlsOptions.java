@@ -4,7 +4,8 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * Certificates for TLS. All files are in PEM format, and are read when the client is made.
+ * Certificates for TLS. All files are in PEM format. Renewed files are used from the next connection on. While they
+ * cannot be used together, the last good ones stay. One file may have both the certificate and its key.
  *
  * @param ca file with the authorities that sign the certificates of the agents
  * @param certificate file with the certificate of the client, for agents that ask for one

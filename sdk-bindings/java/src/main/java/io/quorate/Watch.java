@@ -76,6 +76,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     private final Supplier<Function<M, List<M>>> batchers;
     private final Route route;
     private final Resume resume;
+    private final KeyRetry retry;
     private final Pool.Part part = () -> end(new Closed());
     private volatile String cursor;
     private volatile String endpoint;
@@ -105,6 +106,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         this.cursor = options.cursor();
         int endpoints = pool.options().endpoints().size();
         this.route = new Route(endpoints, pool.preferred(), pool.options().requireQuorum());
+        this.retry = pool.keyRetry();
         this.resume = new Resume(route, cursor, options.giveUpAfter().orElse(null));
         pool.add(part, () -> {});
     }
@@ -255,7 +257,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         } else if (failure != null) {
             Failure noticed = failure;
             failure = null;
-            recover(noticed);
+            recover(retry.judge(noticed));
         } else if (stream != null) {
             stream.ask();
         } else {
@@ -278,6 +280,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         stream = new Stream(step.index());
         endpoint = pool.endpoint(step.index()).name();
         resume.opened();
+        retry.begin();
         try {
             stream.begin(step.requireQuorum());
         } catch (RuntimeException thrown) {
