@@ -231,7 +231,7 @@ NEEDS_go := go
 NEEDS_java := java
 
 $(SDKS:%=package-%): package-%: programs build-%
-	needs $(NEEDS_$*)
+	needs openssl $(NEEDS_$*)
 	$(WITH_CLUSTER) sdk-bindings/$*/tools/check_package
 
 conformance-rust $(SDKS:%=conformance-%): conformance-%: programs build-%

@@ -33,21 +33,31 @@ pub(crate) enum KeySource {
 
 /// The present key of a client. A key from a file is read again, and the last good one stays (A16).
 pub(crate) struct Key {
-    source: KeySource,
+    /// The file that is read again. None for a pipe, which has its content only once.
+    file: Option<PathBuf>,
     /// The last good key, and the time of the last reading.
     last: Mutex<(Option<AsciiMetadataValue>, Instant)>,
 }
 
 impl Key {
     pub(crate) fn new(source: KeySource) -> Result<Self, OptionsError> {
-        Ok(Self { last: Mutex::new((source.load()?, Instant::now())), source })
+        let key = source.load()?;
+        let file = source.path().filter(|path| key.is_some() && path.is_file());
+        Ok(Self { file, last: Mutex::new((key, Instant::now())) })
     }
 
     /// Returns the value of the metadata `authorization`, as the file had it at most `age` ago.
     pub(crate) fn get(&self, age: Duration) -> Option<AsciiMetadataValue> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        if last.1.elapsed() >= age {
-            *last = (self.source.load().ok().flatten().or_else(|| last.0.take()), Instant::now());
+        if let (Some(file), (Some(key), time)) = (&self.file, &mut *last)
+            && time.elapsed() >= age
+        {
+            let bytes = read(file).unwrap_or_default();
+            let is_whole = |new: &AsciiMetadataValue| new.len() >= key.len() || bytes.ends_with(b"\n");
+            if let Some(new) = bearer(&bytes).ok().filter(is_whole) {
+                *key = new;
+            }
+            *time = Instant::now();
         }
         last.0.clone()
     }
@@ -61,16 +71,20 @@ pub(crate) fn needs_tls(key: Option<&AsciiMetadataValue>) -> bool {
 }
 
 impl KeySource {
+    fn path(&self) -> Option<PathBuf> {
+        match self {
+            Self::Variable => std::env::var_os(VARIABLE).map(PathBuf::from),
+            Self::File(path) => Some(path.clone()),
+            Self::Text(_) => None,
+        }
+    }
+
     /// The value of the metadata `authorization`; none without a key.
     fn load(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
-        let path = match (self, std::env::var_os(VARIABLE)) {
-            (Self::Text(text), _) => {
-                return bearer(text.as_bytes()).map(Some).map_err(|why| OptionsError::Key(why.into()));
-            }
-            (Self::File(path), _) => path.clone(),
-            (Self::Variable, Some(path)) => path.into(),
-            (Self::Variable, None) => return Ok(None),
-        };
+        if let Self::Text(text) = self {
+            return bearer(text.as_bytes()).map(Some).map_err(|why| OptionsError::Key(why.into()));
+        }
+        let Some(path) = self.path() else { return Ok(None) };
         let bad = |why: &dyn fmt::Display| OptionsError::Key(format!("{}: {why}", path.display()));
         match (read(&path), self) {
             (Ok(bytes), _) => bearer(&bytes).map(Some).map_err(|why| bad(&why)),
@@ -125,7 +139,9 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, "qk.1").unwrap();
         let key = Key::new(KeySource::File(file.path().into())).unwrap();
-        for (content, expected) in [("", "Bearer qk.1"), ("qk.2", "Bearer qk.2")] {
+        for (content, expected) in
+            [("", "Bearer qk.1"), ("qk.", "Bearer qk.1"), ("qk.2", "Bearer qk.2"), ("k\n", "Bearer k")]
+        {
             std::fs::write(&file, content).unwrap();
             assert_eq!(key.get(Duration::ZERO).unwrap(), expected);
         }

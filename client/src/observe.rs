@@ -147,6 +147,6 @@ mod tests {
 
     #[test]
     fn span_names_the_service_of_its_method() {
-        assert_eq!(super::service(super::method::<quorate_proto::v1::AcquireLockResponse>()), "quorate.v1.LockService");
+        assert_eq!(service(method::<v1::AcquireLockResponse>()), "quorate.v1.LockService");
     }
 }

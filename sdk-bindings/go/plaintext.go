@@ -15,6 +15,9 @@ import (
 
 const plaintextVariable = "QUORATE_ALLOW_PLAINTEXT_KEY"
 
+// accountKeyPrefix marks the key of an account. Other keys are worthless on another machine, or meant for a proxy.
+const accountKeyPrefix = "qk."
+
 // keyWithheld is the error of an endpoint that must not get the key.
 type keyWithheld string
 

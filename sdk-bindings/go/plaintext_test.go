@@ -98,7 +98,7 @@ func TestAKeyStaysOnThisMachine(t *testing.T) {
 		}
 	}
 
-	client := connect(Options{Endpoints: []string{far, far}, Key: "secret", Rounds: 1})
+	client := connect(Options{Endpoints: []string{far, far}, Key: "qk.secret", Rounds: 1})
 	expect(client, ErrUnavailable)
 	resolved.Store(&[]netip.Addr{loopback, elsewhere})
 	expect(client, ErrBadKey)
@@ -115,13 +115,14 @@ func TestAKeyStaysOnThisMachine(t *testing.T) {
 		conn, err := net.Dial("tcp", near)
 		return remoteConn{conn}, err
 	})
-	expect(connect(Options{Endpoints: []string{near}, Key: "secret", DialOptions: []grpc.DialOption{dialer}}), ErrBadKey)
+	expect(connect(Options{Endpoints: []string{near}, Key: "qk.secret", DialOptions: []grpc.DialOption{dialer}}), ErrBadKey)
 	if calls.Load() != 0 {
 		t.Error("the agent was called")
 	}
 
-	expect(connect(Options{Endpoints: []string{far, near}, Key: "secret"}), nil)
+	expect(connect(Options{Endpoints: []string{far, near}, Key: "qk.secret"}), nil)
 	expect(connect(Options{Endpoints: []string{far}}), nil)
+	expect(connect(Options{Endpoints: []string{far}, Key: "qs.service"}), nil)
 	resolved.Store(&[]netip.Addr{loopback, own})
 	expect(client, nil)
 }

@@ -113,7 +113,7 @@ func dial(target string, options *Options, transport credentials.TransportCreden
 	if path, ok := strings.CutPrefix(target, "unix:/"); ok {
 		target = (&url.URL{Scheme: "unix", Path: "/" + path}).String()
 		transport = insecure.NewCredentials()
-	} else if key.get() != "" && options.needsGuard() {
+	} else if strings.HasPrefix(string(key.get()), accountKeyPrefix) && options.needsGuard() {
 		local := newLocalOnly(target)
 		// A dialer of the program replaces this one. Its credentials have no TLS, and must not replace the guard.
 		all := append([]grpc.DialOption{grpc.WithContextDialer(local.dial)}, dialOptions(options, transport, key)...)

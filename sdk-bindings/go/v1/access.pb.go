@@ -560,7 +560,11 @@ type GetCallerResponse struct {
 	// The rights that the rules give it over this connection.
 	May []string `protobuf:"bytes,5,rep,name=may,proto3" json:"may,omitempty"`
 	// The mode at the answering agent.
-	Mode          AccessMode `protobuf:"varint,6,opt,name=mode,proto3,enum=quorate.v1.AccessMode" json:"mode,omitempty"`
+	Mode AccessMode `protobuf:"varint,6,opt,name=mode,proto3,enum=quorate.v1.AccessMode" json:"mode,omitempty"`
+	// When the trial of that mode ends; unset without a trial.
+	TrialEndTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=trial_end_time,json=trialEndTime,proto3" json:"trial_end_time,omitempty"`
+	// When the caller's access key expires; unset without one.
+	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -635,6 +639,20 @@ func (x *GetCallerResponse) GetMode() AccessMode {
 		return x.Mode
 	}
 	return AccessMode_ACCESS_MODE_UNSPECIFIED
+}
+
+func (x *GetCallerResponse) GetTrialEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.TrialEndTime
+	}
+	return nil
+}
+
+func (x *GetCallerResponse) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
 }
 
 // Request of GetAccess.
@@ -1342,6 +1360,244 @@ func (x *CreateAccessKeyResponse) GetSecret() string {
 	return ""
 }
 
+// Request of CreateCertificate.
+type CreateCertificateRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An account of the rules.
+	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// How long the certificate is valid: 1 s to 3,660 days; unset means 90 days.
+	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Signing request (PKCS #10, PEM) with an ECDSA P-256 key and SHA-256. Only its key is used.
+	SigningRequest string `protobuf:"bytes,3,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *CreateCertificateRequest) Reset() {
+	*x = CreateCertificateRequest{}
+	mi := &file_quorate_v1_access_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateCertificateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateCertificateRequest) ProtoMessage() {}
+
+func (x *CreateCertificateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_access_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateCertificateRequest.ProtoReflect.Descriptor instead.
+func (*CreateCertificateRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *CreateCertificateRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *CreateCertificateRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *CreateCertificateRequest) GetSigningRequest() string {
+	if x != nil {
+		return x.SigningRequest
+	}
+	return ""
+}
+
+// Response of CreateCertificate.
+type CreateCertificateResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The new access key.
+	Key *AccessKey `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The certificate (PEM).
+	Certificate   string `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateCertificateResponse) Reset() {
+	*x = CreateCertificateResponse{}
+	mi := &file_quorate_v1_access_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateCertificateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateCertificateResponse) ProtoMessage() {}
+
+func (x *CreateCertificateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_access_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateCertificateResponse.ProtoReflect.Descriptor instead.
+func (*CreateCertificateResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CreateCertificateResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *CreateCertificateResponse) GetKey() *AccessKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *CreateCertificateResponse) GetCertificate() string {
+	if x != nil {
+		return x.Certificate
+	}
+	return ""
+}
+
+// Request of RenewCertificate.
+type RenewCertificateRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Signing request with the key of the present certificate, as for CreateCertificate.
+	SigningRequest string `protobuf:"bytes,1,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RenewCertificateRequest) Reset() {
+	*x = RenewCertificateRequest{}
+	mi := &file_quorate_v1_access_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewCertificateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewCertificateRequest) ProtoMessage() {}
+
+func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_access_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewCertificateRequest.ProtoReflect.Descriptor instead.
+func (*RenewCertificateRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RenewCertificateRequest) GetSigningRequest() string {
+	if x != nil {
+		return x.SigningRequest
+	}
+	return ""
+}
+
+// Response of RenewCertificate.
+type RenewCertificateResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The access key, with its present end.
+	Key *AccessKey `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The certificate (PEM).
+	Certificate   string `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewCertificateResponse) Reset() {
+	*x = RenewCertificateResponse{}
+	mi := &file_quorate_v1_access_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewCertificateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewCertificateResponse) ProtoMessage() {}
+
+func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_access_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewCertificateResponse.ProtoReflect.Descriptor instead.
+func (*RenewCertificateResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RenewCertificateResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RenewCertificateResponse) GetKey() *AccessKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *RenewCertificateResponse) GetCertificate() string {
+	if x != nil {
+		return x.Certificate
+	}
+	return ""
+}
+
 // Request of RevokeAccessKey.
 type RevokeAccessKeyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1353,7 +1609,7 @@ type RevokeAccessKeyRequest struct {
 
 func (x *RevokeAccessKeyRequest) Reset() {
 	*x = RevokeAccessKeyRequest{}
-	mi := &file_quorate_v1_access_proto_msgTypes[19]
+	mi := &file_quorate_v1_access_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1621,7 @@ func (x *RevokeAccessKeyRequest) String() string {
 func (*RevokeAccessKeyRequest) ProtoMessage() {}
 
 func (x *RevokeAccessKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[19]
+	mi := &file_quorate_v1_access_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1634,7 @@ func (x *RevokeAccessKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAccessKeyRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAccessKeyRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RevokeAccessKeyRequest) GetKeyId() string {
@@ -1401,7 +1657,7 @@ type RevokeAccessKeyResponse struct {
 
 func (x *RevokeAccessKeyResponse) Reset() {
 	*x = RevokeAccessKeyResponse{}
-	mi := &file_quorate_v1_access_proto_msgTypes[20]
+	mi := &file_quorate_v1_access_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1669,7 @@ func (x *RevokeAccessKeyResponse) String() string {
 func (*RevokeAccessKeyResponse) ProtoMessage() {}
 
 func (x *RevokeAccessKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[20]
+	mi := &file_quorate_v1_access_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1682,7 @@ func (x *RevokeAccessKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAccessKeyResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAccessKeyResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RevokeAccessKeyResponse) GetHeader() *ResponseHeader {
@@ -1452,7 +1708,7 @@ type GetAccessReportRequest struct {
 
 func (x *GetAccessReportRequest) Reset() {
 	*x = GetAccessReportRequest{}
-	mi := &file_quorate_v1_access_proto_msgTypes[21]
+	mi := &file_quorate_v1_access_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1464,7 +1720,7 @@ func (x *GetAccessReportRequest) String() string {
 func (*GetAccessReportRequest) ProtoMessage() {}
 
 func (x *GetAccessReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[21]
+	mi := &file_quorate_v1_access_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1477,7 +1733,7 @@ func (x *GetAccessReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessReportRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessReportRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{25}
 }
 
 // Response of GetAccessReport.
@@ -1501,7 +1757,7 @@ type GetAccessReportResponse struct {
 
 func (x *GetAccessReportResponse) Reset() {
 	*x = GetAccessReportResponse{}
-	mi := &file_quorate_v1_access_proto_msgTypes[22]
+	mi := &file_quorate_v1_access_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1769,7 @@ func (x *GetAccessReportResponse) String() string {
 func (*GetAccessReportResponse) ProtoMessage() {}
 
 func (x *GetAccessReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[22]
+	mi := &file_quorate_v1_access_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1782,7 @@ func (x *GetAccessReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessReportResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessReportResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetAccessReportResponse) GetHeader() *ResponseHeader {
@@ -1590,7 +1846,7 @@ type RefusedCalls struct {
 
 func (x *RefusedCalls) Reset() {
 	*x = RefusedCalls{}
-	mi := &file_quorate_v1_access_proto_msgTypes[23]
+	mi := &file_quorate_v1_access_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1858,7 @@ func (x *RefusedCalls) String() string {
 func (*RefusedCalls) ProtoMessage() {}
 
 func (x *RefusedCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[23]
+	mi := &file_quorate_v1_access_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1871,7 @@ func (x *RefusedCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedCalls.ProtoReflect.Descriptor instead.
 func (*RefusedCalls) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RefusedCalls) GetCaller() *Caller {
@@ -1668,7 +1924,7 @@ type ExplainAccessRequest struct {
 
 func (x *ExplainAccessRequest) Reset() {
 	*x = ExplainAccessRequest{}
-	mi := &file_quorate_v1_access_proto_msgTypes[24]
+	mi := &file_quorate_v1_access_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1936,7 @@ func (x *ExplainAccessRequest) String() string {
 func (*ExplainAccessRequest) ProtoMessage() {}
 
 func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[24]
+	mi := &file_quorate_v1_access_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1949,7 @@ func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessRequest.ProtoReflect.Descriptor instead.
 func (*ExplainAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExplainAccessRequest) GetAccount() string {
@@ -1732,7 +1988,7 @@ type ExplainAccessResponse struct {
 
 func (x *ExplainAccessResponse) Reset() {
 	*x = ExplainAccessResponse{}
-	mi := &file_quorate_v1_access_proto_msgTypes[25]
+	mi := &file_quorate_v1_access_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +2000,7 @@ func (x *ExplainAccessResponse) String() string {
 func (*ExplainAccessResponse) ProtoMessage() {}
 
 func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[25]
+	mi := &file_quorate_v1_access_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +2013,7 @@ func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
 func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ExplainAccessResponse) GetHeader() *ResponseHeader {
@@ -1814,14 +2070,17 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12;\n" +
 	"\vexpire_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\"\x12\n" +
-	"\x10GetCallerRequest\"\xdf\x01\n" +
+	"\x10GetCallerRequest\"\xde\x02\n" +
 	"\x11GetCallerResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n" +
 	"\x06caller\x18\x02 \x01(\v2\x12.quorate.v1.CallerR\x06caller\x12\x14\n" +
 	"\x05shows\x18\x03 \x03(\tR\x05shows\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x10\n" +
 	"\x03may\x18\x05 \x03(\tR\x03may\x12*\n" +
-	"\x04mode\x18\x06 \x01(\x0e2\x16.quorate.v1.AccessModeR\x04mode\"\x12\n" +
+	"\x04mode\x18\x06 \x01(\x0e2\x16.quorate.v1.AccessModeR\x04mode\x12@\n" +
+	"\x0etrial_end_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\ftrialEndTime\x12;\n" +
+	"\vexpire_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\"\x12\n" +
 	"\x10GetAccessRequest\"\xab\x02\n" +
 	"\x11GetAccessResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
@@ -1863,7 +2122,21 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\x17CreateAccessKeyResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
 	"\x03key\x18\x02 \x01(\v2\x15.quorate.v1.AccessKeyR\x03key\x12\x16\n" +
-	"\x06secret\x18\x03 \x01(\tR\x06secret\"/\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\"\x8a\x01\n" +
+	"\x18CreateCertificateRequest\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12+\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12'\n" +
+	"\x0fsigning_request\x18\x03 \x01(\tR\x0esigningRequest\"\x9a\x01\n" +
+	"\x19CreateCertificateResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
+	"\x03key\x18\x02 \x01(\v2\x15.quorate.v1.AccessKeyR\x03key\x12 \n" +
+	"\vcertificate\x18\x03 \x01(\tR\vcertificate\"B\n" +
+	"\x17RenewCertificateRequest\x12'\n" +
+	"\x0fsigning_request\x18\x01 \x01(\tR\x0esigningRequest\"\x99\x01\n" +
+	"\x18RenewCertificateResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
+	"\x03key\x18\x02 \x01(\v2\x15.quorate.v1.AccessKeyR\x03key\x12 \n" +
+	"\vcertificate\x18\x03 \x01(\tR\vcertificate\"/\n" +
 	"\x16RevokeAccessKeyRequest\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\"g\n" +
 	"\x17RevokeAccessKeyResponse\x122\n" +
@@ -1902,7 +2175,7 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\x18SPACE_ACCESS_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14SPACE_ACCESS_NOTHING\x10\x01\x12\x14\n" +
 	"\x10SPACE_ACCESS_SEE\x10\x02\x12\x14\n" +
-	"\x10SPACE_ACCESS_USE\x10\x032\xa7\a\n" +
+	"\x10SPACE_ACCESS_USE\x10\x032\xf4\b\n" +
 	"\rAccessService\x12N\n" +
 	"\tGetCaller\x12\x1c.quorate.v1.GetCallerRequest\x1a\x1d.quorate.v1.GetCallerResponse\"\x04\xe8\xe0\x18\x01\x12N\n" +
 	"\tGetAccess\x12\x1c.quorate.v1.GetAccessRequest\x1a\x1d.quorate.v1.GetAccessResponse\"\x04\xe8\xe0\x18\b\x12c\n" +
@@ -1910,7 +2183,9 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\bSetSpace\x12\x1b.quorate.v1.SetSpaceRequest\x1a\x1c.quorate.v1.SetSpaceResponse\"\x04\xe8\xe0\x18\x04\x12Z\n" +
 	"\rSetAccessMode\x12 .quorate.v1.SetAccessModeRequest\x1a!.quorate.v1.SetAccessModeResponse\"\x04\xe8\xe0\x18\b\x12f\n" +
 	"\x11ConfirmAccessMode\x12$.quorate.v1.ConfirmAccessModeRequest\x1a%.quorate.v1.ConfirmAccessModeResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
-	"\x0fCreateAccessKey\x12\".quorate.v1.CreateAccessKeyRequest\x1a#.quorate.v1.CreateAccessKeyResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
+	"\x0fCreateAccessKey\x12\".quorate.v1.CreateAccessKeyRequest\x1a#.quorate.v1.CreateAccessKeyResponse\"\x04\xe8\xe0\x18\b\x12f\n" +
+	"\x11CreateCertificate\x12$.quorate.v1.CreateCertificateRequest\x1a%.quorate.v1.CreateCertificateResponse\"\x04\xe8\xe0\x18\b\x12c\n" +
+	"\x10RenewCertificate\x12#.quorate.v1.RenewCertificateRequest\x1a$.quorate.v1.RenewCertificateResponse\"\x04\xe8\xe0\x18\x01\x12`\n" +
 	"\x0fRevokeAccessKey\x12\".quorate.v1.RevokeAccessKeyRequest\x1a#.quorate.v1.RevokeAccessKeyResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
 	"\x0fGetAccessReport\x12\".quorate.v1.GetAccessReportRequest\x1a#.quorate.v1.GetAccessReportResponse\"\x04\xe8\xe0\x18\b\x12Z\n" +
 	"\rExplainAccess\x12 .quorate.v1.ExplainAccessRequest\x1a!.quorate.v1.ExplainAccessResponse\"\x04\xe8\xe0\x18\bB~\n" +
@@ -1931,7 +2206,7 @@ func file_quorate_v1_access_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_access_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_quorate_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_quorate_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_quorate_v1_access_proto_goTypes = []any{
 	(AccessMode)(0),                   // 0: quorate.v1.AccessMode
 	(SpaceAccess)(0),                  // 1: quorate.v1.SpaceAccess
@@ -1954,78 +2229,93 @@ var file_quorate_v1_access_proto_goTypes = []any{
 	(*ConfirmAccessModeResponse)(nil), // 18: quorate.v1.ConfirmAccessModeResponse
 	(*CreateAccessKeyRequest)(nil),    // 19: quorate.v1.CreateAccessKeyRequest
 	(*CreateAccessKeyResponse)(nil),   // 20: quorate.v1.CreateAccessKeyResponse
-	(*RevokeAccessKeyRequest)(nil),    // 21: quorate.v1.RevokeAccessKeyRequest
-	(*RevokeAccessKeyResponse)(nil),   // 22: quorate.v1.RevokeAccessKeyResponse
-	(*GetAccessReportRequest)(nil),    // 23: quorate.v1.GetAccessReportRequest
-	(*GetAccessReportResponse)(nil),   // 24: quorate.v1.GetAccessReportResponse
-	(*RefusedCalls)(nil),              // 25: quorate.v1.RefusedCalls
-	(*ExplainAccessRequest)(nil),      // 26: quorate.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil),     // 27: quorate.v1.ExplainAccessResponse
-	(*timestamppb.Timestamp)(nil),     // 28: google.protobuf.Timestamp
-	(*ResponseHeader)(nil),            // 29: quorate.v1.ResponseHeader
-	(*Caller)(nil),                    // 30: quorate.v1.Caller
-	(*durationpb.Duration)(nil),       // 31: google.protobuf.Duration
+	(*CreateCertificateRequest)(nil),  // 21: quorate.v1.CreateCertificateRequest
+	(*CreateCertificateResponse)(nil), // 22: quorate.v1.CreateCertificateResponse
+	(*RenewCertificateRequest)(nil),   // 23: quorate.v1.RenewCertificateRequest
+	(*RenewCertificateResponse)(nil),  // 24: quorate.v1.RenewCertificateResponse
+	(*RevokeAccessKeyRequest)(nil),    // 25: quorate.v1.RevokeAccessKeyRequest
+	(*RevokeAccessKeyResponse)(nil),   // 26: quorate.v1.RevokeAccessKeyResponse
+	(*GetAccessReportRequest)(nil),    // 27: quorate.v1.GetAccessReportRequest
+	(*GetAccessReportResponse)(nil),   // 28: quorate.v1.GetAccessReportResponse
+	(*RefusedCalls)(nil),              // 29: quorate.v1.RefusedCalls
+	(*ExplainAccessRequest)(nil),      // 30: quorate.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),     // 31: quorate.v1.ExplainAccessResponse
+	(*timestamppb.Timestamp)(nil),     // 32: google.protobuf.Timestamp
+	(*ResponseHeader)(nil),            // 33: quorate.v1.ResponseHeader
+	(*Caller)(nil),                    // 34: quorate.v1.Caller
+	(*durationpb.Duration)(nil),       // 35: google.protobuf.Duration
 }
 var file_quorate_v1_access_proto_depIdxs = []int32{
 	3,  // 0: quorate.v1.AccessRules.accounts:type_name -> quorate.v1.Account
 	5,  // 1: quorate.v1.AccessRules.spaces:type_name -> quorate.v1.Space
 	4,  // 2: quorate.v1.Account.limits:type_name -> quorate.v1.AccountLimits
 	1,  // 3: quorate.v1.Space.others:type_name -> quorate.v1.SpaceAccess
-	28, // 4: quorate.v1.AccessKey.expire_time:type_name -> google.protobuf.Timestamp
-	29, // 5: quorate.v1.GetCallerResponse.header:type_name -> quorate.v1.ResponseHeader
-	30, // 6: quorate.v1.GetCallerResponse.caller:type_name -> quorate.v1.Caller
+	32, // 4: quorate.v1.AccessKey.expire_time:type_name -> google.protobuf.Timestamp
+	33, // 5: quorate.v1.GetCallerResponse.header:type_name -> quorate.v1.ResponseHeader
+	34, // 6: quorate.v1.GetCallerResponse.caller:type_name -> quorate.v1.Caller
 	0,  // 7: quorate.v1.GetCallerResponse.mode:type_name -> quorate.v1.AccessMode
-	29, // 8: quorate.v1.GetAccessResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 9: quorate.v1.GetAccessResponse.mode:type_name -> quorate.v1.AccessMode
-	28, // 10: quorate.v1.GetAccessResponse.trial_end_time:type_name -> google.protobuf.Timestamp
-	2,  // 11: quorate.v1.GetAccessResponse.rules:type_name -> quorate.v1.AccessRules
-	6,  // 12: quorate.v1.GetAccessResponse.keys:type_name -> quorate.v1.AccessKey
-	2,  // 13: quorate.v1.ApplyAccessRulesRequest.rules:type_name -> quorate.v1.AccessRules
-	29, // 14: quorate.v1.ApplyAccessRulesResponse.header:type_name -> quorate.v1.ResponseHeader
-	5,  // 15: quorate.v1.SetSpaceRequest.space:type_name -> quorate.v1.Space
-	29, // 16: quorate.v1.SetSpaceResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 17: quorate.v1.SetAccessModeRequest.mode:type_name -> quorate.v1.AccessMode
-	31, // 18: quorate.v1.SetAccessModeRequest.trial:type_name -> google.protobuf.Duration
-	29, // 19: quorate.v1.SetAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 20: quorate.v1.SetAccessModeResponse.mode:type_name -> quorate.v1.AccessMode
-	28, // 21: quorate.v1.SetAccessModeResponse.trial_end_time:type_name -> google.protobuf.Timestamp
-	29, // 22: quorate.v1.ConfirmAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
-	31, // 23: quorate.v1.CreateAccessKeyRequest.ttl:type_name -> google.protobuf.Duration
-	29, // 24: quorate.v1.CreateAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,  // 25: quorate.v1.CreateAccessKeyResponse.key:type_name -> quorate.v1.AccessKey
-	29, // 26: quorate.v1.RevokeAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
-	29, // 27: quorate.v1.GetAccessReportResponse.header:type_name -> quorate.v1.ResponseHeader
-	25, // 28: quorate.v1.GetAccessReportResponse.refused:type_name -> quorate.v1.RefusedCalls
-	2,  // 29: quorate.v1.GetAccessReportResponse.draft:type_name -> quorate.v1.AccessRules
-	28, // 30: quorate.v1.GetAccessReportResponse.since_time:type_name -> google.protobuf.Timestamp
-	30, // 31: quorate.v1.RefusedCalls.caller:type_name -> quorate.v1.Caller
-	28, // 32: quorate.v1.RefusedCalls.last_time:type_name -> google.protobuf.Timestamp
-	29, // 33: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ResponseHeader
-	7,  // 34: quorate.v1.AccessService.GetCaller:input_type -> quorate.v1.GetCallerRequest
-	9,  // 35: quorate.v1.AccessService.GetAccess:input_type -> quorate.v1.GetAccessRequest
-	11, // 36: quorate.v1.AccessService.ApplyAccessRules:input_type -> quorate.v1.ApplyAccessRulesRequest
-	13, // 37: quorate.v1.AccessService.SetSpace:input_type -> quorate.v1.SetSpaceRequest
-	15, // 38: quorate.v1.AccessService.SetAccessMode:input_type -> quorate.v1.SetAccessModeRequest
-	17, // 39: quorate.v1.AccessService.ConfirmAccessMode:input_type -> quorate.v1.ConfirmAccessModeRequest
-	19, // 40: quorate.v1.AccessService.CreateAccessKey:input_type -> quorate.v1.CreateAccessKeyRequest
-	21, // 41: quorate.v1.AccessService.RevokeAccessKey:input_type -> quorate.v1.RevokeAccessKeyRequest
-	23, // 42: quorate.v1.AccessService.GetAccessReport:input_type -> quorate.v1.GetAccessReportRequest
-	26, // 43: quorate.v1.AccessService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
-	8,  // 44: quorate.v1.AccessService.GetCaller:output_type -> quorate.v1.GetCallerResponse
-	10, // 45: quorate.v1.AccessService.GetAccess:output_type -> quorate.v1.GetAccessResponse
-	12, // 46: quorate.v1.AccessService.ApplyAccessRules:output_type -> quorate.v1.ApplyAccessRulesResponse
-	14, // 47: quorate.v1.AccessService.SetSpace:output_type -> quorate.v1.SetSpaceResponse
-	16, // 48: quorate.v1.AccessService.SetAccessMode:output_type -> quorate.v1.SetAccessModeResponse
-	18, // 49: quorate.v1.AccessService.ConfirmAccessMode:output_type -> quorate.v1.ConfirmAccessModeResponse
-	20, // 50: quorate.v1.AccessService.CreateAccessKey:output_type -> quorate.v1.CreateAccessKeyResponse
-	22, // 51: quorate.v1.AccessService.RevokeAccessKey:output_type -> quorate.v1.RevokeAccessKeyResponse
-	24, // 52: quorate.v1.AccessService.GetAccessReport:output_type -> quorate.v1.GetAccessReportResponse
-	27, // 53: quorate.v1.AccessService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
-	44, // [44:54] is the sub-list for method output_type
-	34, // [34:44] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	32, // 8: quorate.v1.GetCallerResponse.trial_end_time:type_name -> google.protobuf.Timestamp
+	32, // 9: quorate.v1.GetCallerResponse.expire_time:type_name -> google.protobuf.Timestamp
+	33, // 10: quorate.v1.GetAccessResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 11: quorate.v1.GetAccessResponse.mode:type_name -> quorate.v1.AccessMode
+	32, // 12: quorate.v1.GetAccessResponse.trial_end_time:type_name -> google.protobuf.Timestamp
+	2,  // 13: quorate.v1.GetAccessResponse.rules:type_name -> quorate.v1.AccessRules
+	6,  // 14: quorate.v1.GetAccessResponse.keys:type_name -> quorate.v1.AccessKey
+	2,  // 15: quorate.v1.ApplyAccessRulesRequest.rules:type_name -> quorate.v1.AccessRules
+	33, // 16: quorate.v1.ApplyAccessRulesResponse.header:type_name -> quorate.v1.ResponseHeader
+	5,  // 17: quorate.v1.SetSpaceRequest.space:type_name -> quorate.v1.Space
+	33, // 18: quorate.v1.SetSpaceResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 19: quorate.v1.SetAccessModeRequest.mode:type_name -> quorate.v1.AccessMode
+	35, // 20: quorate.v1.SetAccessModeRequest.trial:type_name -> google.protobuf.Duration
+	33, // 21: quorate.v1.SetAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 22: quorate.v1.SetAccessModeResponse.mode:type_name -> quorate.v1.AccessMode
+	32, // 23: quorate.v1.SetAccessModeResponse.trial_end_time:type_name -> google.protobuf.Timestamp
+	33, // 24: quorate.v1.ConfirmAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
+	35, // 25: quorate.v1.CreateAccessKeyRequest.ttl:type_name -> google.protobuf.Duration
+	33, // 26: quorate.v1.CreateAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 27: quorate.v1.CreateAccessKeyResponse.key:type_name -> quorate.v1.AccessKey
+	35, // 28: quorate.v1.CreateCertificateRequest.ttl:type_name -> google.protobuf.Duration
+	33, // 29: quorate.v1.CreateCertificateResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 30: quorate.v1.CreateCertificateResponse.key:type_name -> quorate.v1.AccessKey
+	33, // 31: quorate.v1.RenewCertificateResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 32: quorate.v1.RenewCertificateResponse.key:type_name -> quorate.v1.AccessKey
+	33, // 33: quorate.v1.RevokeAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
+	33, // 34: quorate.v1.GetAccessReportResponse.header:type_name -> quorate.v1.ResponseHeader
+	29, // 35: quorate.v1.GetAccessReportResponse.refused:type_name -> quorate.v1.RefusedCalls
+	2,  // 36: quorate.v1.GetAccessReportResponse.draft:type_name -> quorate.v1.AccessRules
+	32, // 37: quorate.v1.GetAccessReportResponse.since_time:type_name -> google.protobuf.Timestamp
+	34, // 38: quorate.v1.RefusedCalls.caller:type_name -> quorate.v1.Caller
+	32, // 39: quorate.v1.RefusedCalls.last_time:type_name -> google.protobuf.Timestamp
+	33, // 40: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ResponseHeader
+	7,  // 41: quorate.v1.AccessService.GetCaller:input_type -> quorate.v1.GetCallerRequest
+	9,  // 42: quorate.v1.AccessService.GetAccess:input_type -> quorate.v1.GetAccessRequest
+	11, // 43: quorate.v1.AccessService.ApplyAccessRules:input_type -> quorate.v1.ApplyAccessRulesRequest
+	13, // 44: quorate.v1.AccessService.SetSpace:input_type -> quorate.v1.SetSpaceRequest
+	15, // 45: quorate.v1.AccessService.SetAccessMode:input_type -> quorate.v1.SetAccessModeRequest
+	17, // 46: quorate.v1.AccessService.ConfirmAccessMode:input_type -> quorate.v1.ConfirmAccessModeRequest
+	19, // 47: quorate.v1.AccessService.CreateAccessKey:input_type -> quorate.v1.CreateAccessKeyRequest
+	21, // 48: quorate.v1.AccessService.CreateCertificate:input_type -> quorate.v1.CreateCertificateRequest
+	23, // 49: quorate.v1.AccessService.RenewCertificate:input_type -> quorate.v1.RenewCertificateRequest
+	25, // 50: quorate.v1.AccessService.RevokeAccessKey:input_type -> quorate.v1.RevokeAccessKeyRequest
+	27, // 51: quorate.v1.AccessService.GetAccessReport:input_type -> quorate.v1.GetAccessReportRequest
+	30, // 52: quorate.v1.AccessService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
+	8,  // 53: quorate.v1.AccessService.GetCaller:output_type -> quorate.v1.GetCallerResponse
+	10, // 54: quorate.v1.AccessService.GetAccess:output_type -> quorate.v1.GetAccessResponse
+	12, // 55: quorate.v1.AccessService.ApplyAccessRules:output_type -> quorate.v1.ApplyAccessRulesResponse
+	14, // 56: quorate.v1.AccessService.SetSpace:output_type -> quorate.v1.SetSpaceResponse
+	16, // 57: quorate.v1.AccessService.SetAccessMode:output_type -> quorate.v1.SetAccessModeResponse
+	18, // 58: quorate.v1.AccessService.ConfirmAccessMode:output_type -> quorate.v1.ConfirmAccessModeResponse
+	20, // 59: quorate.v1.AccessService.CreateAccessKey:output_type -> quorate.v1.CreateAccessKeyResponse
+	22, // 60: quorate.v1.AccessService.CreateCertificate:output_type -> quorate.v1.CreateCertificateResponse
+	24, // 61: quorate.v1.AccessService.RenewCertificate:output_type -> quorate.v1.RenewCertificateResponse
+	26, // 62: quorate.v1.AccessService.RevokeAccessKey:output_type -> quorate.v1.RevokeAccessKeyResponse
+	28, // 63: quorate.v1.AccessService.GetAccessReport:output_type -> quorate.v1.GetAccessReportResponse
+	31, // 64: quorate.v1.AccessService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
+	53, // [53:65] is the sub-list for method output_type
+	41, // [41:53] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_access_proto_init() }
@@ -2042,7 +2332,7 @@ func file_quorate_v1_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_access_proto_rawDesc), len(file_quorate_v1_access_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   26,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

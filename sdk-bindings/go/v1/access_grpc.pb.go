@@ -28,6 +28,8 @@ const (
 	AccessService_SetAccessMode_FullMethodName     = "/quorate.v1.AccessService/SetAccessMode"
 	AccessService_ConfirmAccessMode_FullMethodName = "/quorate.v1.AccessService/ConfirmAccessMode"
 	AccessService_CreateAccessKey_FullMethodName   = "/quorate.v1.AccessService/CreateAccessKey"
+	AccessService_CreateCertificate_FullMethodName = "/quorate.v1.AccessService/CreateCertificate"
+	AccessService_RenewCertificate_FullMethodName  = "/quorate.v1.AccessService/RenewCertificate"
 	AccessService_RevokeAccessKey_FullMethodName   = "/quorate.v1.AccessService/RevokeAccessKey"
 	AccessService_GetAccessReport_FullMethodName   = "/quorate.v1.AccessService/GetAccessReport"
 	AccessService_ExplainAccess_FullMethodName     = "/quorate.v1.AccessService/ExplainAccess"
@@ -72,6 +74,18 @@ type AccessServiceClient interface {
 	//
 	// Errors: BAD_REQUEST, LIMIT_REACHED (2,000 keys), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
 	CreateAccessKey(ctx context.Context, in *CreateAccessKeyRequest, opts ...grpc.CallOption) (*CreateAccessKeyResponse, error)
+	// Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+	// RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+	//
+	// Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+	// CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+	CreateCertificate(ctx context.Context, in *CreateCertificateRequest, opts ...grpc.CallOption) (*CreateCertificateResponse, error)
+	// Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+	// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+	//
+	// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+	// BAD_KEY if the key was revoked; ACCESS_DENIED.
+	RenewCertificate(ctx context.Context, in *RenewCertificateRequest, opts ...grpc.CallOption) (*RenewCertificateResponse, error)
 	// Revokes an access key. Streams that were opened with it end. Safe to retry.
 	//
 	// Errors: CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -163,6 +177,26 @@ func (c *accessServiceClient) CreateAccessKey(ctx context.Context, in *CreateAcc
 	return out, nil
 }
 
+func (c *accessServiceClient) CreateCertificate(ctx context.Context, in *CreateCertificateRequest, opts ...grpc.CallOption) (*CreateCertificateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateCertificateResponse)
+	err := c.cc.Invoke(ctx, AccessService_CreateCertificate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *accessServiceClient) RenewCertificate(ctx context.Context, in *RenewCertificateRequest, opts ...grpc.CallOption) (*RenewCertificateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RenewCertificateResponse)
+	err := c.cc.Invoke(ctx, AccessService_RenewCertificate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *accessServiceClient) RevokeAccessKey(ctx context.Context, in *RevokeAccessKeyRequest, opts ...grpc.CallOption) (*RevokeAccessKeyResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RevokeAccessKeyResponse)
@@ -232,6 +266,18 @@ type AccessServiceServer interface {
 	//
 	// Errors: BAD_REQUEST, LIMIT_REACHED (2,000 keys), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
 	CreateAccessKey(context.Context, *CreateAccessKeyRequest) (*CreateAccessKeyResponse, error)
+	// Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+	// RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+	//
+	// Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+	// CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+	CreateCertificate(context.Context, *CreateCertificateRequest) (*CreateCertificateResponse, error)
+	// Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+	// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+	//
+	// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+	// BAD_KEY if the key was revoked; ACCESS_DENIED.
+	RenewCertificate(context.Context, *RenewCertificateRequest) (*RenewCertificateResponse, error)
 	// Revokes an access key. Streams that were opened with it end. Safe to retry.
 	//
 	// Errors: CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -273,6 +319,12 @@ func (UnimplementedAccessServiceServer) ConfirmAccessMode(context.Context, *Conf
 }
 func (UnimplementedAccessServiceServer) CreateAccessKey(context.Context, *CreateAccessKeyRequest) (*CreateAccessKeyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateAccessKey not implemented")
+}
+func (UnimplementedAccessServiceServer) CreateCertificate(context.Context, *CreateCertificateRequest) (*CreateCertificateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateCertificate not implemented")
+}
+func (UnimplementedAccessServiceServer) RenewCertificate(context.Context, *RenewCertificateRequest) (*RenewCertificateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RenewCertificate not implemented")
 }
 func (UnimplementedAccessServiceServer) RevokeAccessKey(context.Context, *RevokeAccessKeyRequest) (*RevokeAccessKeyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RevokeAccessKey not implemented")
@@ -430,6 +482,42 @@ func _AccessService_CreateAccessKey_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AccessService_CreateCertificate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateCertificateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AccessServiceServer).CreateCertificate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AccessService_CreateCertificate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AccessServiceServer).CreateCertificate(ctx, req.(*CreateCertificateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AccessService_RenewCertificate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewCertificateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AccessServiceServer).RenewCertificate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AccessService_RenewCertificate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AccessServiceServer).RenewCertificate(ctx, req.(*RenewCertificateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AccessService_RevokeAccessKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RevokeAccessKeyRequest)
 	if err := dec(in); err != nil {
@@ -518,6 +606,14 @@ var AccessService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CreateAccessKey",
 			Handler:    _AccessService_CreateAccessKey_Handler,
+		},
+		{
+			MethodName: "CreateCertificate",
+			Handler:    _AccessService_CreateCertificate_Handler,
+		},
+		{
+			MethodName: "RenewCertificate",
+			Handler:    _AccessService_RenewCertificate_Handler,
 		},
 		{
 			MethodName: "RevokeAccessKey",

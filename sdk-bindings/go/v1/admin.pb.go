@@ -695,7 +695,8 @@ type AgentProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Affected part: "data_folder", "database", "certificate", "listener", "discovery", "open_files", "refused" (peers
 	// refuse this node), "peer" (this node refuses a peer), "above" (this cluster cannot take part in a cluster of
-	// clusters) or "names" (no name is granted for a while). Later releases may add others.
+	// clusters), "access_key" (a key expires soon) or "names" (no name is granted for a while). Later releases may add
+	// others.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	// Human-readable description of the problem and its solution, in one sentence.
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`

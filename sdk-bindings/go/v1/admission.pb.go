@@ -295,8 +295,11 @@ type GetAdmissionResponse struct {
 	Invitations []*NodeInvitation `protobuf:"bytes,5,rep,name=invitations,proto3" json:"invitations,omitempty"`
 	// Members whose key is not recorded. They can only speak plain text.
 	MembersWithoutKey []string `protobuf:"bytes,6,rep,name=members_without_key,json=membersWithoutKey,proto3" json:"members_without_key,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Certificate of the current CA (PEM), by which clients check an API with `tls.api.authority = "cluster"`. Empty while
+	// the leader lacks the key of the CA.
+	AuthorityCertificate string `protobuf:"bytes,7,opt,name=authority_certificate,json=authorityCertificate,proto3" json:"authority_certificate,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *GetAdmissionResponse) Reset() {
@@ -369,6 +372,13 @@ func (x *GetAdmissionResponse) GetMembersWithoutKey() []string {
 		return x.MembersWithoutKey
 	}
 	return nil
+}
+
+func (x *GetAdmissionResponse) GetAuthorityCertificate() string {
+	if x != nil {
+		return x.AuthorityCertificate
+	}
+	return ""
 }
 
 // The recorded key of a node.
@@ -529,14 +539,15 @@ const file_quorate_v1_admission_proto_rawDesc = "" +
 	"\x18CancelInvitationResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n" +
 	"\tcancelled\x18\x02 \x01(\bR\tcancelled\"\x15\n" +
-	"\x13GetAdmissionRequest\"\xc9\x02\n" +
+	"\x13GetAdmissionRequest\"\xfe\x02\n" +
 	"\x14GetAdmissionResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x123\n" +
 	"\x15authority_fingerprint\x18\x02 \x01(\tR\x14authorityFingerprint\x121\n" +
 	"\x14authority_generation\x18\x03 \x01(\x04R\x13authorityGeneration\x12'\n" +
 	"\x04keys\x18\x04 \x03(\v2\x13.quorate.v1.NodeKeyR\x04keys\x12<\n" +
 	"\vinvitations\x18\x05 \x03(\v2\x1a.quorate.v1.NodeInvitationR\vinvitations\x12.\n" +
-	"\x13members_without_key\x18\x06 \x03(\tR\x11membersWithoutKey\"\xc9\x01\n" +
+	"\x13members_without_key\x18\x06 \x03(\tR\x11membersWithoutKey\x123\n" +
+	"\x15authority_certificate\x18\a \x01(\tR\x14authorityCertificate\"\xc9\x01\n" +
 	"\aNodeKey\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x129\n" +

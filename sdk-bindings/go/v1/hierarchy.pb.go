@@ -484,7 +484,8 @@ type SiteReport struct {
 	MemberCount uint32 `protobuf:"varint,5,opt,name=member_count,json=memberCount,proto3" json:"member_count,omitempty"`
 	// Number of services that the site has defined.
 	ServiceCount uint32 `protobuf:"varint,6,opt,name=service_count,json=serviceCount,proto3" json:"service_count,omitempty"`
-	// Tickets whose services run in the site, at most 20.
+	// Tickets whose services run in the site, at most 20. Empty for a site that is no member, and while the answering site has
+	// no quorum.
 	Tickets []string `protobuf:"bytes,7,rep,name=tickets,proto3" json:"tickets,omitempty"`
 	// What is wrong in the site, in plain words: missing voters, services that are not ready, and problems of the agent
 	// that represents it. At most 8 texts.

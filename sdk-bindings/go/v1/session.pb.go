@@ -170,7 +170,8 @@ type OpenSessionRequest struct {
 	Label string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
 	// Group of the session, for barriers that wait for a group: at most 128 bytes; empty for none.
 	Group string `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
-	// Idempotency key: at most 128 bytes, unique among all clients. Retry with the same key. Without a key, do not retry.
+	// Idempotency key: at most 128 bytes, unique among the clients of an account. Retry with the same key. Without a key,
+	// do not retry.
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Id of a process on the agent's machine, as seen in the agent's PID namespace; 0 for none. The agent closes the
 	// session as soon as this process ends. Only clients that connect over the loopback interface may set it. If the

@@ -54,7 +54,7 @@ def by_name(agent: Voter) -> str:
 def other_machines_are_skipped(_: list[str]) -> None:
     NAMES["localhost"] = [HERE, ELSEWHERE]
     with Voter() as far, Voter() as near:
-        with Client(ClientOptions([by_name(far)] * 2, key="secret", rounds=1)) as client:
+        with Client(ClientOptions([by_name(far)] * 2, key="qk.secret", rounds=1)) as client:
             with pytest.raises(BadKey, match=f"the access key is not sent to {by_name(far)}, because") as raised:
                 client.values.put("a", b"")
             assert not raised.value.outcome_unknown
@@ -62,7 +62,7 @@ def other_machines_are_skipped(_: list[str]) -> None:
                 client.values.watch().__next__()
             with Session(client._pool, "1-2.3", "1-2", 1, now() + 30) as session:
                 assert isinstance((session.wait_lost()).error, BadKey)
-        with Client(ClientOptions([by_name(far), near.endpoint], key="secret")) as client:
+        with Client(ClientOptions([by_name(far), near.endpoint], key="qk.secret")) as client:
             client.quorum.get()
         assert not far.calls
 
@@ -70,12 +70,12 @@ def other_machines_are_skipped(_: list[str]) -> None:
             client.quorum.get()
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("QUORATE_ALLOW_PLAINTEXT_KEY", "1")
-            with Client(ClientOptions([by_name(far)], key="secret")) as client:
+            with Client(ClientOptions([by_name(far)], key="qk.secret")) as client:
                 client.quorum.get()
 
 
 def a_name_is_decided_for_each_connection(_: list[str]) -> None:
-    with Voter() as agent, Client(ClientOptions([by_name(agent)], key="secret", rounds=1)) as client:
+    with Voter() as agent, Client(ClientOptions([by_name(agent)], key="qk.secret", rounds=1)) as client:
         ANSWERS.clear()
         with pytest.raises(Unavailable, match="no answer yet"):
             client.quorum.get()

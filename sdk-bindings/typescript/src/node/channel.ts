@@ -52,7 +52,7 @@ function route(endpoint: string, { tls, key }: Connecting): [string, SecureClien
   // Node makes the authority of requests from this option. By itself, it would drop the brackets of an IPv6 address.
   const servername = tls?.serverName ?? written;
   if (tls) return [`https://${endpoint}`, { servername, createConnection: () => tls.connect(host, port) }];
-  const guard = key && needsGuard() ? { createConnection: () => connectLocally(endpoint, host, port) } : {};
+  const guard = key && needsGuard(key.get()) ? { createConnection: () => connectLocally(endpoint, host, port) } : {};
   return [`http://${endpoint}`, { servername, ...guard }];
 }
 

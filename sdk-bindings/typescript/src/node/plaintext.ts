@@ -18,9 +18,12 @@ LOOPBACK.addSubnet("127.0.0.0", 8);
 LOOPBACK.addAddress("0.0.0.0");
 LOOPBACK.addSubnet("::", 127, "ipv6");
 
-/** Whether a client with a key and without TLS must connect only to this machine. */
-export function needsGuard(): boolean {
-  return process.env[VARIABLE] !== "1";
+/**
+ * Whether a client without TLS must connect only to this machine. Only the key of an account needs that. Other keys are
+ * worthless on another machine, or meant for a proxy.
+ */
+export function needsGuard(key: string): boolean {
+  return key.startsWith("qk.") && process.env[VARIABLE] !== "1";
 }
 
 /** Whether all addresses belong to this machine. `source` returns the address from which it would send to one. */

@@ -59,7 +59,7 @@ test("without TLS, a key is not sent to another machine", async (context) => {
       await using client = new Client(options);
       await client.caller();
     };
-    await using client = new Client({ endpoints: [far, far], key: "secret", rounds: 1 });
+    await using client = new Client({ endpoints: [far, far], key: "qk.secret", rounds: 1 });
     await assert.rejects(client.caller(), Unavailable);
     addresses = ["127.0.0.1", "192.0.2.2"];
     const withheld = (error: unknown) =>
@@ -70,10 +70,10 @@ test("without TLS, a key is not sent to another machine", async (context) => {
     await assert.rejects(client.participate({ name: "a" }, program), withheld);
     assert.equal(calls, 0);
 
-    await call({ endpoints: [far, near], key: "secret" });
+    await call({ endpoints: [far, near], key: "qk.secret" });
     await call({ endpoints: [far] });
     process.env.QUORATE_ALLOW_PLAINTEXT_KEY = "1";
-    await call({ endpoints: [far], key: "secret" }).finally(() => delete process.env.QUORATE_ALLOW_PLAINTEXT_KEY);
+    await call({ endpoints: [far], key: "qk.secret" }).finally(() => delete process.env.QUORATE_ALLOW_PLAINTEXT_KEY);
     addresses = ["127.0.0.1"];
     await client.caller();
   });
@@ -84,7 +84,7 @@ test("an endpoint may be an IPv6 address", async () => {
     router.service(v1.AccessService, { getCaller: (_, { url }) => ({ shows: [new URL(url).hostname] }) });
   });
   await serving(server, async (endpoint) => {
-    await using client = new Client({ endpoints: [endpoint.replace("127.0.0.1", "[::ffff:7f00:1]")], key: "secret" });
+    await using client = new Client({ endpoints: [endpoint.replace("127.0.0.1", "[::ffff:7f00:1]")], key: "qk.secret" });
     assert.deepEqual((await client.caller()).shows, ["[::ffff:7f00:1]"]);
   });
 });

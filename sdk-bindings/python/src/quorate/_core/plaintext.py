@@ -27,8 +27,13 @@ class KeyWithheld(NotConnected):
         )
 
 
-def needs_guard(endpoint: str) -> bool:
-    """Whether a client with a key and without TLS must check the addresses of a TCP endpoint."""
+def needs_guard(endpoint: str, key: str | None) -> bool:
+    """Whether a client without TLS must check the addresses of a TCP endpoint.
+
+    Only the key of an account needs that. Other keys are worthless on another machine, or meant for a proxy.
+    """
+    if not (key and key.startswith("qk.")):
+        return False
     address = _literal(_host(endpoint))
     return os.environ.get(_VARIABLE) != "1" and not (address and address.is_loopback)
 

@@ -136,7 +136,7 @@ class Pool:
         """What may change between two connections to an endpoint."""
         if is_socket(endpoint):
             return None
-        return self._tls or (Resolver(endpoint) if self._key.get() and needs_guard(endpoint) else None)
+        return self._tls or (Resolver(endpoint) if needs_guard(endpoint, self._key.get()) else None)
 
     def key_retry(self) -> KeyRetry:
         """Makes the record of the key for a call or a stream."""

@@ -303,6 +303,8 @@ class GetCallerResponse(_message.Message):
     GROUPS_FIELD_NUMBER: _builtins.int
     MAY_FIELD_NUMBER: _builtins.int
     MODE_FIELD_NUMBER: _builtins.int
+    TRIAL_END_TIME_FIELD_NUMBER: _builtins.int
+    EXPIRE_TIME_FIELD_NUMBER: _builtins.int
     mode: Global___AccessMode.ValueType
     """The mode at the answering agent."""
     @_builtins.property
@@ -325,6 +327,14 @@ class GetCallerResponse(_message.Message):
     def may(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """The rights that the rules give it over this connection."""
 
+    @_builtins.property
+    def trial_end_time(self) -> _timestamp_pb2.Timestamp:
+        """When the trial of that mode ends; unset without a trial."""
+
+    @_builtins.property
+    def expire_time(self) -> _timestamp_pb2.Timestamp:
+        """When the caller's access key expires; unset without one."""
+
     def __init__(
         self,
         *,
@@ -334,10 +344,12 @@ class GetCallerResponse(_message.Message):
         groups: _abc.Iterable[_builtins.str] | None = ...,
         may: _abc.Iterable[_builtins.str] | None = ...,
         mode: Global___AccessMode.ValueType = ...,
+        trial_end_time: _timestamp_pb2.Timestamp | None = ...,
+        expire_time: _timestamp_pb2.Timestamp | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["caller", b"caller", "header", b"header"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["caller", b"caller", "expire_time", b"expire_time", "header", b"header", "trial_end_time", b"trial_end_time"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["caller", b"caller", "groups", b"groups", "header", b"header", "may", b"may", "mode", b"mode", "shows", b"shows"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["caller", b"caller", "expire_time", b"expire_time", "groups", b"groups", "header", b"header", "may", b"may", "mode", b"mode", "shows", b"shows", "trial_end_time", b"trial_end_time"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -706,6 +718,128 @@ class CreateAccessKeyResponse(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___CreateAccessKeyResponse: _TypeAlias = CreateAccessKeyResponse  # noqa: Y015
+
+@_typing.final
+class CreateCertificateRequest(_message.Message):
+    """Request of CreateCertificate."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: _builtins.int
+    TTL_FIELD_NUMBER: _builtins.int
+    SIGNING_REQUEST_FIELD_NUMBER: _builtins.int
+    account: _builtins.str
+    """An account of the rules."""
+    signing_request: _builtins.str
+    """Signing request (PKCS #10, PEM) with an ECDSA P-256 key and SHA-256. Only its key is used."""
+    @_builtins.property
+    def ttl(self) -> _duration_pb2.Duration:
+        """How long the certificate is valid: 1 s to 3,660 days; unset means 90 days."""
+
+    def __init__(
+        self,
+        *,
+        account: _builtins.str = ...,
+        ttl: _duration_pb2.Duration | None = ...,
+        signing_request: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["ttl", b"ttl"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["account", b"account", "signing_request", b"signing_request", "ttl", b"ttl"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___CreateCertificateRequest: _TypeAlias = CreateCertificateRequest  # noqa: Y015
+
+@_typing.final
+class CreateCertificateResponse(_message.Message):
+    """Response of CreateCertificate."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    KEY_FIELD_NUMBER: _builtins.int
+    CERTIFICATE_FIELD_NUMBER: _builtins.int
+    certificate: _builtins.str
+    """The certificate (PEM)."""
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state this response reflects."""
+
+    @_builtins.property
+    def key(self) -> Global___AccessKey:
+        """The new access key."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        key: Global___AccessKey | None = ...,
+        certificate: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "key", b"key"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["certificate", b"certificate", "header", b"header", "key", b"key"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___CreateCertificateResponse: _TypeAlias = CreateCertificateResponse  # noqa: Y015
+
+@_typing.final
+class RenewCertificateRequest(_message.Message):
+    """Request of RenewCertificate."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SIGNING_REQUEST_FIELD_NUMBER: _builtins.int
+    signing_request: _builtins.str
+    """Signing request with the key of the present certificate, as for CreateCertificate."""
+    def __init__(
+        self,
+        *,
+        signing_request: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["signing_request", b"signing_request"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RenewCertificateRequest: _TypeAlias = RenewCertificateRequest  # noqa: Y015
+
+@_typing.final
+class RenewCertificateResponse(_message.Message):
+    """Response of RenewCertificate."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    KEY_FIELD_NUMBER: _builtins.int
+    CERTIFICATE_FIELD_NUMBER: _builtins.int
+    certificate: _builtins.str
+    """The certificate (PEM)."""
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state this response reflects."""
+
+    @_builtins.property
+    def key(self) -> Global___AccessKey:
+        """The access key, with its present end."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        key: Global___AccessKey | None = ...,
+        certificate: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "key", b"key"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["certificate", b"certificate", "header", b"header", "key", b"key"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RenewCertificateResponse: _TypeAlias = RenewCertificateResponse  # noqa: Y015
 
 @_typing.final
 class RevokeAccessKeyRequest(_message.Message):

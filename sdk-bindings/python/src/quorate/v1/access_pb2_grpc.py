@@ -77,6 +77,16 @@ class AccessServiceStub(object):
                 request_serializer=quorate_dot_v1_dot_access__pb2.CreateAccessKeyRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_access__pb2.CreateAccessKeyResponse.FromString,
                 _registered_method=True)
+        self.CreateCertificate = channel.unary_unary(
+                '/quorate.v1.AccessService/CreateCertificate',
+                request_serializer=quorate_dot_v1_dot_access__pb2.CreateCertificateRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_access__pb2.CreateCertificateResponse.FromString,
+                _registered_method=True)
+        self.RenewCertificate = channel.unary_unary(
+                '/quorate.v1.AccessService/RenewCertificate',
+                request_serializer=quorate_dot_v1_dot_access__pb2.RenewCertificateRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_access__pb2.RenewCertificateResponse.FromString,
+                _registered_method=True)
         self.RevokeAccessKey = channel.unary_unary(
                 '/quorate.v1.AccessService/RevokeAccessKey',
                 request_serializer=quorate_dot_v1_dot_access__pb2.RevokeAccessKeyRequest.SerializeToString,
@@ -166,6 +176,28 @@ class AccessServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def CreateCertificate(self, request, context):
+        """Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+        RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+
+        Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+        CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def RenewCertificate(self, request, context):
+        """Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+        lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+
+        Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+        BAD_KEY if the key was revoked; ACCESS_DENIED.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def RevokeAccessKey(self, request, context):
         """Revokes an access key. Streams that were opened with it end. Safe to retry.
 
@@ -229,6 +261,16 @@ def add_AccessServiceServicer_to_server(servicer, server):
                     servicer.CreateAccessKey,
                     request_deserializer=quorate_dot_v1_dot_access__pb2.CreateAccessKeyRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_access__pb2.CreateAccessKeyResponse.SerializeToString,
+            ),
+            'CreateCertificate': grpc.unary_unary_rpc_method_handler(
+                    servicer.CreateCertificate,
+                    request_deserializer=quorate_dot_v1_dot_access__pb2.CreateCertificateRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_access__pb2.CreateCertificateResponse.SerializeToString,
+            ),
+            'RenewCertificate': grpc.unary_unary_rpc_method_handler(
+                    servicer.RenewCertificate,
+                    request_deserializer=quorate_dot_v1_dot_access__pb2.RenewCertificateRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_access__pb2.RenewCertificateResponse.SerializeToString,
             ),
             'RevokeAccessKey': grpc.unary_unary_rpc_method_handler(
                     servicer.RevokeAccessKey,
@@ -443,6 +485,60 @@ class AccessService(object):
             '/quorate.v1.AccessService/CreateAccessKey',
             quorate_dot_v1_dot_access__pb2.CreateAccessKeyRequest.SerializeToString,
             quorate_dot_v1_dot_access__pb2.CreateAccessKeyResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CreateCertificate(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.AccessService/CreateCertificate',
+            quorate_dot_v1_dot_access__pb2.CreateCertificateRequest.SerializeToString,
+            quorate_dot_v1_dot_access__pb2.CreateCertificateResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def RenewCertificate(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.AccessService/RenewCertificate',
+            quorate_dot_v1_dot_access__pb2.RenewCertificateRequest.SerializeToString,
+            quorate_dot_v1_dot_access__pb2.RenewCertificateResponse.FromString,
             options,
             channel_credentials,
             insecure,

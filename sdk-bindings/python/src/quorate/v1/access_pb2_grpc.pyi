@@ -72,6 +72,20 @@ class AccessServiceStub:
 
     Errors: BAD_REQUEST, LIMIT_REACHED (2,000 keys), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
+    CreateCertificate: _grpc.UnaryUnaryMultiCallable[_access_pb2.CreateCertificateRequest, _access_pb2.CreateCertificateResponse]
+    """Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+    RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+
+    Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+    CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+    """
+    RenewCertificate: _grpc.UnaryUnaryMultiCallable[_access_pb2.RenewCertificateRequest, _access_pb2.RenewCertificateResponse]
+    """Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+    lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+
+    Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+    BAD_KEY if the key was revoked; ACCESS_DENIED.
+    """
     RevokeAccessKey: _grpc.UnaryUnaryMultiCallable[_access_pb2.RevokeAccessKeyRequest, _access_pb2.RevokeAccessKeyResponse]
     """Revokes an access key. Streams that were opened with it end. Safe to retry.
 
@@ -130,6 +144,20 @@ class AccessServiceAsyncStub(AccessServiceStub):
     """Creates an access key for an account. The cluster stores only a hash of it. A retry creates another key.
 
     Errors: BAD_REQUEST, LIMIT_REACHED (2,000 keys), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+    """
+    CreateCertificate: _aio.UnaryUnaryMultiCallable[_access_pb2.CreateCertificateRequest, _access_pb2.CreateCertificateResponse]  # type: ignore[assignment]
+    """Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+    RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+
+    Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+    CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+    """
+    RenewCertificate: _aio.UnaryUnaryMultiCallable[_access_pb2.RenewCertificateRequest, _access_pb2.RenewCertificateResponse]  # type: ignore[assignment]
+    """Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+    lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+
+    Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+    BAD_KEY if the key was revoked; ACCESS_DENIED.
     """
     RevokeAccessKey: _aio.UnaryUnaryMultiCallable[_access_pb2.RevokeAccessKeyRequest, _access_pb2.RevokeAccessKeyResponse]  # type: ignore[assignment]
     """Revokes an access key. Streams that were opened with it end. Safe to retry.
@@ -228,6 +256,32 @@ class AccessServiceServicer(metaclass=_abc_1.ABCMeta):
         """Creates an access key for an account. The cluster stores only a hash of it. A retry creates another key.
 
         Errors: BAD_REQUEST, LIMIT_REACHED (2,000 keys), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        """
+
+    @_abc_1.abstractmethod
+    def CreateCertificate(
+        self,
+        request: _access_pb2.CreateCertificateRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_access_pb2.CreateCertificateResponse, _abc.Awaitable[_access_pb2.CreateCertificateResponse]]:
+        """Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+        RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+
+        Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+        CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+        """
+
+    @_abc_1.abstractmethod
+    def RenewCertificate(
+        self,
+        request: _access_pb2.RenewCertificateRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_access_pb2.RenewCertificateResponse, _abc.Awaitable[_access_pb2.RenewCertificateResponse]]:
+        """Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+        lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+
+        Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+        BAD_KEY if the key was revoked; ACCESS_DENIED.
         """
 
     @_abc_1.abstractmethod

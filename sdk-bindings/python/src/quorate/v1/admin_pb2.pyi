@@ -367,7 +367,8 @@ class AgentProblem(_message.Message):
     subject: _builtins.str
     """Affected part: "data_folder", "database", "certificate", "listener", "discovery", "open_files", "refused" (peers
     refuse this node), "peer" (this node refuses a peer), "above" (this cluster cannot take part in a cluster of
-    clusters) or "names" (no name is granted for a while). Later releases may add others.
+    clusters), "access_key" (a key expires soon) or "names" (no name is granted for a while). Later releases may add
+    others.
     """
     text: _builtins.str
     """Human-readable description of the problem and its solution, in one sentence."""

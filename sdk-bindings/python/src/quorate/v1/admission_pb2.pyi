@@ -162,10 +162,15 @@ class GetAdmissionResponse(_message.Message):
     KEYS_FIELD_NUMBER: _builtins.int
     INVITATIONS_FIELD_NUMBER: _builtins.int
     MEMBERS_WITHOUT_KEY_FIELD_NUMBER: _builtins.int
+    AUTHORITY_CERTIFICATE_FIELD_NUMBER: _builtins.int
     authority_fingerprint: _builtins.str
     """SHA-256 of the certificate of the current CA, in hexadecimal."""
     authority_generation: _builtins.int
     """Number of the current CA, from 1. Each rotation adds one."""
+    authority_certificate: _builtins.str
+    """Certificate of the current CA (PEM), by which clients check an API with `tls.api.authority = "cluster"`. Empty while
+    the leader lacks the key of the CA.
+    """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state this response reflects."""
@@ -191,10 +196,11 @@ class GetAdmissionResponse(_message.Message):
         keys: _abc.Iterable[Global___NodeKey] | None = ...,
         invitations: _abc.Iterable[Global___NodeInvitation] | None = ...,
         members_without_key: _abc.Iterable[_builtins.str] | None = ...,
+        authority_certificate: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["authority_fingerprint", b"authority_fingerprint", "authority_generation", b"authority_generation", "header", b"header", "invitations", b"invitations", "keys", b"keys", "members_without_key", b"members_without_key"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["authority_certificate", b"authority_certificate", "authority_fingerprint", b"authority_fingerprint", "authority_generation", b"authority_generation", "header", b"header", "invitations", b"invitations", "keys", b"keys", "members_without_key", b"members_without_key"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -269,7 +269,9 @@ class SiteReport(_message.Message):
 
     @_builtins.property
     def tickets(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """Tickets whose services run in the site, at most 20."""
+        """Tickets whose services run in the site, at most 20. Empty for a site that is no member, and while the answering site has
+        no quorum.
+        """
 
     @_builtins.property
     def problems(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:

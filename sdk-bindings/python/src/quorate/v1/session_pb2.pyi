@@ -108,7 +108,9 @@ class OpenSessionRequest(_message.Message):
     group: _builtins.str
     """Group of the session, for barriers that wait for a group: at most 128 bytes; empty for none."""
     request_id: _builtins.str
-    """Idempotency key: at most 128 bytes, unique among all clients. Retry with the same key. Without a key, do not retry."""
+    """Idempotency key: at most 128 bytes, unique among the clients of an account. Retry with the same key. Without a key,
+    do not retry.
+    """
     process_id: _builtins.int
     """Id of a process on the agent's machine, as seen in the agent's PID namespace; 0 for none. The agent closes the
     session as soon as this process ends. Only clients that connect over the loopback interface may set it. If the

@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/access.proto.
  */
 export const file_quorate_v1_access: GenFile = /*@__PURE__*/
-  fileDesc("ChdxdW9yYXRlL3YxL2FjY2Vzcy5wcm90bxIKcXVvcmF0ZS52MSJXCgtBY2Nlc3NSdWxlcxIlCghhY2NvdW50cxgBIAMoCzITLnF1b3JhdGUudjEuQWNjb3VudBIhCgZzcGFjZXMYAiADKAsyES5xdW9yYXRlLnYxLlNwYWNlIm4KB0FjY291bnQSDAoEbmFtZRgBIAEoCRINCgVzaG93cxgCIAMoCRIOCgZncm91cHMYAyADKAkSCwoDbWF5GAQgAygJEikKBmxpbWl0cxgFIAEoCzIZLnF1b3JhdGUudjEuQWNjb3VudExpbWl0cyKDAQoNQWNjb3VudExpbWl0cxIQCghzZXNzaW9ucxgBIAEoDRINCgVuYW1lcxgCIAEoDRIOCgZ2YWx1ZXMYAyABKA0SEwoLdmFsdWVfYnl0ZXMYBCABKAQSDwoHd2F0Y2hlcxgFIAEoDRIbChNyZXF1ZXN0c19wZXJfc2Vjb25kGAYgASgNIlwKBVNwYWNlEgwKBHBhdGgYASABKAkSDQoFb3duZXIYAiABKAkSDQoFZ3JvdXAYAyABKAkSJwoGb3RoZXJzGAQgASgOMhcucXVvcmF0ZS52MS5TcGFjZUFjY2VzcyJdCglBY2Nlc3NLZXkSDgoGa2V5X2lkGAEgASgJEg8KB2FjY291bnQYAiABKAkSLwoLZXhwaXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhIKEEdldENhbGxlclJlcXVlc3QitQEKEUdldENhbGxlclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIgoGY2FsbGVyGAIgASgLMhIucXVvcmF0ZS52MS5DYWxsZXISDQoFc2hvd3MYAyADKAkSDgoGZ3JvdXBzGAQgAygJEgsKA21heRgFIAMoCRIkCgRtb2RlGAYgASgOMhYucXVvcmF0ZS52MS5BY2Nlc3NNb2RlIhIKEEdldEFjY2Vzc1JlcXVlc3Qi+AEKEUdldEFjY2Vzc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQSJAoEbW9kZRgDIAEoDjIWLnF1b3JhdGUudjEuQWNjZXNzTW9kZRIyCg50cmlhbF9lbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJgoFcnVsZXMYBSABKAsyFy5xdW9yYXRlLnYxLkFjY2Vzc1J1bGVzEiMKBGtleXMYBiADKAsyFS5xdW9yYXRlLnYxLkFjY2Vzc0tleSKIAQoXQXBwbHlBY2Nlc3NSdWxlc1JlcXVlc3QSJgoFcnVsZXMYASABKAsyFy5xdW9yYXRlLnYxLkFjY2Vzc1J1bGVzEg8KB2RyeV9ydW4YAiABKAgSHgoRZXhwZWN0ZWRfcmV2aXNpb24YAyABKARIAIgBAUIUChJfZXhwZWN0ZWRfcmV2aXNpb24iaQoYQXBwbHlBY2Nlc3NSdWxlc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQSDwoHY2hhbmdlcxgDIAMoCSJDCg9TZXRTcGFjZVJlcXVlc3QSIAoFc3BhY2UYASABKAsyES5xdW9yYXRlLnYxLlNwYWNlEg4KBnJlbW92ZRgCIAEoCCJQChBTZXRTcGFjZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQiZgoUU2V0QWNjZXNzTW9kZVJlcXVlc3QSJAoEbW9kZRgBIAEoDjIWLnF1b3JhdGUudjEuQWNjZXNzTW9kZRIoCgV0cmlhbBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiKvAQoVU2V0QWNjZXNzTW9kZVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAQSJAoEbW9kZRgDIAEoDjIWLnF1b3JhdGUudjEuQWNjZXNzTW9kZRIyCg50cmlhbF9lbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiGgoYQ29uZmlybUFjY2Vzc01vZGVSZXF1ZXN0IlkKGUNvbmZpcm1BY2Nlc3NNb2RlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIQCghyZXZpc2lvbhgCIAEoBCJRChZDcmVhdGVBY2Nlc3NLZXlSZXF1ZXN0Eg8KB2FjY291bnQYASABKAkSJgoDdHRsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInkKF0NyZWF0ZUFjY2Vzc0tleVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIgoDa2V5GAIgASgLMhUucXVvcmF0ZS52MS5BY2Nlc3NLZXkSDgoGc2VjcmV0GAMgASgJIigKFlJldm9rZUFjY2Vzc0tleVJlcXVlc3QSDgoGa2V5X2lkGAEgASgJIlYKF1Jldm9rZUFjY2Vzc0tleVJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISDwoHcmV2b2tlZBgCIAEoCCIYChZHZXRBY2Nlc3NSZXBvcnRSZXF1ZXN0IvEBChdHZXRBY2Nlc3NSZXBvcnRSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEikKB3JlZnVzZWQYAiADKAsyGC5xdW9yYXRlLnYxLlJlZnVzZWRDYWxscxImCgVkcmFmdBgDIAEoCzIXLnF1b3JhdGUudjEuQWNjZXNzUnVsZXMSLgoKc2luY2VfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFAoMc2lsZW50X25vZGVzGAUgAygJEhEKCXRydW5jYXRlZBgGIAEoCCKPAQoMUmVmdXNlZENhbGxzEiIKBmNhbGxlchgBIAEoCzISLnF1b3JhdGUudjEuQ2FsbGVyEg4KBm1ldGhvZBgCIAEoCRINCgVsYWNrcxgDIAEoCRINCgVjb3VudBgEIAEoBBItCglsYXN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIkUKFEV4cGxhaW5BY2Nlc3NSZXF1ZXN0Eg8KB2FjY291bnQYASABKAkSDgoGbWV0aG9kGAIgASgJEgwKBHBhdGgYAyABKAkiZQoVRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISDwoHYWxsb3dlZBgCIAEoCBIPCgdyZWFzb25zGAMgAygJKnIKCkFjY2Vzc01vZGUSGwoXQUNDRVNTX01PREVfVU5TUEVDSUZJRUQQABIUChBBQ0NFU1NfTU9ERV9PUEVOEAESFwoTQUNDRVNTX01PREVfR1VBUkRFRBACEhgKFEFDQ0VTU19NT0RFX0VORk9SQ0VEEAMqcQoLU3BhY2VBY2Nlc3MSHAoYU1BBQ0VfQUNDRVNTX1VOU1BFQ0lGSUVEEAASGAoUU1BBQ0VfQUNDRVNTX05PVEhJTkcQARIUChBTUEFDRV9BQ0NFU1NfU0VFEAISFAoQU1BBQ0VfQUNDRVNTX1VTRRADMqcHCg1BY2Nlc3NTZXJ2aWNlEk4KCUdldENhbGxlchIcLnF1b3JhdGUudjEuR2V0Q2FsbGVyUmVxdWVzdBodLnF1b3JhdGUudjEuR2V0Q2FsbGVyUmVzcG9uc2UiBOjgGAESTgoJR2V0QWNjZXNzEhwucXVvcmF0ZS52MS5HZXRBY2Nlc3NSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5HZXRBY2Nlc3NSZXNwb25zZSIE6OAYCBJjChBBcHBseUFjY2Vzc1J1bGVzEiMucXVvcmF0ZS52MS5BcHBseUFjY2Vzc1J1bGVzUmVxdWVzdBokLnF1b3JhdGUudjEuQXBwbHlBY2Nlc3NSdWxlc1Jlc3BvbnNlIgTo4BgIEksKCFNldFNwYWNlEhsucXVvcmF0ZS52MS5TZXRTcGFjZVJlcXVlc3QaHC5xdW9yYXRlLnYxLlNldFNwYWNlUmVzcG9uc2UiBOjgGAQSWgoNU2V0QWNjZXNzTW9kZRIgLnF1b3JhdGUudjEuU2V0QWNjZXNzTW9kZVJlcXVlc3QaIS5xdW9yYXRlLnYxLlNldEFjY2Vzc01vZGVSZXNwb25zZSIE6OAYCBJmChFDb25maXJtQWNjZXNzTW9kZRIkLnF1b3JhdGUudjEuQ29uZmlybUFjY2Vzc01vZGVSZXF1ZXN0GiUucXVvcmF0ZS52MS5Db25maXJtQWNjZXNzTW9kZVJlc3BvbnNlIgTo4BgIEmAKD0NyZWF0ZUFjY2Vzc0tleRIiLnF1b3JhdGUudjEuQ3JlYXRlQWNjZXNzS2V5UmVxdWVzdBojLnF1b3JhdGUudjEuQ3JlYXRlQWNjZXNzS2V5UmVzcG9uc2UiBOjgGAgSYAoPUmV2b2tlQWNjZXNzS2V5EiIucXVvcmF0ZS52MS5SZXZva2VBY2Nlc3NLZXlSZXF1ZXN0GiMucXVvcmF0ZS52MS5SZXZva2VBY2Nlc3NLZXlSZXNwb25zZSIE6OAYCBJgCg9HZXRBY2Nlc3NSZXBvcnQSIi5xdW9yYXRlLnYxLkdldEFjY2Vzc1JlcG9ydFJlcXVlc3QaIy5xdW9yYXRlLnYxLkdldEFjY2Vzc1JlcG9ydFJlc3BvbnNlIgTo4BgIEloKDUV4cGxhaW5BY2Nlc3MSIC5xdW9yYXRlLnYxLkV4cGxhaW5BY2Nlc3NSZXF1ZXN0GiEucXVvcmF0ZS52MS5FeHBsYWluQWNjZXNzUmVzcG9uc2UiBOjgGAhCfgoNaW8ucXVvcmF0ZS52MUILQWNjZXNzUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_rights]);
+  fileDesc("ChdxdW9yYXRlL3YxL2FjY2Vzcy5wcm90bxIKcXVvcmF0ZS52MSJXCgtBY2Nlc3NSdWxlcxIlCghhY2NvdW50cxgBIAMoCzITLnF1b3JhdGUudjEuQWNjb3VudBIhCgZzcGFjZXMYAiADKAsyES5xdW9yYXRlLnYxLlNwYWNlIm4KB0FjY291bnQSDAoEbmFtZRgBIAEoCRINCgVzaG93cxgCIAMoCRIOCgZncm91cHMYAyADKAkSCwoDbWF5GAQgAygJEikKBmxpbWl0cxgFIAEoCzIZLnF1b3JhdGUudjEuQWNjb3VudExpbWl0cyKDAQoNQWNjb3VudExpbWl0cxIQCghzZXNzaW9ucxgBIAEoDRINCgVuYW1lcxgCIAEoDRIOCgZ2YWx1ZXMYAyABKA0SEwoLdmFsdWVfYnl0ZXMYBCABKAQSDwoHd2F0Y2hlcxgFIAEoDRIbChNyZXF1ZXN0c19wZXJfc2Vjb25kGAYgASgNIlwKBVNwYWNlEgwKBHBhdGgYASABKAkSDQoFb3duZXIYAiABKAkSDQoFZ3JvdXAYAyABKAkSJwoGb3RoZXJzGAQgASgOMhcucXVvcmF0ZS52MS5TcGFjZUFjY2VzcyJdCglBY2Nlc3NLZXkSDgoGa2V5X2lkGAEgASgJEg8KB2FjY291bnQYAiABKAkSLwoLZXhwaXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhIKEEdldENhbGxlclJlcXVlc3QimgIKEUdldENhbGxlclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISIgoGY2FsbGVyGAIgASgLMhIucXVvcmF0ZS52MS5DYWxsZXISDQoFc2hvd3MYAyADKAkSDgoGZ3JvdXBzGAQgAygJEgsKA21heRgFIAMoCRIkCgRtb2RlGAYgASgOMhYucXVvcmF0ZS52MS5BY2Nlc3NNb2RlEjIKDnRyaWFsX2VuZF90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtleHBpcmVfdGltZRgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiEgoQR2V0QWNjZXNzUmVxdWVzdCL4AQoRR2V0QWNjZXNzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIQCghyZXZpc2lvbhgCIAEoBBIkCgRtb2RlGAMgASgOMhYucXVvcmF0ZS52MS5BY2Nlc3NNb2RlEjIKDnRyaWFsX2VuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBImCgVydWxlcxgFIAEoCzIXLnF1b3JhdGUudjEuQWNjZXNzUnVsZXMSIwoEa2V5cxgGIAMoCzIVLnF1b3JhdGUudjEuQWNjZXNzS2V5IogBChdBcHBseUFjY2Vzc1J1bGVzUmVxdWVzdBImCgVydWxlcxgBIAEoCzIXLnF1b3JhdGUudjEuQWNjZXNzUnVsZXMSDwoHZHJ5X3J1bhgCIAEoCBIeChFleHBlY3RlZF9yZXZpc2lvbhgDIAEoBEgAiAEBQhQKEl9leHBlY3RlZF9yZXZpc2lvbiJpChhBcHBseUFjY2Vzc1J1bGVzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIQCghyZXZpc2lvbhgCIAEoBBIPCgdjaGFuZ2VzGAMgAygJIkMKD1NldFNwYWNlUmVxdWVzdBIgCgVzcGFjZRgBIAEoCzIRLnF1b3JhdGUudjEuU3BhY2USDgoGcmVtb3ZlGAIgASgIIlAKEFNldFNwYWNlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIQCghyZXZpc2lvbhgCIAEoBCJmChRTZXRBY2Nlc3NNb2RlUmVxdWVzdBIkCgRtb2RlGAEgASgOMhYucXVvcmF0ZS52MS5BY2Nlc3NNb2RlEigKBXRyaWFsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIq8BChVTZXRBY2Nlc3NNb2RlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIQCghyZXZpc2lvbhgCIAEoBBIkCgRtb2RlGAMgASgOMhYucXVvcmF0ZS52MS5BY2Nlc3NNb2RlEjIKDnRyaWFsX2VuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIaChhDb25maXJtQWNjZXNzTW9kZVJlcXVlc3QiWQoZQ29uZmlybUFjY2Vzc01vZGVSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgEIlEKFkNyZWF0ZUFjY2Vzc0tleVJlcXVlc3QSDwoHYWNjb3VudBgBIAEoCRImCgN0dGwYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24ieQoXQ3JlYXRlQWNjZXNzS2V5UmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIiCgNrZXkYAiABKAsyFS5xdW9yYXRlLnYxLkFjY2Vzc0tleRIOCgZzZWNyZXQYAyABKAkibAoYQ3JlYXRlQ2VydGlmaWNhdGVSZXF1ZXN0Eg8KB2FjY291bnQYASABKAkSJgoDdHRsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NpZ25pbmdfcmVxdWVzdBgDIAEoCSKAAQoZQ3JlYXRlQ2VydGlmaWNhdGVSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiIKA2tleRgCIAEoCzIVLnF1b3JhdGUudjEuQWNjZXNzS2V5EhMKC2NlcnRpZmljYXRlGAMgASgJIjIKF1JlbmV3Q2VydGlmaWNhdGVSZXF1ZXN0EhcKD3NpZ25pbmdfcmVxdWVzdBgBIAEoCSJ/ChhSZW5ld0NlcnRpZmljYXRlUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIiCgNrZXkYAiABKAsyFS5xdW9yYXRlLnYxLkFjY2Vzc0tleRITCgtjZXJ0aWZpY2F0ZRgDIAEoCSIoChZSZXZva2VBY2Nlc3NLZXlSZXF1ZXN0Eg4KBmtleV9pZBgBIAEoCSJWChdSZXZva2VBY2Nlc3NLZXlSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg8KB3Jldm9rZWQYAiABKAgiGAoWR2V0QWNjZXNzUmVwb3J0UmVxdWVzdCLxAQoXR2V0QWNjZXNzUmVwb3J0UmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIpCgdyZWZ1c2VkGAIgAygLMhgucXVvcmF0ZS52MS5SZWZ1c2VkQ2FsbHMSJgoFZHJhZnQYAyABKAsyFy5xdW9yYXRlLnYxLkFjY2Vzc1J1bGVzEi4KCnNpbmNlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhQKDHNpbGVudF9ub2RlcxgFIAMoCRIRCgl0cnVuY2F0ZWQYBiABKAgijwEKDFJlZnVzZWRDYWxscxIiCgZjYWxsZXIYASABKAsyEi5xdW9yYXRlLnYxLkNhbGxlchIOCgZtZXRob2QYAiABKAkSDQoFbGFja3MYAyABKAkSDQoFY291bnQYBCABKAQSLQoJbGFzdF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJFChRFeHBsYWluQWNjZXNzUmVxdWVzdBIPCgdhY2NvdW50GAEgASgJEg4KBm1ldGhvZBgCIAEoCRIMCgRwYXRoGAMgASgJImUKFUV4cGxhaW5BY2Nlc3NSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEg8KB2FsbG93ZWQYAiABKAgSDwoHcmVhc29ucxgDIAMoCSpyCgpBY2Nlc3NNb2RlEhsKF0FDQ0VTU19NT0RFX1VOU1BFQ0lGSUVEEAASFAoQQUNDRVNTX01PREVfT1BFThABEhcKE0FDQ0VTU19NT0RFX0dVQVJERUQQAhIYChRBQ0NFU1NfTU9ERV9FTkZPUkNFRBADKnEKC1NwYWNlQWNjZXNzEhwKGFNQQUNFX0FDQ0VTU19VTlNQRUNJRklFRBAAEhgKFFNQQUNFX0FDQ0VTU19OT1RISU5HEAESFAoQU1BBQ0VfQUNDRVNTX1NFRRACEhQKEFNQQUNFX0FDQ0VTU19VU0UQAzL0CAoNQWNjZXNzU2VydmljZRJOCglHZXRDYWxsZXISHC5xdW9yYXRlLnYxLkdldENhbGxlclJlcXVlc3QaHS5xdW9yYXRlLnYxLkdldENhbGxlclJlc3BvbnNlIgTo4BgBEk4KCUdldEFjY2VzcxIcLnF1b3JhdGUudjEuR2V0QWNjZXNzUmVxdWVzdBodLnF1b3JhdGUudjEuR2V0QWNjZXNzUmVzcG9uc2UiBOjgGAgSYwoQQXBwbHlBY2Nlc3NSdWxlcxIjLnF1b3JhdGUudjEuQXBwbHlBY2Nlc3NSdWxlc1JlcXVlc3QaJC5xdW9yYXRlLnYxLkFwcGx5QWNjZXNzUnVsZXNSZXNwb25zZSIE6OAYCBJLCghTZXRTcGFjZRIbLnF1b3JhdGUudjEuU2V0U3BhY2VSZXF1ZXN0GhwucXVvcmF0ZS52MS5TZXRTcGFjZVJlc3BvbnNlIgTo4BgEEloKDVNldEFjY2Vzc01vZGUSIC5xdW9yYXRlLnYxLlNldEFjY2Vzc01vZGVSZXF1ZXN0GiEucXVvcmF0ZS52MS5TZXRBY2Nlc3NNb2RlUmVzcG9uc2UiBOjgGAgSZgoRQ29uZmlybUFjY2Vzc01vZGUSJC5xdW9yYXRlLnYxLkNvbmZpcm1BY2Nlc3NNb2RlUmVxdWVzdBolLnF1b3JhdGUudjEuQ29uZmlybUFjY2Vzc01vZGVSZXNwb25zZSIE6OAYCBJgCg9DcmVhdGVBY2Nlc3NLZXkSIi5xdW9yYXRlLnYxLkNyZWF0ZUFjY2Vzc0tleVJlcXVlc3QaIy5xdW9yYXRlLnYxLkNyZWF0ZUFjY2Vzc0tleVJlc3BvbnNlIgTo4BgIEmYKEUNyZWF0ZUNlcnRpZmljYXRlEiQucXVvcmF0ZS52MS5DcmVhdGVDZXJ0aWZpY2F0ZVJlcXVlc3QaJS5xdW9yYXRlLnYxLkNyZWF0ZUNlcnRpZmljYXRlUmVzcG9uc2UiBOjgGAgSYwoQUmVuZXdDZXJ0aWZpY2F0ZRIjLnF1b3JhdGUudjEuUmVuZXdDZXJ0aWZpY2F0ZVJlcXVlc3QaJC5xdW9yYXRlLnYxLlJlbmV3Q2VydGlmaWNhdGVSZXNwb25zZSIE6OAYARJgCg9SZXZva2VBY2Nlc3NLZXkSIi5xdW9yYXRlLnYxLlJldm9rZUFjY2Vzc0tleVJlcXVlc3QaIy5xdW9yYXRlLnYxLlJldm9rZUFjY2Vzc0tleVJlc3BvbnNlIgTo4BgIEmAKD0dldEFjY2Vzc1JlcG9ydBIiLnF1b3JhdGUudjEuR2V0QWNjZXNzUmVwb3J0UmVxdWVzdBojLnF1b3JhdGUudjEuR2V0QWNjZXNzUmVwb3J0UmVzcG9uc2UiBOjgGAgSWgoNRXhwbGFpbkFjY2VzcxIgLnF1b3JhdGUudjEuRXhwbGFpbkFjY2Vzc1JlcXVlc3QaIS5xdW9yYXRlLnYxLkV4cGxhaW5BY2Nlc3NSZXNwb25zZSIE6OAYCEJ+Cg1pby5xdW9yYXRlLnYxQgtBY2Nlc3NQcm90b1ABWjBnaXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9zZGstYmluZGluZ3MvZ28vdjE7djGiAgNRUlSqAgpRdW9yYXRlLlYxygIKUXVvcmF0ZVxWMeoCC1F1b3JhdGU6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_quorate_v1_common, file_quorate_v1_rights]);
 
 /**
  * All accounts and spaces: at most 2,000 of each, and 512 KiB in total.
@@ -294,6 +294,20 @@ export type GetCallerResponse = Message<"quorate.v1.GetCallerResponse"> & {
    * @generated from field: quorate.v1.AccessMode mode = 6;
    */
   mode: AccessMode;
+
+  /**
+   * When the trial of that mode ends; unset without a trial.
+   *
+   * @generated from field: google.protobuf.Timestamp trial_end_time = 7;
+   */
+  trialEndTime?: Timestamp | undefined;
+
+  /**
+   * When the caller's access key expires; unset without one.
+   *
+   * @generated from field: google.protobuf.Timestamp expire_time = 8;
+   */
+  expireTime?: Timestamp | undefined;
 };
 
 /**
@@ -677,6 +691,132 @@ export const CreateAccessKeyResponseSchema: GenMessage<CreateAccessKeyResponse> 
   messageDesc(file_quorate_v1_access, 18);
 
 /**
+ * Request of CreateCertificate.
+ *
+ * @generated from message quorate.v1.CreateCertificateRequest
+ */
+export type CreateCertificateRequest = Message<"quorate.v1.CreateCertificateRequest"> & {
+  /**
+   * An account of the rules.
+   *
+   * @generated from field: string account = 1;
+   */
+  account: string;
+
+  /**
+   * How long the certificate is valid: 1 s to 3,660 days; unset means 90 days.
+   *
+   * @generated from field: google.protobuf.Duration ttl = 2;
+   */
+  ttl?: Duration | undefined;
+
+  /**
+   * Signing request (PKCS #10, PEM) with an ECDSA P-256 key and SHA-256. Only its key is used.
+   *
+   * @generated from field: string signing_request = 3;
+   */
+  signingRequest: string;
+};
+
+/**
+ * Describes the message quorate.v1.CreateCertificateRequest.
+ * Use `create(CreateCertificateRequestSchema)` to create a new message.
+ */
+export const CreateCertificateRequestSchema: GenMessage<CreateCertificateRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_access, 19);
+
+/**
+ * Response of CreateCertificate.
+ *
+ * @generated from message quorate.v1.CreateCertificateResponse
+ */
+export type CreateCertificateResponse = Message<"quorate.v1.CreateCertificateResponse"> & {
+  /**
+   * Cluster state this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * The new access key.
+   *
+   * @generated from field: quorate.v1.AccessKey key = 2;
+   */
+  key?: AccessKey | undefined;
+
+  /**
+   * The certificate (PEM).
+   *
+   * @generated from field: string certificate = 3;
+   */
+  certificate: string;
+};
+
+/**
+ * Describes the message quorate.v1.CreateCertificateResponse.
+ * Use `create(CreateCertificateResponseSchema)` to create a new message.
+ */
+export const CreateCertificateResponseSchema: GenMessage<CreateCertificateResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_access, 20);
+
+/**
+ * Request of RenewCertificate.
+ *
+ * @generated from message quorate.v1.RenewCertificateRequest
+ */
+export type RenewCertificateRequest = Message<"quorate.v1.RenewCertificateRequest"> & {
+  /**
+   * Signing request with the key of the present certificate, as for CreateCertificate.
+   *
+   * @generated from field: string signing_request = 1;
+   */
+  signingRequest: string;
+};
+
+/**
+ * Describes the message quorate.v1.RenewCertificateRequest.
+ * Use `create(RenewCertificateRequestSchema)` to create a new message.
+ */
+export const RenewCertificateRequestSchema: GenMessage<RenewCertificateRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_access, 21);
+
+/**
+ * Response of RenewCertificate.
+ *
+ * @generated from message quorate.v1.RenewCertificateResponse
+ */
+export type RenewCertificateResponse = Message<"quorate.v1.RenewCertificateResponse"> & {
+  /**
+   * Cluster state this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * The access key, with its present end.
+   *
+   * @generated from field: quorate.v1.AccessKey key = 2;
+   */
+  key?: AccessKey | undefined;
+
+  /**
+   * The certificate (PEM).
+   *
+   * @generated from field: string certificate = 3;
+   */
+  certificate: string;
+};
+
+/**
+ * Describes the message quorate.v1.RenewCertificateResponse.
+ * Use `create(RenewCertificateResponseSchema)` to create a new message.
+ */
+export const RenewCertificateResponseSchema: GenMessage<RenewCertificateResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_access, 22);
+
+/**
  * Request of RevokeAccessKey.
  *
  * @generated from message quorate.v1.RevokeAccessKeyRequest
@@ -695,7 +835,7 @@ export type RevokeAccessKeyRequest = Message<"quorate.v1.RevokeAccessKeyRequest"
  * Use `create(RevokeAccessKeyRequestSchema)` to create a new message.
  */
 export const RevokeAccessKeyRequestSchema: GenMessage<RevokeAccessKeyRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_access, 19);
+  messageDesc(file_quorate_v1_access, 23);
 
 /**
  * Response of RevokeAccessKey.
@@ -723,7 +863,7 @@ export type RevokeAccessKeyResponse = Message<"quorate.v1.RevokeAccessKeyRespons
  * Use `create(RevokeAccessKeyResponseSchema)` to create a new message.
  */
 export const RevokeAccessKeyResponseSchema: GenMessage<RevokeAccessKeyResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_access, 20);
+  messageDesc(file_quorate_v1_access, 24);
 
 /**
  * Request of GetAccessReport.
@@ -738,7 +878,7 @@ export type GetAccessReportRequest = Message<"quorate.v1.GetAccessReportRequest"
  * Use `create(GetAccessReportRequestSchema)` to create a new message.
  */
 export const GetAccessReportRequestSchema: GenMessage<GetAccessReportRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_access, 21);
+  messageDesc(file_quorate_v1_access, 25);
 
 /**
  * Response of GetAccessReport.
@@ -794,7 +934,7 @@ export type GetAccessReportResponse = Message<"quorate.v1.GetAccessReportRespons
  * Use `create(GetAccessReportResponseSchema)` to create a new message.
  */
 export const GetAccessReportResponseSchema: GenMessage<GetAccessReportResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_access, 22);
+  messageDesc(file_quorate_v1_access, 26);
 
 /**
  * Calls of one caller to one method that lack the same thing.
@@ -843,7 +983,7 @@ export type RefusedCalls = Message<"quorate.v1.RefusedCalls"> & {
  * Use `create(RefusedCallsSchema)` to create a new message.
  */
 export const RefusedCallsSchema: GenMessage<RefusedCalls> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_access, 23);
+  messageDesc(file_quorate_v1_access, 27);
 
 /**
  * Request of ExplainAccess.
@@ -878,7 +1018,7 @@ export type ExplainAccessRequest = Message<"quorate.v1.ExplainAccessRequest"> & 
  * Use `create(ExplainAccessRequestSchema)` to create a new message.
  */
 export const ExplainAccessRequestSchema: GenMessage<ExplainAccessRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_access, 24);
+  messageDesc(file_quorate_v1_access, 28);
 
 /**
  * Response of ExplainAccess.
@@ -913,7 +1053,7 @@ export type ExplainAccessResponse = Message<"quorate.v1.ExplainAccessResponse"> 
  * Use `create(ExplainAccessResponseSchema)` to create a new message.
  */
 export const ExplainAccessResponseSchema: GenMessage<ExplainAccessResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_access, 25);
+  messageDesc(file_quorate_v1_access, 29);
 
 /**
  * How strictly agents apply the rules.
@@ -1093,6 +1233,34 @@ export const AccessService: GenService<{
     methodKind: "unary";
     input: typeof CreateAccessKeyRequestSchema;
     output: typeof CreateAccessKeyResponseSchema;
+  },
+  /**
+   * Issues a client certificate of the cluster's own CA. The certificate is an access key: GetAccess lists it, and
+   * RevokeAccessKey revokes it. Only agents with `tls.api.authority = "cluster"` accept it.
+   *
+   * Blocks until a majority of the voters has stored it. A retry makes another key. Errors: BAD_REQUEST, CONFLICT,
+   * CLUSTER_STATE with the state "no_authority" or "authority_not_ready", LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
+   *
+   * @generated from rpc quorate.v1.AccessService.CreateCertificate
+   */
+  createCertificate: {
+    methodKind: "unary";
+    input: typeof CreateCertificateRequestSchema;
+    output: typeof CreateCertificateResponseSchema;
+  },
+  /**
+   * Issues a new certificate for the same key pair. Once a third of its lifetime is over, the access key gets its whole
+   * lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
+   *
+   * Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
+   * BAD_KEY if the key was revoked; ACCESS_DENIED.
+   *
+   * @generated from rpc quorate.v1.AccessService.RenewCertificate
+   */
+  renewCertificate: {
+    methodKind: "unary";
+    input: typeof RenewCertificateRequestSchema;
+    output: typeof RenewCertificateResponseSchema;
   },
   /**
    * Revokes an access key. Streams that were opened with it end. Safe to retry.

@@ -413,7 +413,8 @@ export type AgentProblem = Message<"quorate.v1.AgentProblem"> & {
   /**
    * Affected part: "data_folder", "database", "certificate", "listener", "discovery", "open_files", "refused" (peers
    * refuse this node), "peer" (this node refuses a peer), "above" (this cluster cannot take part in a cluster of
-   * clusters) or "names" (no name is granted for a while). Later releases may add others.
+   * clusters), "access_key" (a key expires soon) or "names" (no name is granted for a while). Later releases may add
+   * others.
    *
    * @generated from field: string subject = 1;
    */

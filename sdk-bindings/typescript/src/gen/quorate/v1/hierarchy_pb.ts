@@ -284,7 +284,8 @@ export type SiteReport = Message<"quorate.v1.SiteReport"> & {
   serviceCount: number;
 
   /**
-   * Tickets whose services run in the site, at most 20.
+   * Tickets whose services run in the site, at most 20. Empty for a site that is no member, and while the answering site has
+   * no quorum.
    *
    * @generated from field: repeated string tickets = 7;
    */

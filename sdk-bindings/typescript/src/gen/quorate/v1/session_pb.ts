@@ -139,7 +139,8 @@ export type OpenSessionRequest = Message<"quorate.v1.OpenSessionRequest"> & {
   group: string;
 
   /**
-   * Idempotency key: at most 128 bytes, unique among all clients. Retry with the same key. Without a key, do not retry.
+   * Idempotency key: at most 128 bytes, unique among the clients of an account. Retry with the same key. Without a key,
+   * do not retry.
    *
    * @generated from field: string request_id = 4;
    */

@@ -68,7 +68,9 @@ final class Pool {
         try {
             Optional<TlsFiles> tls = options.tls().map(TlsFiles::new);
             key = options.key().open();
-            Optional<PlaintextGuard> needed = key.isPresent() && tls.isEmpty() ? guard : Optional.empty();
+            // Other keys are worthless on another machine, or meant for a proxy.
+            boolean hasAccountKey = key.isPresent() && key.get().get().startsWith("qk.");
+            Optional<PlaintextGuard> needed = hasAccountKey && tls.isEmpty() ? guard : Optional.empty();
             Endpoint.Shared shared = new Endpoint.Shared(options, tls, key, needed, loop, lookups);
             for (String name : options.endpoints()) {
                 endpoints.add(new Endpoint(name, shared));

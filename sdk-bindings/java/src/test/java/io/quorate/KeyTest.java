@@ -101,7 +101,7 @@ final class KeyTest {
     @Test
     void aKeyIsNotSentToAnotherMachine() throws Exception {
         AtomicBoolean isLocal = new AtomicBoolean();
-        connect(ClientOptions.builder(endpoint, endpoint).key("secret"), address -> isLocal.get());
+        connect(ClientOptions.builder(endpoint, endpoint).key("qk.secret"), address -> isLocal.get());
         String text = assertThrows(BadKey.class, this::call).getMessage();
         assertTrue(text.startsWith("the access key is not sent to " + endpoint + ", because"), text);
         CompletableFuture<QuorateException> lost = new CompletableFuture<>();
@@ -116,7 +116,7 @@ final class KeyTest {
     @Test
     void theAddressOfEachConnectionIsChecked() {
         AtomicBoolean isFirstCheck = new AtomicBoolean(true);
-        connect(ClientOptions.builder(endpoint).key("secret"), address -> isFirstCheck.getAndSet(false));
+        connect(ClientOptions.builder(endpoint).key("qk.secret"), address -> isFirstCheck.getAndSet(false));
         assertThrows(BadKey.class, this::call);
         assertEquals(0, calls.get());
     }
@@ -124,14 +124,14 @@ final class KeyTest {
     @Test
     void anotherMachineIsSkipped() {
         String far = endpoint.replace("127.0.0.1", "127.0.0.2");
-        connect(ClientOptions.builder(far, endpoint).key("secret"), address -> address.getAddress()[3] == 1);
+        connect(ClientOptions.builder(far, endpoint).key("qk.secret"), address -> address.getAddress()[3] == 1);
         call();
     }
 
     @Test
     void anEndpointMayBeAnIpv6Address() {
         String mapped = endpoint.replace("127.0.0.1", "[::ffff:127.0.0.1]");
-        connect(ClientOptions.builder(mapped).key("secret"), InetAddress::isLoopbackAddress);
+        connect(ClientOptions.builder(mapped).key("qk.secret"), InetAddress::isLoopbackAddress);
         call();
     }
 
