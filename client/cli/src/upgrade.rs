@@ -1,6 +1,6 @@
 //! The plan of an upgrade, computed from the answers of agents. It is also the JSON output of `quorate upgrade`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::v1;
 use serde::Serialize;
@@ -82,19 +82,43 @@ impl Plan {
 }
 
 impl Step {
-    /// Notes services that stop during this restart.
-    pub fn stop(&mut self, services: &BTreeSet<String>) {
-        self.moved_services.retain(|name| !services.contains(name));
-        self.stopped_services.extend(services.iter().cloned());
+    /// Notes services that stop during this restart, and all that require them. `running` are the services that run.
+    pub fn stop(&mut self, services: &BTreeSet<String>, running: &[v1::Service]) {
+        let mut next = Vec::from_iter(services.iter().cloned());
+        while let Some(name) = next.pop() {
+            if self.stopped_services.insert(name.clone()) {
+                next.extend(running.iter().filter(|one| one.requires.contains(&name)).map(|one| one.name.clone()));
+            }
+        }
+        self.moved_services = &self.moved_services - &self.stopped_services;
+        self.kept_services = &self.kept_services - &self.stopped_services;
+    }
+
+    /// Returns the services that cannot move, because `with` ties them to a service that is kept on the node.
+    pub fn tied_services(&self, running: &[v1::Service]) -> BTreeSet<String> {
+        let with: BTreeMap<&str, &str> =
+            running.iter().filter_map(|one| Some((one.name.as_str(), one.placement.as_ref()?.with.as_str()))).collect();
+        let first = |name: &String| {
+            let chain =
+                std::iter::successors(Some(name.as_str()), |name| with.get(name).copied().filter(|to| !to.is_empty()));
+            chain.take(with.len() + 1).last().map(str::to_owned)
+        };
+        let kept: BTreeSet<_> = self.kept_services.iter().map(first).collect();
+        self.moved_services.iter().filter(|name| kept.contains(&first(name))).cloned().collect()
     }
 }
 
 impl Facts<'_> {
-    /// Returns the services with a ticket that run in the cluster. They stop without quorum, also in maintenance.
-    pub fn running_with_ticket(&self) -> BTreeSet<String> {
+    /// Returns the services that run in the cluster.
+    pub fn running(&self) -> Vec<v1::Service> {
         let services = self.defined.iter().filter_map(|defined| defined.service.as_ref());
         let runs = |service: &&v1::Service| self.instances.iter().any(|one| one.wanted && one.service == service.name);
-        services.filter(|service| !service.ticket.is_empty()).filter(runs).map(|service| service.name.clone()).collect()
+        services.filter(runs).cloned().collect()
+    }
+
+    /// Returns those of them with a ticket. They stop without quorum, also in maintenance.
+    pub fn running_with_ticket(&self) -> BTreeSet<String> {
+        self.running().into_iter().filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect()
     }
 
     fn step(&self, program: &v1::NodeProgram, restarts: bool) -> Step {
@@ -121,5 +145,28 @@ impl Facts<'_> {
             stopped_services: BTreeSet::new(),
             boot_id: program.boot_id.clone(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn service_that_is_tied_to_a_kept_one_stops_with_its_dependents() {
+        let service = |name: &str, with: &str, requires: &[&str]| v1::Service {
+            name: name.to_owned(),
+            placement: Some(v1::Placement { with: with.to_owned(), ..<_>::default() }),
+            requires: requires.iter().map(ToString::to_string).collect(),
+            ..<_>::default()
+        };
+        let running = [("store", "", &[][..]), ("db", "store", &[]), ("free", "", &[]), ("web", "", &["db"])];
+        let running = running.map(|(name, with, requires)| service(name, with, requires));
+        let facts = Facts { programs: <_>::default(), voters: &[], defined: &[], instances: &[] };
+        let mut step = facts.step(&v1::NodeProgram::default(), true);
+        (step.kept_services, step.moved_services) = (["store".into()].into(), ["db".into(), "free".into()].into());
+        step.stop(&step.tied_services(&running), &running);
+        assert_eq!(Vec::from_iter(step.stopped_services), ["db", "web"]);
+        assert_eq!(Vec::from_iter(step.moved_services), ["free"]);
     }
 }

@@ -10604,7 +10604,8 @@ pub struct OpenSessionRequest {
     /// Group of the session, for barriers that wait for a group: at most 128 bytes; empty for none.
     #[prost(string, tag = "3")]
     pub group: ::prost::alloc::string::String,
-    /// Idempotency key: at most 128 bytes, unique among all clients. Retry with the same key. Without a key, do not retry.
+    /// Idempotency key: at most 128 bytes, unique among the clients of an account. Retry with the same key. Without a key,
+    /// do not retry.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
     /// Id of a process on the agent's machine, as seen in the agent's PID namespace; 0 for none. The agent closes the
@@ -17849,7 +17850,8 @@ pub struct Agent {
 pub struct AgentProblem {
     /// Affected part: "data_folder", "database", "certificate", "listener", "discovery", "open_files", "refused" (peers
     /// refuse this node), "peer" (this node refuses a peer), "above" (this cluster cannot take part in a cluster of
-    /// clusters) or "names" (no name is granted for a while). Later releases may add others.
+    /// clusters), "access_key" (a key expires soon) or "names" (no name is granted for a while). Later releases may add
+    /// others.
     #[prost(string, tag = "1")]
     pub subject: ::prost::alloc::string::String,
     /// Human-readable description of the problem and its solution, in one sentence.

@@ -132,6 +132,7 @@ impl Level {
             least_mode: config.access.mode,
             folder: (config.level == 0).then(|| config.data_dir.as_path().into()),
             service_keys: from.service_keys,
+            max_connections: config.limits.max_connections,
             api_tls: match &config.tls {
                 TlsConfig { api: Some(_), .. } => ApiTrust::Files,
                 TlsConfig { api_authority: true, .. } => ApiTrust::OwnAuthority,

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::MetadataExt, time::Duration};
 
-use quorate::{Client, ClientOptions, v1};
+use quorate::{Client, ClientOptions, Reason, SessionOptions, v1};
 use quorate_tests::{Cli, LIMIT, Plan, cli_program, metrics, services::Stage, tls::Certificates, wait_for, wait_until};
 
 use crate::support::*;
@@ -17,13 +17,16 @@ async fn a16_expiry_of_a_key_in_use_is_in_status_log_and_metrics() {
     let n1 = cluster.agent("n1");
     let secret = root(n1).create_access_key("bob", Duration::from_secs(40)).await.unwrap().secret;
     let (bob, words) = (with_key(n1, &secret), format!("the access key {} of account bob expires", key_id(&secret)));
+    // The account has a later key, and only the renewals of a session use this one.
+    key(n1, "bob").await;
+    let _session = bob.open_session(SessionOptions::new().ttl(Duration::from_secs(6))).await.unwrap();
     wait_for("the announcement", LIMIT, async || {
-        bob.view().await.unwrap();
         let (status, figures) = (Cli::new([n1.socket()]).run(&["status"]).await.stdout, metrics(n1).await.unwrap());
         if status.contains(&words) && figures.contains(key_id(&secret)) { Ok(()) } else { Err(status + &figures) }
     })
     .await;
     n1.logged(&["WARN", &words]).await;
+    n1.logged(&["WARN", "of account bob has expired"]).await;
 }
 
 #[tokio::test]
@@ -133,4 +136,42 @@ async fn watch_beyond_the_limit_of_its_account_names_the_limit() {
     first.next().await;
     let second = cli.run(&args).await;
     assert!(second.code != 0 && second.stderr.contains("limit"), "{second:?}");
+}
+
+#[tokio::test]
+async fn a15_no_account_takes_all_connections_and_root_always_has_one() {
+    let cluster = form(Plan::new(1).quorate().flags(&["--max-connections=40"])).await;
+    let n1 = cluster.agent("n1");
+    apply(n1, RULES).await;
+    let admin = root(n1);
+    enforce(&admin).await;
+    let mut open = Vec::new();
+    // Each account opens connections until one is refused.
+    for (account, limit) in [("bob", "connections of one account"), ("alice", "connections")] {
+        let secret = admin.create_access_key(account, LIMIT * 10).await.unwrap().secret;
+        let refused = loop {
+            let client = Client::new(options(n1.api()).key(&secret).rounds(1)).unwrap();
+            match client.view().await {
+                Ok(_) => open.push(client),
+                refused => break refused,
+            }
+        };
+        assert!(fails(refused, Reason::LimitReached).contains(limit));
+    }
+    root(n1).view().await.unwrap();
+}
+
+#[tokio::test]
+async fn rules_that_a_restore_has_left_can_be_applied_again() {
+    let cluster = enforced(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    let backup = root(n1).backup().await.unwrap();
+    apply(n1, "accounts.bob.may = ['see', 'use']").await;
+    root(n1).restore(&backup, None, false).await.unwrap();
+    let cli = Cli::new([n1.socket()]);
+    let rules = cli.stdout(&["access", "rules"]).await;
+    assert!(rules.contains("alice"), "{rules}");
+    apply(n1, &rules).await;
+    assert_ne!(cli.run(&["access", "why", "bob", "PutValue", "_quorate/x"]).await.code, 0);
+    cli.stdout(&["access", "why", "bob", "PutValue", "x"]).await;
 }

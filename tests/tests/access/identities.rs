@@ -80,6 +80,21 @@ async fn a_session_works_only_for_its_account() {
     assert_eq!(root(n1).session(resumed.id()).await.unwrap().session.unwrap().account, "alice");
 }
 
+#[tokio::test]
+async fn a15_accounts_do_not_share_the_request_ids_of_sessions() {
+    let cluster = enforced(1, RULES).await;
+    let open = async |account| {
+        let request = quorate::v1::OpenSessionRequest { request_id: "job-1".into(), ..<_>::default() };
+        let call = |a: quorate::Attempt| {
+            let request = request.clone();
+            async move { a.sessions().open_session(a.request(request)).await }
+        };
+        client(cluster.agent("n1"), account).await.call(quorate::Safety::AtMostOnce, call).await.unwrap().session_id
+    };
+    let (first, other, retry) = (open("alice").await, open("bob").await, open("alice").await);
+    assert!(first != other && first == retry, "{first} {other} {retry}");
+}
+
 /// Tests that call as another user.
 mod as_root {
     use super::*;

@@ -108,6 +108,31 @@ async fn a15_only_authors_read_the_environment_and_a_redacted_copy_replaces_noth
 }
 
 #[tokio::test]
+async fn a15_definition_needs_a_right_for_each_service_of_others_that_it_can_move_or_delay() {
+    let rules = "accounts.team.may = ['see', 'use', 'define:nobody']\n\
+                 accounts.trusted.may = ['see', 'use', 'define:nobody', 'operate:db']";
+    let (cluster, stage) = (enforced(1, rules).await, Stage::default());
+    let (n1, db) = (cluster.agent("n1"), || vec!["db".to_owned()]);
+    define(&root(n1), v1::Service { ticket: "shop".into(), ..stage.single("db") }, false).await.unwrap();
+    let own = service(&stage, "own", "nobody", "");
+    let placed = |placement| v1::Service { placement: Some(placement), ..own.clone() };
+    let (team, trusted) = (client(n1, "team").await, client(n1, "trusted").await);
+    for service in [
+        v1::Service { requires: db(), ..own.clone() },
+        v1::Service { after: db(), ..own.clone() },
+        v1::Service { ticket: "shop".into(), ..own.clone() },
+        placed(v1::Placement { with: "db".into(), ..<_>::default() }),
+        placed(v1::Placement { apart: db(), ..<_>::default() }),
+    ] {
+        assert!(denied(define(&team, service.clone(), false).await).contains("operate:db"));
+        define(&trusted, service, false).await.unwrap();
+    }
+    define(&team, own, false).await.unwrap();
+    let dependent = v1::Service { requires: vec!["own".into()], ..service(&stage, "second", "nobody", "") };
+    define(&team, dependent, false).await.unwrap();
+}
+
+#[tokio::test]
 async fn a15_participant_needs_operate_to_make_recovery_wait() {
     let cluster = enforced(1, "accounts.app.may = ['use']\naccounts.ops.may = ['use', 'operate']").await;
     let n1 = cluster.agent("n1");

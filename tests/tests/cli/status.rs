@@ -62,7 +62,7 @@ async fn top_ends_when_q_is_typed() {
     use std::process::Stdio;
     use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
-    let cluster = quorate_tests::Cluster::form(1).await;
+    let cluster = Plan::new(1).form().await;
     let command = format!("{} top --endpoint {}", quorate_tests::cli_program().display(), cluster.agent("n1").api());
     // script(1) gives the command a terminal.
     let mut script = tokio::process::Command::new("script");
@@ -71,5 +71,5 @@ async fn top_ends_when_q_is_typed() {
     let (mut keys, mut screen) = (top.stdin.take().unwrap(), BufReader::new(top.stdout.take().unwrap()).lines());
     while !screen.next_line().await.unwrap().unwrap().contains("q or Ctrl-C") {}
     keys.write_all(b"q").await.unwrap();
-    assert!(tokio::time::timeout(quorate_tests::LIMIT, top.wait()).await.unwrap().unwrap().success());
+    assert!(tokio::time::timeout(LIMIT, top.wait()).await.unwrap().unwrap().success());
 }

@@ -1,6 +1,6 @@
 //! Tickets follow the state of their services (H3, H10), and each site reports the state of the whole.
 
-use std::fs;
+use std::{fs, os::unix::fs::PermissionsExt};
 
 use quorate_tests::{
     Cli, LIMIT,
@@ -145,7 +145,7 @@ async fn isolated_site_says_so_and_lists_no_ticket() {
     says(&berlin, &["sites"], "shop").await;
 
     ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
-    says(&berlin, &["status"], "eu: no quorum, so no ticket runs here").await;
+    says(&berlin, &["status"], "eu: no quorum, so tickets stop here unless they are in maintenance").await;
     assert_ne!(berlin.run(&["status", "--check"]).await.code, 0);
     let listed = berlin.stdout(&["sites"]).await;
     assert!(!listed.contains("shop"), "{listed}");
@@ -192,6 +192,7 @@ async fn h3_former_voter_stands_down_when_it_meets_its_successor() {
 
     sites.site_mut("berlin").agent_mut("n1").restart();
     says(&cli(&sites, "berlin"), &["status"], "rejoin").await;
+    says(&paris, &["status"], "change above.rejoin on the agents of berlin").await;
     shop.runs_in("paris").await;
     assert_eq!(shop.sites(), ["berlin", "paris"]);
 }
@@ -245,4 +246,52 @@ async fn upgrade_plan_of_a_site_with_one_agent_says_that_its_services_stop() {
     is_healthy(&berlin).await;
     let step = &berlin.json(&["upgrade", "--all", "--end-quorum"]).await["nodes"][0];
     assert_eq!((&step["stopped_services"][0], step["moved_services"].get(0)), (&"db".into(), None), "{step}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h2_ticket_goes_on_when_the_only_voting_site_changes_its_seat() {
+    let (mut sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1)]).await, Shop::default());
+    let paris = cli(&sites, "paris");
+    paris.stdout(&["--at", LEVEL, "voters", "pin", "berlin"]).await;
+    let quorum = async |sites: &Sites| sites.client("paris").quorum().await.unwrap().quorum.unwrap();
+    wait_until("berlin to lead", async || quorum(&sites).await.holder == "berlin").await;
+    shop.open(&sites, &["paris"]).await;
+    shop.allow(&paris, "sites = ['paris']\n").await;
+    let (process, epoch) = (shop.runs_in("paris").await, quorum(&sites).await.epoch);
+
+    let leader = sites.site("berlin").holder().await;
+    sites.site("berlin").agent(&leader).sigterm();
+    sites.site_mut("berlin").agent_mut(&leader).exit().await;
+    wait_until("the grant of the next seat", async || quorum(&sites).await.epoch > epoch).await;
+    assert_eq!(shop.runs_in("paris").await, process);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_site_reports_a_failed_stop_that_holds_up_a_ticket() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let (root, file) = (shop.file("ocf"), shop.file("ocf/resource.d/test/Disk"));
+    fs::create_dir_all(file.parent().unwrap()).unwrap();
+    fs::write(
+        &file,
+        "#!/bin/sh\ncase $1 in start) touch $0.on;; stop) test ! -e $0.on;; monitor) test -e $0.on || exit 7;; esac\n",
+    )
+    .unwrap();
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
+    let agent = sites.site_mut("berlin").agent_mut("n1");
+    agent.kill_dash_nine();
+    agent.spec_mut().launcher = vec!["env".to_owned(), format!("OCF_ROOT={}", root.display())];
+    agent.restart();
+    sites.quorum().await;
+    let resource = "[services.disk]\nticket = 'shop'\nocf.agent = 'test:Disk'\n";
+    shop.define(&sites, "berlin", &shop.script("berlin"), resource).await;
+    shop.open(&sites, &["paris"]).await;
+    let paris = cli(&sites, "paris");
+    shop.allow(&paris, TICKET).await;
+    shop.runs_in("berlin").await;
+    is_healthy(&paris).await;
+    paris.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
+    says(&paris, &["status"], "site berlin: service disk has failed to stop").await;
+    assert_eq!(shop.sites(), ["berlin"]);
+    fs::remove_file(file.with_extension("on")).unwrap();
+    shop.runs_in("paris").await;
 }

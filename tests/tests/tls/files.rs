@@ -138,8 +138,12 @@ async fn a16_own_ca_serves_the_api_and_issues_renews_and_revokes_client_certific
     .await;
     app.view().await.unwrap();
 
+    // A client whose file has a new certificate outlives the revocation of the old one.
+    let next = root.json(&["access", "certificate", "create", "app", text(&pem), "--force"]).await;
     root.stdout(&["access", "key", "revoke", renewed["key"]["key_id"].as_str().unwrap()]).await;
-    assert!(app.view().await.is_err());
+    app.view().await.unwrap();
+    root.stdout(&["access", "key", "revoke", next["key"]["key_id"].as_str().unwrap()]).await;
+    assert_eq!(app.view().await.unwrap_err().reason(), Some(&quorate::Reason::BadKey));
 }
 
 #[tokio::test]

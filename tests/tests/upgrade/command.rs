@@ -133,7 +133,7 @@ async fn q7_two_upgrades_at_once_take_turns() {
     session.acquire(v1::LockClaim { path: "quorate-upgrade".into(), ..<_>::default() }).await.unwrap();
     let upgrade = async |node| cli.run(&[&RUN[..], &["--all", node]].concat()).await;
     let release = async {
-        wait_until("two waiters", async || client.lock("quorate-upgrade").await.unwrap().waiters.len() == 2).await;
+        wait_until("two waiters", async || client.lock("quorate-upgrade").await.unwrap().waiting == 2).await;
         assert_eq!(client.programs(None).await.unwrap().programs, before);
         session.close().await.unwrap();
     };

@@ -171,7 +171,7 @@ async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Fa
         defined: services.map_or(&[], |all| &all.defined.services),
         instances: services.map_or(&[], |all| &all.recovery.instances),
     };
-    let with_ticket = facts.running_with_ticket();
+    let (running, with_ticket) = (facts.running(), facts.running_with_ticket());
     let mut plan = Plan::new(facts, args);
     if !health.best().has_quorum() {
         plan.obstacles.push("the cluster has no quorum".to_owned());
@@ -187,12 +187,13 @@ async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Fa
                 (!args.end_quorum)
                     .then(|| format!("quorum ends while {} restarts (--end-quorum accepts that)", step.node_name)),
             );
-            step.stop(&with_ticket);
+            step.stop(&with_ticket, &running);
         } else if !step.moved_services.is_empty() {
             let request = v1::ExplainRecoveryRequest { drained_nodes: nodes, ..<_>::default() };
             let shifts = app.client.explain_recovery(request).await?.shifts.into_iter();
             let unplaced = shifts.filter(|shift| shift.to_node.is_empty()).map(|shift| shift.service);
-            step.stop(&(&unplaced.collect() & &step.moved_services));
+            step.stop(&(&unplaced.collect() & &step.moved_services), &running);
+            step.stop(&step.tied_services(&running), &running);
         }
     }
     if !args.ignore_problems && plan.restarts().next().is_some() {

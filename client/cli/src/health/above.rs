@@ -92,7 +92,10 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
         let absent = Vec::from_iter(absent.chain(missing).collect::<std::collections::BTreeSet<_>>());
         found.extend((!absent.is_empty()).then(|| above(format!("missing sites: {}", names(&absent)), "sites")));
     } else {
-        found.push(above(format!("no quorum, so no ticket runs here: {}", view.quorum.text), "explain"));
+        found.push(above(
+            format!("no quorum, so tickets stop here unless they are in maintenance: {}", view.quorum.text),
+            "explain",
+        ));
     }
     if let Some(Services { defined, recovery }) = &view.tickets {
         found.extend(services::down(endpoint, &defined.services, recovery));

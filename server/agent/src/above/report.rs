@@ -74,9 +74,10 @@ async fn look(below: &Below) -> Option<SiteReport> {
     let looked = below.handle.look(|access| {
         let names = access.state().into_iter().flat_map(|state| state.names_from(TICKETS));
         let tickets = names.map_while(|(path, _)| path.as_str().strip_prefix(TICKETS).map(str::to_owned));
-        (access.recovery().not_ready(), tickets.take(TICKET_COUNT).collect::<Vec<_>>(), access.member_seats())
+        let (recovery, tickets) = (access.recovery(), Vec::from_iter(tickets.take(TICKET_COUNT)));
+        (recovery.not_ready(), recovery.failed_stops(), tickets, access.member_seats())
     });
-    let (services, tickets, seats) = looked.await.ok()?;
+    let (services, failed_stops, tickets, seats) = looked.await.ok()?;
     let is_present = |id| view.members.iter().any(|member| member.identity.id == id);
     let missing = quorum.voters.iter().filter(|voter| !is_present(voter.id));
     let missing = missing.map(|voter| format!("voter {} is missing", voter.name));
@@ -94,6 +95,7 @@ async fn look(below: &Below) -> Option<SiteReport> {
         tickets,
         problems: missing
             .chain(standby::problems(&below.name, &seats))
+            .chain(failed_stops.iter().map(|name| format!("service {name} has failed to stop")))
             .chain(not_ready)
             .chain(own)
             .take(PROBLEM_COUNT)

@@ -32,8 +32,8 @@ const MOST: usize = 20;
 pub(super) struct ExpiryWatch(Mutex<HashMap<String, WallTime>>);
 
 impl ExpiryWatch {
-    pub(super) fn note_key(&self, id: String) {
-        lock(&self.0).insert(id, wall());
+    pub(super) fn note_key(&self, id: &str) {
+        lock(&self.0).insert(id.to_owned(), wall());
     }
 
     /// Keeps the problems and the metrics up to date. Never ends.
@@ -48,7 +48,8 @@ impl ExpiryWatch {
             before.difference(&announced).for_each(|id| problems.end(Subject::AccessKey, id));
             for (id, AccessKey { account, expires, .. }) in keys {
                 let end = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(expires.0));
-                let text = format!("the access key {id} of account {account} expires at {end}: replace or revoke it");
+                let verb = if wall() < *expires { "expires" } else { "has expired" };
+                let text = format!("the access key {id} of account {account} {verb} at {end}: replace or revoke it");
                 problems.begin(Subject::AccessKey, id, text);
             }
             sleep(EVERY).await;
@@ -56,7 +57,7 @@ impl ExpiryWatch {
     }
 }
 
-/// Returns the keys that expire soon and matter: this agent sees them in use, or their account has no later one. A key for a day
+/// Returns the keys that expire soon, or have just expired, and matter: this agent sees them in use, or their account has no later one. A key for a day
 /// or less is meant to expire, so only its use counts.
 fn due_keys<'a>(
     rules: &'a AccessState,
@@ -73,7 +74,8 @@ fn due_keys<'a>(
         let is_in_use =
             uses.get(*id).is_some_and(|time| now.0.saturating_sub(time.0) <= ahead.min(DAY.as_secs() * 1000));
         let is_last = lifetime > DAY && latest.get(&key.account) == Some(&key.expires);
-        now < key.expires && key.expires.0 - now.0 <= ahead && (is_in_use || is_last)
+        let is_near = key.expires.0.abs_diff(now.0) <= ahead;
+        is_near && is_last || is_in_use && (is_near || key.expires < now)
     };
     let mut keys: Vec<_> = rules.keys.iter().filter(is_due).collect();
     keys.sort_by_key(|(_, key)| key.expires);
@@ -103,7 +105,7 @@ mod tests {
         let key = |end, lifetime| AccessKey { account: "app".into(), hash: [0; 32], expires: day(end), lifetime };
         let mut rules = AccessState { keys: [("old".to_owned(), key(90, None))].into(), ..AccessState::default() };
         let (unused, used) = (HashMap::new(), HashMap::from([("old".to_owned(), day(80))]));
-        assert_eq!([71, 80, 91].map(|now| due_keys(&rules, &unused, day(now)).len()), [0, 1, 0]);
+        assert_eq!([71, 80, 91, 109].map(|now| due_keys(&rules, &unused, day(now)).len()), [0, 1, 1, 0]);
         rules.keys.insert("new".to_owned(), key(170, Some(DAY * 90)));
         assert_eq!(due_keys(&rules, &unused, day(80)), []);
         assert_eq!([80, 82].map(|now| due_keys(&rules, &used, day(now)).len()), [1, 0]);

@@ -28,6 +28,8 @@ pub struct GateOptions {
     pub service_keys: ServiceKeys,
     /// The source of the API's certificates.
     pub api_tls: ApiTrust,
+    /// Most connections of its API.
+    pub max_connections: usize,
     /// Its problems.
     pub problems: Problems,
 }

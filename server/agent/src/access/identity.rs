@@ -62,10 +62,18 @@ pub(super) struct Shown {
     pub other_token: bool,
     /// Whether it came in plain text, which only services may speak here.
     pub lacks_tls: bool,
+    /// Whether its key is the certificate of its connection.
+    pub key_is_certificate: bool,
 }
 
 pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -> Shown {
-    let only = |credentials| Shown { credentials, bad_key: None, other_token: false, lacks_tls: false };
+    let only = |credentials| Shown {
+        credentials,
+        bad_key: None,
+        other_token: false,
+        lacks_tls: false,
+        key_is_certificate: false,
+    };
     let (credentials, is_local, is_tls) =
         match (from.get::<Vouched>(), from.get::<SocketInfo>(), from.get::<PageVisitor>()) {
             (Some(Vouched(credentials)), ..) => return only(credentials.clone()),
@@ -99,7 +107,7 @@ pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -
     }
     let certificate = socket.and_then(|socket| socket.certificate.as_deref());
     if let Some(certificate) = certificate.filter(|_| key.is_none() && gate.options.api_tls == ApiTrust::OwnAuthority) {
-        key = key_of(certificate);
+        (key, shown.key_is_certificate) = (key_of(certificate), true);
         shown.bad_key = key.is_none().then_some(KeyError::ForeignCertificate);
     }
     match key {
@@ -108,7 +116,6 @@ pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -
             credentials.shows.insert(0, format!("key:{id}").into());
             // A caller that shows a key gets the rights of that key, even if it is root.
             (credentials.proven, credentials.owner) = (true, false);
-            gate.expiry.note_key(id);
         }
         Some(_) => shown.bad_key = Some(KeyError::Unknown),
         None => {}

@@ -1,4 +1,4 @@
-//! The limits of accounts that each agent counts by itself: calls per second, and watch streams.
+//! The limits of accounts that each agent counts by itself: calls per second, watch streams and connections.
 
 use std::{
     collections::HashMap,
@@ -18,8 +18,21 @@ const SPACE_CHANGES: u32 = 100;
 pub(super) struct Usage {
     calls: Rate,
     space_changes: Rate,
-    /// Each open stream holds a reference.
-    watches: Mutex<HashMap<Arc<str>, Arc<()>>>,
+    watches: Places,
+    connections: Places,
+}
+
+/// What each account has open. Each open thing holds a reference.
+#[derive(Debug, Default)]
+struct Places(Mutex<HashMap<Arc<str>, Arc<()>>>);
+
+impl Places {
+    /// Returns a place, unless the account has `most` already. Zero means no limit.
+    fn take(&self, account: &Arc<str>, most: u32) -> Option<Arc<()>> {
+        let mut all = lock(&self.0);
+        let open = all.entry(account.clone()).or_default();
+        (most == 0 || Arc::strong_count(open) <= most as usize).then(|| open.clone())
+    }
 }
 
 /// Until when the past actions of each account have used up its rate.
@@ -61,12 +74,14 @@ impl Usage {
 
     /// Counts a watch stream. A limit of zero means none.
     pub(super) fn watch(&self, account: &Arc<str>, limit: u32) -> Result<WatchPlace, AccessError> {
-        let mut all = lock(&self.watches);
-        let open = all.entry(account.clone()).or_default();
-        if limit > 0 && Arc::strong_count(open) > limit as usize {
-            return Err(AccessError::Limit("watch streams of one account", limit));
-        }
-        Ok(WatchPlace { _reference: open.clone() })
+        let place =
+            self.watches.take(account, limit).ok_or(AccessError::Limit("watch streams of one account", limit))?;
+        Ok(WatchPlace { _reference: place })
+    }
+
+    /// Counts a connection. A limit of zero means none.
+    pub(super) fn connection(&self, account: &Arc<str>, limit: u32) -> Result<Arc<()>, AccessError> {
+        self.connections.take(account, limit).ok_or(AccessError::Limit("connections of one account", limit))
     }
 }
 

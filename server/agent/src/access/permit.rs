@@ -1,7 +1,12 @@
 //! The access decisions of one call. A permit remembers what the call needed, and decides again when the rules change.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
+use futures_util::FutureExt;
 use hyper::{HeaderMap, http::Extensions};
 use quorate_core::{
     access::{
@@ -12,18 +17,23 @@ use quorate_core::{
     wire::Permission,
 };
 use quorate_proto::{store::v1 as pb, v1};
-use tokio::task::futures::TaskLocalFuture;
+use tokio::{task::futures::TaskLocalFuture, time::sleep};
+use tokio_util::sync::CancellationToken;
 
 use super::{
     error::AccessError,
     gate::Gate,
     identity::{self, Shown, Vouched},
+    keys,
     limits::WatchPlace,
     lock,
     methods::Method,
     records,
 };
-use crate::{clock::wall, metrics::Decision};
+use crate::{clock::wall, metrics::Decision, transport::SocketInfo};
+
+/// Time for the response before a connection over the limit is closed.
+const LAST_RESPONSE: Duration = Duration::from_millis(500);
 
 tokio::task_local! {
     /// The permit of the call that is being served.
@@ -47,6 +57,8 @@ struct Call {
     sight: Option<Sight>,
     /// The worst decision so far.
     decision: Decision,
+    /// Ends the connection, if its certificate was a valid key before.
+    reconnect: Option<CancellationToken>,
 }
 
 impl Permit {
@@ -66,7 +78,8 @@ impl Permit {
         let is_stale = passes_no_log && !gate.rules.refresh().await && is_enforced;
         // The key may be among rules that are still on their way.
         let has_rules = !is_stale && gate.rules.current(0).await.is_ok();
-        let Shown { credentials, bad_key, other_token, lacks_tls } = identity::shown(&gate, headers, from).await;
+        let Shown { credentials, bad_key, other_token, lacks_tls, key_is_certificate } =
+            identity::shown(&gate, headers, from).await;
         if lacks_tls {
             return Err(KeyError::NoService.into());
         }
@@ -77,11 +90,18 @@ impl Permit {
         }
         let rules = gate.rules.get();
         let (subject, decision) = (Subject::default(), Decision::Allowed);
-        let mut call = Call { gate, method, credentials, rules, subject, needs: Vec::new(), sight: None, decision };
+        let (needs, socket) = (Vec::new(), from.get::<SocketInfo>());
+        let reconnect = socket.filter(|_| key_is_certificate).map(|socket| socket.cut.clone());
+        let is_known = socket.is_some_and(|socket| socket.place.get().is_some());
+        let earlier = reconnect.clone().filter(|_| is_known);
+        let mut call =
+            Call { gate, method, credentials, rules, subject, needs, sight: None, decision, reconnect: earlier };
         call.identify()?;
         if let Some(why) = bad_key {
             return Err(call.refuse_key(why));
         }
+        call.reconnect = reconnect;
+        socket.filter(|_| !is_known).map(|socket| call.count_connection(socket)).transpose()?;
         if other_token {
             call.require(Need::Key)?;
         }
@@ -128,6 +148,12 @@ impl Permit {
         !self.with(is_refused).unwrap_or(false)
     }
 
+    /// Returns whether the rules give the caller what it needs, whatever the mode. Records nothing.
+    #[must_use]
+    pub fn has(&self, need: &Need) -> bool {
+        self.with(|call| call.rules.lacks(&call.subject, need).is_none()).unwrap_or(true)
+    }
+
     /// Checks that the caller still owns a session, whatever else it has lost (A7).
     ///
     /// # Errors
@@ -135,7 +161,7 @@ impl Permit {
     pub fn require_session(&self, secret: Secret) -> Result<(), AccessError> {
         let check = |call: &mut Call| {
             let rules = call.gate.rules.get();
-            let subject = rules.identify(&call.credentials, wall()).map_err(|why| call.refuse_key(why))?;
+            let subject = call.subject_under(&rules)?;
             let need = Need::Session(secret);
             let checked =
                 rules.lacks(&subject, &need).map_or(Ok(()), |lack| call.on_lack(&rules, &subject, &need, &lack));
@@ -227,6 +253,15 @@ impl Permit {
         })
     }
 
+    /// Returns a request id that no other account can have (A15).
+    #[must_use]
+    pub fn own_request_id(&self, id: Arc<str>) -> Arc<str> {
+        match self.with(|call| call.subject.account.clone()).filter(|account| &**account != ANONYMOUS) {
+            Some(account) => BASE64_STANDARD.encode(keys::hash(&format!("{account}\0{id}"))).into(),
+            None => id,
+        }
+    }
+
     /// The decision, for an entry of the log.
     #[must_use]
     pub fn signature(&self) -> Option<pb::Author> {
@@ -274,8 +309,16 @@ impl Call {
     }
 
     fn identify(&mut self) -> Result<(), AccessError> {
-        self.subject = self.rules.identify(&self.credentials, wall()).map_err(|why| self.refuse_key(why))?;
+        self.subject = self.subject_under(&self.rules.clone())?;
         Ok(())
+    }
+
+    /// Identifies the caller under these rules. That counts as a use of its key (A16).
+    fn subject_under(&mut self, rules: &AccessState) -> Result<Subject, AccessError> {
+        if let Some(id) = self.credentials.shows.first().and_then(|shown| shown.strip_prefix("key:")) {
+            self.gate.expiry.note_key(id);
+        }
+        rules.identify(&self.credentials, wall()).map_err(|why| self.refuse_key(why))
     }
 
     fn review(&mut self, rules: Arc<AccessState>) -> Result<(), AccessError> {
@@ -331,7 +374,23 @@ impl Call {
         Err(AccessError::Denied { account: subject.account.clone(), caller, lacks: lack.to_string(), hint })
     }
 
+    /// Counts a new connection. Under enforced rules, each account leaves a tenth of all connections to the others (A15).
+    fn count_connection(&mut self, socket: &SocketInfo) -> Result<(), AccessError> {
+        let all = u32::try_from(self.gate.options.max_connections).unwrap_or(u32::MAX);
+        let is_limited = self.mode() == AccessMode::Enforced && !self.subject.superuser;
+        let limit = if is_limited { all - all.div_ceil(10) } else { 0 };
+        let place = self.gate.usage.connection(&self.subject.account, limit).inspect_err(|_| {
+            self.decision = Decision::Limited;
+            let cut = socket.cut.clone();
+            tokio::spawn(sleep(LAST_RESPONSE).map(move |()| cut.cancel()));
+        })?;
+        socket.place.get_or_init(|| place);
+        Ok(())
+    }
+
     fn refuse_key(&mut self, why: KeyError) -> AccessError {
+        // The client may have a new certificate by now, which it shows only on a new connection (A16).
+        self.reconnect.iter().for_each(CancellationToken::cancel);
         self.decision = Decision::Refused;
         let credential = self.credentials.shows.first().cloned().unwrap_or_default();
         let author = Author { account: ANONYMOUS.into(), credential, ..self.author() };

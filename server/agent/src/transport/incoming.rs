@@ -2,12 +2,12 @@
 
 use std::{
     io,
-    net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use futures_util::{Stream, future::OptionFuture};
+use rustix::process::geteuid;
 use tokio::{
     net::{TcpListener, UnixListener},
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -20,11 +20,14 @@ use super::{
     connection::Connection,
     entrance::{Entrance, Grumble, Probation},
     guard::Guard,
-    socket::{Carrier, Socket, SocketInfo},
+    socket::{Carrier, Local, Socket, SocketInfo},
 };
 
 /// Pause after a failed accept: most often the process has no free file descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Further connections for root on the Unix socket, so that no client can lock it out.
+const RESERVE: usize = 8;
 
 /// Where connections arrive.
 #[derive(Debug)]
@@ -95,6 +98,7 @@ pub fn incoming(
 struct Door {
     entrance: Entrance,
     places: Arc<Semaphore>,
+    reserve: Arc<Semaphore>,
     spare: Arc<Semaphore>,
     crowd: Grumble,
     failures: Grumble,
@@ -104,21 +108,30 @@ impl Door {
     fn new(entrance: Entrance) -> Self {
         let room = |limit: usize| Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS)));
         let (places, spare) = (room(entrance.limit), room(entrance.spare));
-        Self { entrance, places, spare, crowd: Grumble::default(), failures: Grumble::default() }
+        Self {
+            entrance,
+            places,
+            reserve: room(RESERVE),
+            spare,
+            crowd: Grumble::default(),
+            failures: Grumble::default(),
+        }
     }
 
     /// Takes in a connection when there is room.
     fn open(&mut self, carrier: Carrier, cut: &CancellationToken) -> Option<Socket> {
         let closed = |error: &io::Error| tracing::debug!(%error, "connection closed before the agent served it");
         let info = SocketInfo::of(&carrier, cut.child_token()).inspect_err(closed).ok()?;
-        let (permit, is_spare) = self.permit(info.remote)?;
+        let (permit, is_spare) = self.permit(&info)?;
         let probation = Probation::begin(&self.entrance, info.admission.clone());
         Socket::new(carrier, SocketInfo { is_spare, ..info }, Some(probation), Some(permit)).inspect_err(closed).ok()
     }
 
     /// A place, and whether it is a spare one.
-    fn permit(&mut self, remote: SocketAddr) -> Option<(OwnedSemaphorePermit, bool)> {
-        if let Ok(permit) = Arc::clone(&self.places).try_acquire_owned() {
+    fn permit(&mut self, SocketInfo { remote, local, .. }: &SocketInfo) -> Option<(OwnedSemaphorePermit, bool)> {
+        let is_root = matches!(local, Local::Unix { uid } if *uid == 0 || *uid == geteuid().as_raw());
+        let mut places = [&self.places].into_iter().chain(is_root.then_some(&self.reserve));
+        if let Some(permit) = places.find_map(|places| Arc::clone(places).try_acquire_owned().ok()) {
             return Some((permit, false));
         }
         self.entrance.turned_away.full.inc();

@@ -52,6 +52,8 @@ pub struct SocketInfo {
     pub is_tls: bool,
     /// What the connection proves about its client. The first call finds that out.
     pub credentials: Arc<OnceLock<Arc<Credentials>>>,
+    /// Its place among the connections of an account. The first call that is identified takes it.
+    pub place: Arc<OnceLock<Arc<()>>>,
     /// Asks a client whether it still runs.
     pub pinger: Arc<Pinger>,
 }
@@ -89,7 +91,7 @@ impl SocketInfo {
             Either::Left(tcp) => (tcp.peer_addr()?, Local::Tcp(tcp.local_addr()?)),
             Either::Right(unix) => (([127, 0, 0, 1], 0).into(), Local::Unix { uid: unix.peer_cred()?.uid() }),
         };
-        let (admission, credentials, pinger) = <_>::default();
+        let (admission, credentials, place, pinger) = <_>::default();
         Ok(Self {
             remote,
             local,
@@ -100,6 +102,7 @@ impl SocketInfo {
             certificate: None,
             is_tls: false,
             credentials,
+            place,
             pinger,
         })
     }

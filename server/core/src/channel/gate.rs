@@ -145,8 +145,10 @@ impl Gate {
         {
             // A member of the view is about to follow.
             if ours.supersedes(theirs) && member().is_none_or(|member| member.id != peer.id) {
-                let text =
-                    format!("the forced cluster {ours} has replaced {theirs}: empty the data folder of {}", peer.name);
+                // The data folders of a site have its own data, too.
+                let remedy =
+                    if hello.seat.is_some() { "change above.rejoin on the agents" } else { "empty the data folder" };
+                let text = format!("the forced cluster {ours} has replaced {theirs}: {remedy} of {}", peer.name);
                 return Err((Refusal::Superseded, text));
             }
             let name = &self.cluster;

@@ -382,6 +382,19 @@ impl Quorum {
         }
     }
 
+    /// Lets the only voter continue the grant of its earlier seat (H2). No other vote can tell it on whom the leases rest.
+    pub(super) fn rest_on_own_vote(&mut self) {
+        let Some(epoch) = self.right.grant().filter(|grant| grant.primary == self.me).map(|grant| grant.epoch) else {
+            return;
+        };
+        if self.state.leading && self.votes.voter_sets(epoch).is_none() {
+            let sets = self.state.configs();
+            if sets.iter().flatten().eq([&self.me.id]) {
+                self.votes.rest_on(epoch, &Arc::new(VoterSets { number: 1, index: self.state.voters_index, sets }));
+            }
+        }
+    }
+
     /// When the log has gone over to new voters, leases do not need those before any more. The primary says so, but may
     /// fail first; so each node also sees it in its own log.
     pub(super) fn rest_on_log(&mut self) {

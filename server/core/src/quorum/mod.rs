@@ -439,6 +439,7 @@ impl Quorum {
         self.go_over(now, out);
         self.rest();
         self.rest_on_log();
+        self.rest_on_own_vote();
         self.count(now);
         self.proclaim(now, out);
         self.note_suffrage(out);

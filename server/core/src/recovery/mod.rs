@@ -30,7 +30,7 @@ mod tickets;
 mod unit;
 
 use alloc::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     vec::Vec,
 };
@@ -459,6 +459,12 @@ impl Recovery {
     #[must_use]
     pub fn not_ready(&self) -> BTreeMap<ServiceName, usize> {
         self.lead.as_ref().map(Lead::not_ready).unwrap_or_default()
+    }
+
+    /// Returns the services that have failed to stop; none if this node is not the primary.
+    #[must_use]
+    pub fn failed_stops(&self) -> BTreeSet<ServiceName> {
+        self.lead.as_ref().map(Lead::failed_stops).unwrap_or_default()
     }
 
     /// The next change that the cluster database must record, if this node is the primary.

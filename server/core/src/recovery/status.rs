@@ -280,6 +280,11 @@ impl Lead {
         counts
     }
 
+    pub(super) fn failed_stops(&self) -> BTreeSet<ServiceName> {
+        let units = self.posts.values().flat_map(|post| post.units.values());
+        units.filter(|unit| unit.safety.is_stuck).map(|unit| unit.slot.service.clone()).collect()
+    }
+
     fn waits(&self) -> Vec<Wait> {
         let mut waits = Vec::new();
         for (name, post) in &self.posts {

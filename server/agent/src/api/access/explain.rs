@@ -1,11 +1,17 @@
 //! Explains a decision step by step.
 
-use quorate_core::access::{ANONYMOUS, AccessState, Credentials, Need, Reach, Right, Subject};
+use quorate_core::{
+    access::{ANONYMOUS, AccessState, Credentials, Need, Reach, Right, Subject},
+    values::OWN,
+};
 use quorate_proto::v1::{self, ExplainAccessRequest};
 
 use crate::{
     access::Method,
-    api::shared::{error::ApiError, request::path},
+    api::shared::{
+        error::ApiError,
+        request::{claimable, path},
+    },
     clock::wall,
 };
 
@@ -63,5 +69,9 @@ fn needs(method: &Method, about: &str) -> Result<Vec<Need>, ApiError> {
         (v1::Right::Use, _) | (_, "EndReservation") => Some(Need::Path(path("path", about)?, Reach::Use)),
         _ => None,
     };
-    Ok(method.need().into_iter().chain(more).collect())
+    let own = (method.name.contains("ValueService/") && about.starts_with(OWN)).then_some(Need::Right(Right::Root));
+    if method.right == v1::Right::Use && own.is_none() && !about.is_empty() {
+        claimable("path", about)?;
+    }
+    Ok(method.need().into_iter().chain(more).chain(own).collect())
 }

@@ -113,7 +113,9 @@ impl AccessService for Accesses {
         let ApplyAccessRulesRequest { rules, dry_run, expected_revision } = request.into_inner();
         let rules = rules.ok_or_else(|| ApiError::bad_request("rules", "is missing"))?;
         let rules = records::rules(rules).map_err(|why| faulty("rules", &why))?;
-        let faults = rules.faults();
+        // A restore can bring back a space whose owner was removed. It may stay as it is.
+        let present = self.0.gate.rules.get().rules.faults();
+        let faults = Vec::from_iter(rules.faults().into_iter().filter(|fault| !present.contains(fault)));
         if !faults.is_empty() {
             return Err(faulty("rules", &faults.join("; ")).into());
         }

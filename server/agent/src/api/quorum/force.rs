@@ -76,7 +76,7 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         header: context.header(),
         cluster_uid: cluster.to_string(),
         members: members.into_iter().map(|(_, name)| name).collect(),
-        consequences: consequences(&lost_voters, uses_proofs),
+        consequences: consequences(&lost_voters, uses_proofs, context.about.level > 0),
         lost_voters: lost_voters.into_iter().collect(),
         quorum: Some(quorum::quorum(&now)),
     })
@@ -112,13 +112,17 @@ async fn formed(context: &Context, cluster: ClusterUid) -> Result<(), ApiError> 
 }
 
 /// The consequences of forming a new cluster.
-fn consequences(lost: &BTreeSet<String>, uses_proofs: bool) -> Vec<String> {
+fn consequences(lost: &BTreeSet<String>, uses_proofs: bool, has_sites: bool) -> Vec<String> {
     let lost: Vec<&str> = lost.iter().map(String::as_str).collect();
     let mut lines = vec![
         format!("voters given up: {}", lost.join(", ")),
         "if most of these voters still run and are only unreachable, there will be two clusters with quorum".into(),
         "changes to the cluster database that only these voters had are lost".into(),
-        "nodes outside the current view can join only after their data folder is removed".into(),
+        if has_sites {
+            "sites outside the current view can join only after above.rejoin is changed on their agents".into()
+        } else {
+            "nodes outside the current view can join only after their data folder is removed".into()
+        },
         "event streams start over, and epochs and revisions skip far ahead".into(),
     ];
     let proofs = "services with fencing or manual failover wait until you switch each missing node off, and run `quorate fence confirm` for it";

@@ -28,9 +28,7 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
             .chain(catalog.services.get(name))
             .try_for_each(|service| require(Need::Right(to_define(service))))?;
         require(Need::Service(name.to_string()))?;
-        // A dependent can move the group of a service with fencing, and delay its failover.
-        let needs = new.into_iter().flat_map(|service| service.needs()).filter_map(|on| catalog.services.get(on));
-        needs.filter(|on| catalog.requires_fencing(on)).try_for_each(|on| require_operation(on.name.as_str()))?;
+        new.into_iter().try_for_each(|service| check_influence(catalog, service))?;
         users.extend(new.map(|service| to_define(service)).filter(|right| *right != Right::Root));
     }
     // A service can read the keys of all services of its user.
@@ -39,10 +37,24 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
     neighbours.try_for_each(|other| require(Need::Service(other.name.to_string())))
 }
 
+/// Checks the services of others that a definition can move, stop or delay (A15): those that it names, and those of its ticket.
+fn check_influence(catalog: &Catalog, service: &Service) -> Result<(), ApiError> {
+    // The rules decide, not the mode, so that the report of the mode `open` is complete.
+    let is_author = |other: &Service| definition_needs(other).iter().all(|need| Permit::current().has(need));
+    let named = service.needs().chain(&service.placement.apart).filter_map(|name| catalog.services.get(name));
+    let of_ticket =
+        catalog.services.values().filter(|other| service.ticket.is_some() && other.ticket == service.ticket);
+    let mut others = named.chain(of_ticket).filter(|other| catalog.requires_fencing(other) || !is_author(other));
+    others.try_for_each(|other| require_operation(other.name.as_str()))
+}
+
 /// Returns whether the caller has the rights to replace the definition of a service.
 pub(super) fn may_define(service: &Service) -> bool {
-    let permit = Permit::current();
-    permit.allows(&Need::Right(to_define(service))) && permit.allows(&Need::Service(service.name.to_string()))
+    definition_needs(service).iter().all(|need| Permit::current().allows(need))
+}
+
+fn definition_needs(service: &Service) -> [Need; 2] {
+    [Need::Right(to_define(service)), Need::Service(service.name.to_string())]
 }
 
 fn to_define(service: &Service) -> Right {

@@ -45,7 +45,7 @@ impl Sessions {
     async fn open(&self, request: OpenSessionRequest, from: &Extensions) -> Result<OpenSessionResponse, ApiError> {
         let ttl = request.ttl.map(|ttl| span("ttl", ttl)).transpose()?.unwrap_or(TTL);
         let (text, group) = (label("label", &request.label)?, label("group", &request.group)?);
-        let id = request_id(&request.request_id)?;
+        let id = request_id(&request.request_id)?.map(|id| Permit::current().own_request_id(id));
         let process = Process::of(request.process_id, from)?;
         let opening = opening(&self.0, ttl, text, group, client_of(from));
         let (done, at) = self.0.coordinate(None, id, Act::Open(opening)).await?;

@@ -204,6 +204,10 @@ impl TicketHolder {
             let fact = match (ticket.stage, ticket.trouble(now, &survey)) {
                 (Stage::Ending, _) if is_free => Some(ProcessFactKind::Gone(String::from("stopped"))),
                 (Stage::Lapsed, _) if is_free => Some(ProcessFactKind::Lapsed),
+                // The next primary above may not know that the ticket ends.
+                (Stage::Ending, _) => {
+                    Some(ProcessFactKind::Degraded(String::from("its services have not stopped yet")))
+                }
                 (Stage::Held, Some((_, why))) => Some(ProcessFactKind::Degraded(why)),
                 (Stage::Held, None) if services.is_none_or(|services| services.is_ready) => {
                     Some(ProcessFactKind::Ready)

@@ -35,11 +35,16 @@ struct Shop {
 impl Shop {
     /// Returns the sites while site 0 runs the service.
     fn new(seed: u64) -> Self {
-        let mut both = Hierarchy::new(seed, &[3, 3, 1], Network::new(1, S / 500, S / 300), tune_seats);
+        Self::with_sites(seed, &[3, 3, 1])
+    }
+
+    /// The same with sites of these sizes.
+    fn with_sites(seed: u64, sizes: &[usize]) -> Self {
+        let mut both = Hierarchy::new(seed, sizes, Network::new(1, S / 500, S / 300), tune_seats);
         both.run_tickets();
         both.start();
         both.run_for(S * 20);
-        let mut ticket = both.sites[2].script_service(TICKET, None);
+        let mut ticket = both.sites[0].script_service(TICKET, None);
         (ticket.placement.preferred, ticket.placement.only_preferred) = (vec![host::name(0), host::name(1)], true);
         (ticket.loss_timeout, ticket.start_timeout, ticket.stop_timeout) = (S * 2, S * 3600, S * 3600);
         let mut shop = Self { both, ticket };
@@ -73,7 +78,7 @@ impl Shop {
     }
 
     fn name(&mut self, number: usize) -> ServiceName {
-        self.both.sites[2].script_service(number, None).name
+        self.both.sites[0].script_service(number, None).name
     }
 
     fn move_to(&mut self, site: usize) {
@@ -185,10 +190,24 @@ fn d4_token_rises_from_a_site_with_a_high_epoch_to_one_with_a_low_epoch() {
 }
 
 #[test]
+fn h2_ticket_goes_on_when_the_only_voting_site_changes_its_seat() {
+    for seed in 0..6 {
+        let mut shop = Shop::with_sites(seed, &[3, 3]);
+        let voter = shop.both.leading_site().unwrap();
+        shop.move_to(1 - voter);
+        shop.expect("recovery", S * 30, |shop| shop.runs(1 - voter, DB));
+        let seat = shop.both.leader(voter).unwrap();
+        shop.both.sites[voter].crash(seat);
+        shop.expect_no_stop(1 - voter, S * 30);
+    }
+}
+
+#[test]
 fn h3_services_of_a_ticket_run_in_one_site_through_random_faults_and_moves() {
-    for seed in 0..12 {
+    for seed in 0..18 {
         println!("seed {seed}");
-        let (mut shop, mut dice) = (Shop::new(seed), Dice::new(seed));
+        let sizes: &[usize] = if seed < 12 { &[3, 3, 1] } else { &[3, 3] };
+        let (mut shop, mut dice) = (Shop::with_sites(seed, sizes), Dice::new(seed));
         for _ in 0..20 {
             faults::strike(&mut shop.both, &mut dice);
             if shop.both.leading_site().is_some() && dice.chance(0.3) {
