@@ -88,3 +88,24 @@ async fn job_that_lacks_a_right_claims_no_period() {
     assert_eq!(Cli::new([agent.api()]).run(&job).await.code, 12);
     assert_eq!(root(agent).value("once/job").await.unwrap(), None);
 }
+
+#[tokio::test]
+async fn a15_owner_of_a_space_fills_neither_the_rules_nor_the_names_and_takes_no_service_from_its_author() {
+    let cluster = enforced(1, &format!("{RULES}accounts.alice.limits.names = 2")).await;
+    let (n1, file) = (cluster.agent("n1"), cluster.agent("n1").spec().log.with_extension("key"));
+    std::fs::write(&file, key(n1, "alice").await).unwrap();
+    let cli = Cli::new([n1.api()]);
+    let run = async |args: &[&str]| cli.run(&[&["--key-file", file.to_str().unwrap()], args].concat()).await;
+    let latch = run(&["barrier", "enter", "secret/latch", "--count=1", "--stays-open"]).await;
+    assert!(latch.stderr.contains("new barriers that stay open"), "{latch:?}");
+    let gift = run(&["access", "space", "set", "secret/gift", "--owner=service:web"]).await;
+    assert!(gift.stderr.contains("operate:web"), "{gift:?}");
+    let long = format!("secret/{}", vec!["x".repeat(120); 8].join("/"));
+    for number in 0.. {
+        let output = run(&["access", "space", "set", &format!("{long}{number}"), "--owner=alice"]).await;
+        if output.code != 0 {
+            assert!(number > 50 && output.stderr.contains("bytes of the spaces inside one space"), "{output:?}");
+            break;
+        }
+    }
+}

@@ -32,7 +32,10 @@ async fn a1_a_caller_without_rights_is_refused_by_every_method() {
         }
     }
     let need_a_session = ["CloseSession", "KeepAlive", "LeaveBarrier", "ReleaseLock", "Resign", "UnbindName"];
-    assert_eq!(served, need_a_session.into_iter().chain(["GetCaller", "GetQuorum", "StreamCalls"]).collect());
+    assert_eq!(
+        served,
+        need_a_session.into_iter().chain(["GetCaller", "GetQuorum", "RenewCertificate", "StreamCalls"]).collect()
+    );
 }
 
 /// The SDK sends these calls on one stream, as long as none fails.

@@ -109,7 +109,8 @@ async fn a15_only_authors_read_the_environment_and_a_redacted_copy_replaces_noth
 
 #[tokio::test]
 async fn a15_definition_needs_a_right_for_each_service_of_others_that_it_can_move_or_delay() {
-    let rules = "accounts.team.may = ['see', 'use', 'define:nobody']\n\
+    let rules = "accounts.keeper.may = ['see', 'operate:own']\n\
+                 accounts.team.may = ['see', 'use', 'define:nobody']\n\
                  accounts.trusted.may = ['see', 'use', 'define:nobody', 'operate:db']";
     let (cluster, stage) = (enforced(1, rules).await, Stage::default());
     let (n1, db) = (cluster.agent("n1"), || vec!["db".to_owned()]);
@@ -127,6 +128,12 @@ async fn a15_definition_needs_a_right_for_each_service_of_others_that_it_can_mov
         assert!(denied(define(&team, service.clone(), false).await).contains("operate:db"));
         define(&trusted, service, false).await.unwrap();
     }
+    define(&root(n1), placed(v1::Placement { with: "db".into(), ..<_>::default() }), false).await.unwrap();
+    let file = n1.spec().log.with_extension("key");
+    fs::write(&file, key(n1, "keeper").await).unwrap();
+    let maintain = ["--key-file", file.to_str().unwrap(), "maintenance", "on", "--service=own", "--reason=test"];
+    let refused = cluster.cli(&["n1"]).run(&maintain).await;
+    assert!(refused.stderr.contains("operate:db"), "{refused:?}");
     define(&team, own, false).await.unwrap();
     let dependent = v1::Service { requires: vec!["own".into()], ..service(&stage, "second", "nobody", "") };
     define(&team, dependent, false).await.unwrap();

@@ -267,7 +267,7 @@ async fn h2_ticket_goes_on_when_the_only_voting_site_changes_its_seat() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_site_reports_a_failed_stop_that_holds_up_a_ticket() {
+async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_after_the_loss_of_its_site() {
     let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
     let (root, file) = (shop.file("ocf"), shop.file("ocf/resource.d/test/Disk"));
     fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -291,7 +291,55 @@ async fn every_site_reports_a_failed_stop_that_holds_up_a_ticket() {
     is_healthy(&paris).await;
     paris.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
     says(&paris, &["status"], "site berlin: service disk has failed to stop").await;
+    says(&paris, &["status"], "next: quorate --at eu fence list").await;
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    sites.quorum().await;
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "fence confirm berlin").await;
     assert_eq!(shop.sites(), ["berlin"]);
     fs::remove_file(file.with_extension("on")).unwrap();
+    paris.stdout(&["--at", LEVEL, "fence", "confirm", "berlin", "--yes"]).await;
     shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn site_whose_services_are_disabled_or_whose_nodes_are_drained_is_no_standby() {
+    let sites = Sites::form(&THREE).await;
+    let (_shop, berlin, paris) = (open(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
+    for (change, undo, words) in [
+        (&["service", "disable", "db", "--reason=test"][..], &["service", "enable", "db"][..], "disabled there"),
+        (&["drain", "n1", "--reason=test"], &["undrain", "n1"], "db can run on no node"),
+    ] {
+        paris.stdout(change).await;
+        let status = says(&berlin, &["status"], words).await;
+        assert!(status.contains("no other site can take the ticket shop over"), "{status}");
+        assert_ne!(berlin.run(&["--at", LEVEL, "service", "move", "shop", "paris"]).await.code, 0);
+        paris.stdout(undo).await;
+        is_healthy(&berlin).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn site_does_not_leave_while_its_ticket_is_in_maintenance() {
+    let sites = Sites::form(&THREE).await;
+    let (shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    berlin.stdout(&["--at", LEVEL, "maintenance", "on", "--service", "shop", "--reason=test"]).await;
+    let refused = berlin.run(&["--at", LEVEL, "leave", "--yes"]).await;
+    assert!(refused.stderr.contains("end the maintenance first"), "{refused:?}");
+    shop.runs_in("berlin").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_with_the_files_of_another_ca_says_so() {
+    let (authority, other) = (Certificates::new("sites"), Certificates::new("other"));
+    let mut sites = Sites::form_with_tls(&[("berlin", 3), ("paris", 1), ("rome", 1)], &authority).await;
+    let leader = sites.site("berlin").holder().await;
+    let name = sites.site("berlin").others(&leader)[0].to_owned();
+    let agent = sites.site_mut("berlin").agent_mut(&name);
+    let [ours, theirs] =
+        [authority.ca(), other.node("berlin").key].map(|file| file.parent().unwrap().display().to_string());
+    let file = agent.spec().data.with_extension("toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace(&ours, &theirs)).unwrap();
+    agent.kill_dash_nine();
+    agent.restart();
+    says(&Cli::new([agent.socket()]), &["status"], "[above.tls] of this agent does not fit").await;
 }

@@ -223,7 +223,7 @@ async fn h3_a_site_does_not_get_a_ticket_whose_services_may_run_on_for_too_long(
     shop.runs_in("paris").await;
     assert_eq!(shop.sites(), ["paris"]);
     above.stdout(&["--at", LEVEL, "recovery", "--wait"]).await;
-    let why = above.stdout(&["--at", LEVEL, "service", "show", "shop"]).await;
+    let why = above.run(&["--at", LEVEL, "service", "move", "shop", "berlin"]).await.stderr;
     assert!(why.contains("db may need 2s to stop (`loss_timeout`)"), "{why}");
 }
 

@@ -28,7 +28,8 @@ async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {
 
     shop.allow(&cli, "sites = [\"berlin\", \"paris\", \"rome\"]\nneeds = [\"copy\"]\nstop_within = \"2s\"\n").await;
     shop.runs_in("paris").await;
-    says(&["service", "show", "shop"], "copy is not ready").await;
+    let refused = cli.run(&["--at", LEVEL, "service", "move", "shop", "berlin"]).await;
+    assert!(refused.stderr.contains("copy is not ready"), "{refused:?}");
     says(&["recovery", "what-if", "--fail", "paris"], "rome").await;
     order(&["service", "move", "--wait", "shop", "rome"]).await;
     shop.runs_in("rome").await;

@@ -8,14 +8,14 @@ use std::{
 
 use quorate::{Client, ClientOptions, TlsOptions};
 use quorate_tests::{
-    Agent, Cli, LIMIT, Plan, quorated,
+    Agent, Cli, LIMIT, Plan, metrics, quorated,
     services::PATIENT,
     tls::{Certificates, node},
     wait_for, wait_until,
 };
 use quorate_tls::{Pair, Subject};
 
-use crate::invited::{OWN_AUTHORITY, admit, expiry, founded};
+use crate::invited::{OWN_AUTHORITY, admit, founded};
 
 const ACCOUNTS: &str = "accounts.monitor.may = ['see']\naccounts.app = { shows = ['dns:app'], may = ['see'] }";
 
@@ -82,10 +82,11 @@ async fn a16_certificate_that_arrives_early_is_used_once_it_is_valid() {
     let (certificates, mut plan) = (Certificates::new("ours"), Plan::new(1).flags(&PATIENT));
     certificates.secure_peers(&mut plan.specs()[0]);
     let cluster = plan.form().await;
-    let before = expiry(cluster.agent("n1"), |_| true).await;
-    let from = SystemTime::now() + Duration::from_secs(5);
-    let _ = certificates.issue(&Subject { from, until: node("n1").until + Duration::from_secs(3600), ..node("n1") });
-    expiry(cluster.agent("n1"), |end| end > before).await;
+    let (from, until) = (SystemTime::now() + Duration::from_secs(5), node("n1").until + Duration::from_secs(3600));
+    let _ = certificates.issue(&Subject { from, until, ..node("n1") });
+    let line = format!("n1.pem\"}} {}", until.duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs());
+    wait_until("the new expiry", async || metrics(cluster.agent("n1")).await.is_ok_and(|all| all.contains(&line)))
+        .await;
 }
 
 #[tokio::test]
@@ -153,6 +154,8 @@ async fn readmit_says_that_the_node_needs_an_invitation() {
     cluster.quorum_all().await;
     let cli = cluster.cli(&["n1"]);
     cli.stdout(&["evict", "n4", "--reason=test", "--yes"]).await;
+    let client = cluster.agent("n1").client();
+    wait_until("the revocation", async || client.admission().await.is_ok_and(|all| all.keys.len() == 1)).await;
     let said = cli.run(&["readmit", "n4"]).await;
     assert!(said.code == 0 && format!("{said:?}").contains("quorate node invite n4"), "{said:?}");
 }

@@ -120,7 +120,9 @@ async fn key(mut app: App, action: KeyAction) -> Result<(), Failure> {
             match app.client.revoke_access_key(id).await?.revoked {
                 true => app.report(&json!({ "key_id": id }), &format!("Revoked key {id}")),
                 // The argument may be a secret.
-                false => Err(Failure::NotFound("there is no key with this id: see quorate access key list".to_owned())),
+                false => {
+                    Err(Failure::NotFound("there is no key with this id: see `quorate access key list`".to_owned()))
+                }
             }
         }
     }

@@ -52,7 +52,7 @@ pub async fn evict(mut app: App, args: EvictArgs) -> Result<(), Failure> {
     if now.instances.iter().any(|one| one.node_name == args.node && one.wanted) {
         let fencing = if may_be_fenced(&now, &args.node) { ", and a device will switch it off" } else { "" };
         question += &format!(
-            " It counts as lost: its services may be killed{fencing}. `quorate drain {name}` moves them in order first."
+            " It counts as lost: its services may be killed{fencing}. `quorate drain {name} --reason eviction` moves them in order first."
         );
     }
     let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;

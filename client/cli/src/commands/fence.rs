@@ -70,7 +70,8 @@ pub async fn require_applied(app: &App, config: v1::FencingConfig) -> Result<(),
         return Ok(());
     }
     Err(Failure::Usage(
-        "the fence devices in these files differ from the cluster's: run `quorate fence apply` with them first".into(),
+        "the fence devices in these files differ from the cluster's: run `quorate fence apply FILE` with them first"
+            .into(),
     ))
 }
 

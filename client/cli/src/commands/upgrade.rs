@@ -85,7 +85,7 @@ async fn take_turn(app: &App, limit: Duration) -> Result<Option<Session>, Failur
     let claim = |no_wait| v1::LockClaim { path: TURN.to_owned(), no_wait, ..v1::LockClaim::default() };
     let is_taken = session.acquire(claim(true)).await.is_err_and(|why| why.reason() == Some(&Reason::NameHeld));
     if is_taken {
-        say(app, &format!("another upgrade runs, and this one waits for its turn; see `quorate lock {TURN}`"));
+        say(app, &format!("another upgrade runs, and this one waits for its turn; see `quorate lock {TURN} --show`"));
         let limit = limit.saturating_mul(app.client.nodes().await?.nodes.len().try_into().unwrap_or(u32::MAX));
         let late = |_| Failure::Blocked(format!("another upgrade still runs after {}", short_duration(limit)));
         timeout(limit, session.acquire(claim(false))).await.map_err(late)??;

@@ -98,6 +98,7 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
         ));
     }
     if let Some(Services { defined, recovery }) = &view.tickets {
+        found.extend(services::fencing(endpoint, recovery));
         found.extend(services::down(endpoint, &defined.services, recovery));
         let has_other_sites = |shift: &&v1::Shift| {
             let mut tickets = defined.services.iter().filter_map(|one| one.service.as_ref());
@@ -106,11 +107,9 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
         };
         for shift in view.takeovers.iter().filter(|shift| shift.to_node.is_empty()).filter(has_other_sites) {
             let others = shift.reason.split("; ").filter(|part| !part.starts_with(&format!("{}: ", shift.from_node)));
-            let text = format!(
-                "no other site can take the ticket {} over: {}",
-                shift.service,
-                Vec::from_iter(others).join("; ")
-            );
+            let reasons = Vec::from_iter(others).join("; ");
+            let reasons = if reasons.is_empty() { "no other site is a member" } else { &reasons };
+            let text = format!("no other site can take the ticket {} over: {reasons}", shift.service);
             found.push(above(text, &format!("recovery what-if --drain {}", shift.from_node)));
         }
     }

@@ -36,7 +36,12 @@ fn hints(source: &str) -> Vec<(String, String)> {
         let command = code[at..].split(['`', '"', ';', ',', '(', '\n']).next().unwrap();
         (code[at - 2..at].to_owned(), command.trim().to_owned())
     };
-    found.map(hint).filter(|(_, command)| !command.starts_with("quorate {") && command != "quorate --at").collect()
+    // These are parts of sentences, of other hints, or of a search for a hint.
+    let is_part = |command: &str| {
+        ["quorate {", "quorate does not"].iter().any(|start| command.starts_with(start))
+            || ["quorate --at", "quorate free"].contains(&command)
+    };
+    found.map(hint).filter(|(_, command)| !is_part(command)).collect()
 }
 
 #[test]

@@ -100,7 +100,7 @@ pub fn report(answer: &v1::GetAccessReportResponse, paint: Paint) -> String {
 
 pub fn draft(answer: &v1::GetAccessReportResponse) -> String {
     format!(
-        "# A draft: it grants every right that a caller has tried to use, but no access to spaces. Review it.\n# {}\n\n{}",
+        "# A draft: it grants every right that a caller has tried to use, except define:USER and access to spaces. Review it.\n# {}\n\n{}",
         coverage(answer).join("\n# "),
         Rules::from(answer.draft.clone().unwrap_or_default()).to_toml()
     )

@@ -2,10 +2,12 @@
 
 use std::{
     sync::{Arc, Mutex},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
+use futures_util::future::OptionFuture;
 use quorate_core::types::{NodeName, SeatAbility};
+use rustls::ClientConfig;
 use tokio::{task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -17,12 +19,16 @@ use crate::{
     lock,
     problems::Subject,
     tls::{Known, PeerTls},
+    transport::handshake,
 };
 
 /// Pause before files that cannot be used are read again.
 const RETRY: Duration = Duration::from_secs(5);
-/// The name of the problem.
+/// Time after which unchanged files are compared with those of the seat again.
+const RECHECK: Duration = Duration::from_secs(300);
+/// The names of the problems.
 const PROBLEM: &str = "(files)";
+const TRUST: &str = "(trust)";
 
 /// TLS between sites. Once the files were good, all seats of this agent keep the last good ones. Clones share them.
 #[derive(Clone, Debug)]
@@ -72,8 +78,36 @@ impl SeatTls {
             sleep(RETRY).await;
         };
         below.problems.end(Subject::Above, PROBLEM);
-        let known = (self.known, self.config.data_dir.clone());
-        Caretaker { peer, api: None, known, metrics: below.metrics, problems: below.problems }.run(cancel).await;
+        let (known, metrics) = ((self.known.clone(), self.config.data_dir.clone()), below.metrics.clone());
+        let caretaker = Caretaker { peer: peer.clone(), api: None, known, metrics, problems: below.problems.clone() };
+        tokio::join!(caretaker.run(cancel), OptionFuture::from(peer.map(|peer| self.check_trust(peer, &below))));
+    }
+
+    /// Reports files of another CA than those of the seat. This agent's own port leads to the seat. Never ends.
+    async fn check_trust(&self, tls: PeerTls, below: &Below) {
+        let Some(address) = self.config.networks.first().map(|network| network.listen.to_string()) else { return };
+        let mut passed: Option<(Arc<ClientConfig>, Instant)> = None;
+        loop {
+            sleep(RETRY).await;
+            let files = tls.clone();
+            let Ok(Some(config)) = spawn_blocking(move || files.dialling()).await else { return };
+            if passed.as_ref().is_some_and(|(known, time)| Arc::ptr_eq(known, &config) && time.elapsed() < RECHECK) {
+                continue;
+            }
+            match handshake(&below.connector.dns, &address, config.clone()).await {
+                Some(Ok(())) => {
+                    passed = Some((config, Instant::now()));
+                    below.problems.end(Subject::Above, TRUST);
+                }
+                Some(Err(fault)) => {
+                    let text = format!(
+                        "[above.tls] of this agent does not fit that of the agent that represents the site: {fault}"
+                    );
+                    below.problems.begin(Subject::Above, TRUST, text);
+                }
+                None => {}
+            }
+        }
     }
 }
 

@@ -77,11 +77,7 @@ pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -
     let (credentials, is_local, is_tls) =
         match (from.get::<Vouched>(), from.get::<SocketInfo>(), from.get::<PageVisitor>()) {
             (Some(Vouched(credentials)), ..) => return only(credentials.clone()),
-            (_, Some(socket), _) => (
-                socket.credentials.get_or_init(|| Arc::new(of_connection(gate, socket))).clone(),
-                socket.is_local(),
-                socket.is_tls,
-            ),
+            (_, Some(socket), _) => (of_socket(gate, socket), socket.is_local(), socket.is_tls),
             (_, _, Some(PageVisitor { address, changes })) => {
                 let credentials =
                     Credentials { address: address.to_string().into(), strict: *changes, ..Credentials::default() };
@@ -144,6 +140,11 @@ fn key_of(certificate: &CertificateDer<'_>) -> Option<(String, [u8; 32])> {
     let names = quorate_tls::identities(certificate);
     let id = names.iter().find_map(|name| name.strip_prefix("uri:")?.strip_prefix(keys::CERTIFICATE_URI))?;
     Some((id.to_owned(), quorate_tls::key_hash(certificate)?))
+}
+
+/// Returns what a connection proves about its client. The first call finds that out.
+pub(super) fn of_socket(gate: &Gate, socket: &SocketInfo) -> Arc<Credentials> {
+    socket.credentials.get_or_init(|| Arc::new(of_connection(gate, socket))).clone()
 }
 
 /// The names in the client's certificate, then its user.

@@ -9,6 +9,7 @@
 //! Each level of an agent has one [`Gate`], which holds these parts.
 
 mod audit;
+mod connections;
 mod error;
 mod expiry;
 mod file;

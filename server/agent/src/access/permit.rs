@@ -1,12 +1,8 @@
 //! The access decisions of one call. A permit remembers what the call needed, and decides again when the rules change.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::sync::{Arc, Mutex};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use futures_util::FutureExt;
 use hyper::{HeaderMap, http::Extensions};
 use quorate_core::{
     access::{
@@ -17,7 +13,7 @@ use quorate_core::{
     wire::Permission,
 };
 use quorate_proto::{store::v1 as pb, v1};
-use tokio::{task::futures::TaskLocalFuture, time::sleep};
+use tokio::task::futures::TaskLocalFuture;
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -31,9 +27,6 @@ use super::{
     records,
 };
 use crate::{clock::wall, metrics::Decision, transport::SocketInfo};
-
-/// Time for the response before a connection over the limit is closed.
-const LAST_RESPONSE: Duration = Duration::from_millis(500);
 
 tokio::task_local! {
     /// The permit of the call that is being served.
@@ -101,7 +94,10 @@ impl Permit {
             return Err(call.refuse_key(why));
         }
         call.reconnect = reconnect;
-        socket.filter(|_| !is_known).map(|socket| call.count_connection(socket)).transpose()?;
+        if let Some(socket) = socket.filter(|_| !is_known) {
+            let counted = call.gate.count_connection(socket, &call.subject, call.mode());
+            counted.inspect_err(|_| call.decision = Decision::Limited)?;
+        }
         if other_token {
             call.require(Need::Key)?;
         }
@@ -372,20 +368,6 @@ impl Call {
             credential => format!("account {} ({credential})", subject.account),
         };
         Err(AccessError::Denied { account: subject.account.clone(), caller, lacks: lack.to_string(), hint })
-    }
-
-    /// Counts a new connection. Under enforced rules, each account leaves a tenth of all connections to the others (A15).
-    fn count_connection(&mut self, socket: &SocketInfo) -> Result<(), AccessError> {
-        let all = u32::try_from(self.gate.options.max_connections).unwrap_or(u32::MAX);
-        let is_limited = self.mode() == AccessMode::Enforced && !self.subject.superuser;
-        let limit = if is_limited { all - all.div_ceil(10) } else { 0 };
-        let place = self.gate.usage.connection(&self.subject.account, limit).inspect_err(|_| {
-            self.decision = Decision::Limited;
-            let cut = socket.cut.clone();
-            tokio::spawn(sleep(LAST_RESPONSE).map(move |()| cut.cancel()));
-        })?;
-        socket.place.get_or_init(|| place);
-        Ok(())
     }
 
     fn refuse_key(&mut self, why: KeyError) -> AccessError {

@@ -22,7 +22,7 @@ pub(super) fn text(refusal: Refusal, node: &str) -> String {
         }
         Refusal::Expired => format!("the invitation has expired: {invite}"),
         Refusal::Spent => format!(
-            "the invitation has already admitted another key: if that was not you, run `quorate evict {node}`; otherwise {invite}"
+            "the invitation has already admitted another key: if that was not you, run `quorate evict {node} --reason stranger`; otherwise {invite}"
         ),
         Refusal::Evicted => format!("node {node} is evicted: after `quorate readmit {node}`, {invite}"),
         Refusal::UnknownKey => format!("the key of this node is not recorded: stop the agent, {invite}"),

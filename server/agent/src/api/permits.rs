@@ -21,6 +21,7 @@ use super::{
 use crate::{
     access::{AccessError, Method, Permit},
     scheduling,
+    transport::SocketInfo,
 };
 
 /// Checks the calls of one level.
@@ -59,6 +60,10 @@ where
         // Programs stop when they cannot read quorum, so not even a bad key prevents that.
         let reads_quorum =
             method.is_some_and(|method| method.right == Right::Anyone && method.name.starts_with("QuorumService/"));
+        let reader = request.extensions().get::<SocketInfo>().filter(|_| reads_quorum);
+        if let Some(Err(why)) = reader.map(|socket| self.context.gate.count_quorum_reader(socket, request.headers())) {
+            return Either::Right(Box::pin(async move { Ok(Status::from(ApiError::from(why)).into_http()) }));
+        }
         if reads_quorum || !Method::is_public(request.uri().path()) {
             return Either::Left(self.inner.call(request));
         }

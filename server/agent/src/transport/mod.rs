@@ -64,7 +64,7 @@ pub use refusals::Refusals;
 use shared::{Arrival, Control, Line, Shared, What};
 pub use shared::{EndedHolder, Traffic};
 pub use socket::{Local, Socket, SocketInfo};
-pub use trust_check::check_trust;
+pub use trust_check::{check_trust, handshake};
 pub use tunnel::{ByteStream, Duplex, Tunnel, open_tunnel};
 
 use crate::{logging::Throttle, tls::PeerTls};

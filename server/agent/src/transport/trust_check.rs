@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_core::types::{Address, NodeName};
 use quorate_tls::Fault;
+use rustls::ClientConfig;
 use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
@@ -15,7 +16,10 @@ use super::{
     CallError, Connector,
     connector::{Target, attempt},
 };
-use crate::problems::{Problems, Subject};
+use crate::{
+    dns::Dns,
+    problems::{Problems, Subject},
+};
 
 /// Pause between two looks at the files, and between two handshakes with a member that has failed one.
 const EVERY: Duration = Duration::from_secs(5);
@@ -41,22 +45,30 @@ pub async fn check_trust<F: Future<Output = Vec<(NodeName, Address)>>>(
         }
         let before = std::mem::take(&mut suspects);
         for (name, address) in members().await.into_iter().filter(|(name, _)| is_new || before.contains(name)) {
-            let cut = CancellationToken::new();
-            let handshake = attempt(&connector.dns, Target::new(address.as_str(), &cut), Some(present.clone()));
-            match timeout(PATIENCE, handshake).await {
-                Ok(Err(CallError::Untrusted(fault @ (Fault::UnknownIssuer | Fault::Refused(_))))) => {
+            match handshake(&connector.dns, address.as_str(), present.clone()).await {
+                Some(Err(fault)) => {
                     let text =
                         format!("a new connection to {name} fails, so a restart would split the cluster: {fault}");
                     problems.begin(Subject::Certificate, &problem(&name), text);
                     suspects.insert(name);
                 }
-                Ok(Ok(_) | Err(CallError::Untrusted(_))) => problems.end(Subject::Certificate, &problem(&name)),
+                Some(Ok(())) => problems.end(Subject::Certificate, &problem(&name)),
                 // The member is tried again.
-                _ => suspects.extend([name]),
+                None => suspects.extend([name]),
             }
-            cut.cancel();
         }
         before.difference(&suspects).for_each(|name| problems.end(Subject::Certificate, &problem(name)));
+    }
+}
+
+/// Tries a handshake with the peer at this address. Returns whether both ends trust each other's CA; none without an answer.
+pub async fn handshake(dns: &Dns, address: &str, tls: Arc<ClientConfig>) -> Option<Result<(), Fault>> {
+    let cut = CancellationToken::new();
+    let _close = cut.clone().drop_guard();
+    match timeout(PATIENCE, attempt(dns, Target::new(address, &cut), Some(tls))).await.ok()? {
+        Err(CallError::Untrusted(fault @ (Fault::UnknownIssuer | Fault::Refused(_)))) => Some(Err(fault)),
+        Ok(_) | Err(CallError::Untrusted(_)) => Some(Ok(())),
+        Err(_) => None,
     }
 }
 

@@ -316,19 +316,21 @@ impl Catalog {
         }
     }
 
-    /// Whether instances of a service on a node are in maintenance. That of a service covers the earlier members of its group,
-    /// and with fencing all of them.
+    /// Returns whether the maintenance of a service covers another one: the earlier members of its group, and with fencing all.
+    #[must_use]
+    pub fn maintenance_covers(&self, name: &ServiceName, other: &ServiceName) -> bool {
+        self.services.get(name).zip(self.services.get(other)).is_some_and(|(member, own)| {
+            self.follows(name, other) || self.requires_fencing(member) && self.share_a_node(member, own)
+        })
+    }
+
+    /// Whether instances of a service on a node are in maintenance.
     #[must_use]
     pub fn is_maintained(&self, service: &ServiceName, node: &NodeName) -> bool {
         let has = |scope: Scope| self.maintained.contains_key(&scope);
         // Without its ticket a service must stop, whatever else there is.
         let needs_ticket = || self.services.get(service).is_some_and(|service| service.ticket.is_some());
-        let covers = |scope: &Scope| {
-            let Scope::Service(name) = scope else { return false };
-            self.services.get(name).zip(self.services.get(service)).is_some_and(|(member, own)| {
-                self.follows(name, service) || self.requires_fencing(member) && self.share_a_node(member, own)
-            })
-        };
+        let covers = |scope: &Scope| matches!(scope, Scope::Service(name) if self.maintenance_covers(name, service));
         !self.maintained.is_empty()
             && !needs_ticket()
             && (has(Scope::Cluster)

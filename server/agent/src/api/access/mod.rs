@@ -4,6 +4,7 @@ mod credentials;
 mod edit;
 mod explain;
 mod report;
+mod spaces;
 
 use std::{sync::Arc, time::Duration};
 
@@ -139,7 +140,10 @@ impl AccessService for Accesses {
             match state.rules.space_fault(&path, &space) {
                 _ if remove => state.rules.spaces.remove(&path),
                 Some(fault) => return Err(faulty("space", &fault)),
-                None => state.rules.spaces.insert(path.clone(), space.clone()),
+                None => {
+                    spaces::check(state, &path, &space)?;
+                    state.rules.spaces.insert(path.clone(), space.clone())
+                }
             };
             Ok(())
         });
@@ -171,7 +175,7 @@ impl AccessService for Accesses {
     ) -> Result<Response<ConfirmAccessModeResponse>, Status> {
         let edited = self.0.edit_access(false, |state| {
             if state.mode != AccessMode::Enforced {
-                let text = "the rules are not enforced, or their trial is over: run quorate access enforce";
+                let text = "the rules are not enforced, or their trial is over: run `quorate access enforce`";
                 return Err(ApiError::ClusterState { state: "not_enforced", text });
             }
             state.trial = None;

@@ -81,6 +81,17 @@ fn seen(access: Access<'_>, path: &Path) -> Option<v1::Barrier> {
 }
 
 impl Barriers {
+    /// Refuses a new barrier that stays open to an account with a limit of names. It would outlast the sessions that the limit counts.
+    async fn check_latch(&self, act: &Act) -> Result<(), ApiError> {
+        let Act::Enter { path, plan: Plan { stays_open: true, .. }, .. } = act else { return Ok(()) };
+        let (path, is_limited) = (path.clone(), Permit::current().permission().is_some_and(|one| one.names > 0));
+        if is_limited && self.0.handle.look(move |access| seen(access, &path)).await?.is_none() {
+            let what = "new barriers that stay open, for an account with a limit of names";
+            return Err(ApiError::LimitReached { what, limit: Some(0) });
+        }
+        Ok(())
+    }
+
     async fn enter(&self, request: EnterBarrierRequest, from: &Extensions) -> Result<EnterBarrierResponse, ApiError> {
         let node = self.0.about.identity.name.clone();
         let act = Act::Enter {
@@ -91,6 +102,7 @@ impl Barriers {
             generation: (request.generation > 0).then_some(request.generation),
         };
         let id = request_id(&request.request_id)?;
+        self.check_latch(&act).await?;
         let implicit;
         let needs_session = |plan: &Plan| plan.double || matches!(plan.parties, Parties::Group { .. });
         let proof = if request.session.is_empty() {

@@ -84,6 +84,7 @@ impl Membership {
             let problem = format!("has {} bytes; at most {MAX_REASON} are allowed", request.reason.len());
             return Err(ApiError::bad_request("reason", problem));
         }
+        super::hierarchy::check_eviction(&self.0, name.as_str()).await?;
         // The core refuses to evict the node itself.
         let is_myself = name == self.0.about.identity.name;
         let turn = self.0.await_departure(&name, DepartureKind::Eviction, accepts_end || is_myself).await?;
@@ -157,6 +158,7 @@ impl MembershipService for Membership {
                 "the agent has restarted meanwhile, and stays: its node may have been fenced, see `quorate history`";
             return Err(ApiError::ClusterState { state: "restarted", text }.into());
         }
+        super::hierarchy::check_leave(&self.0).await?;
         let (me, accepts_end) =
             (&self.0.about.identity.name, accepts_end(request.get_ref().end_quorum, request.metadata()));
         let turn = self.0.await_departure(me, DepartureKind::Leave, accepts_end).await?;

@@ -125,7 +125,7 @@ fn consequences(lost: &BTreeSet<String>, uses_proofs: bool, has_sites: bool) -> 
         },
         "event streams start over, and epochs and revisions skip far ahead".into(),
     ];
-    let proofs = "services with fencing or manual failover wait until you switch each missing node off, and run `quorate fence confirm` for it";
+    let proofs = "services with fencing or manual failover wait until you switch each missing node off, and run `quorate fence confirm NODE` for it";
     lines.extend(uses_proofs.then(|| proofs.into()));
     lines
 }

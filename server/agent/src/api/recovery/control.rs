@@ -173,6 +173,9 @@ impl Recoveries {
 
     async fn maintain(&self, scope: &Scope, why: Option<String>) -> Result<u64, ApiError> {
         let decide = |catalog: &Catalog| {
+            if let (Scope::Service(name), Some(_)) = (scope, &why) {
+                rights::check_maintenance(catalog, name)?;
+            }
             let same = catalog.maintained.get(scope) == why.as_ref();
             if same { Ok(Vec::new()) } else { Ok(vec![Edit::Maintain(scope.clone(), why.clone())]) }
         };

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_core::{
     access::{Need, Right},
     database::catalog::{Catalog, Edit},
-    types::service::Service,
+    types::{ServiceName, service::Service},
 };
 use quorate_proto::v1::control_service_request::Action;
 
@@ -68,6 +68,12 @@ fn to_define(service: &Service) -> Right {
 
 fn require_operation(service: &str) -> Result<(), ApiError> {
     require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
+}
+
+/// Checks the other services that the maintenance of a service covers.
+pub(super) fn check_maintenance(catalog: &Catalog, name: &ServiceName) -> Result<(), ApiError> {
+    let mut covered = catalog.services.keys().filter(|other| catalog.maintenance_covers(name, other));
+    covered.try_for_each(|other| require_operation(other.as_str()))
 }
 
 /// Checks an action of an operator.

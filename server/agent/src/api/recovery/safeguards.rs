@@ -107,7 +107,7 @@ pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<St
         None
     } else if catalog.requires_fencing(service) && devices.is_empty() {
         Some(format!(
-            "service {name}: the cluster has no fence device, so its failover waits for the node or for `quorate fence confirm`"
+            "service {name}: the cluster has no fence device, so its failover waits for the node or for `quorate fence confirm NODE`"
         ))
     } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
         Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))

@@ -97,6 +97,9 @@ impl Lead {
                 shift.why += &alloc::format!("{separator}it may fail: its probe misses a program on {node}");
             }
         }
+        if question.catalog.is_none() {
+            self.drop_troubled_sites(&mut shifts);
+        }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {
             // A move may be under way.
             let is_live = |node: &&NodeName| self.unit(&shift.slot, node).is_some_and(|unit| unit.state.is_live());

@@ -8,6 +8,7 @@ use alloc::{
 
 use super::{Lead, forecast::obstacles_text};
 use crate::{
+    database::catalog::Intent,
     recovery::{
         Survey, TicketSurvey,
         placement::{Facts, Obstacle, of_service, place},
@@ -40,13 +41,20 @@ impl Lead {
         for service in self.order.iter() {
             let (name, Some(ticket)) = (&service.name, &service.ticket) else { continue };
             let slowest = (name.clone(), service.loss_timeout);
-            let new =
-                TicketSurvey { slowest: slowest.clone(), is_ready: true, failure: None, obstacle: None, generation: 0 };
+            let new = TicketSurvey {
+                slowest: slowest.clone(),
+                is_ready: true,
+                is_disabled: true,
+                failure: None,
+                obstacle: None,
+                generation: 0,
+            };
             let services = survey.tickets.entry(ticket.clone()).or_insert(new);
             if slowest.1 > services.slowest.1 {
                 services.slowest = slowest;
             }
             services.is_ready &= self.is_ready_or_stopped(name);
+            services.is_disabled &= matches!(self.catalog.intents.get(name), Some(Intent::Disabled(_)));
             services.failure = services.failure.take().or(failures.remove(name));
             services.obstacle = services.obstacle.take().or(obstacles.remove(name));
             services.generation += service.revision + self.generations.get(name).copied().unwrap_or_default();
@@ -64,6 +72,8 @@ impl Lead {
         for post in self.posts.values() {
             for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
                 survey.in_use.extend(self.ticket_of(unit).cloned());
+                let stuck = self.ticket_of(unit).filter(|_| unit.safety.is_stuck);
+                survey.failed_stops.extend(stuck.map(|ticket| (ticket.clone(), unit.slot.service.clone())));
                 survey.has_unknown_process |= post.safety.is_none() && unit.state.is_live() && !self.is_current(unit);
             }
         }

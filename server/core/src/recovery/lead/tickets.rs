@@ -1,12 +1,12 @@
 //! Tickets at the primary. The primary of a site follows the tickets that it has, and the one above places them.
 
-use alloc::collections::BTreeSet;
+use alloc::{collections::BTreeSet, format};
 
 use super::{Lead, Say};
 use crate::{
-    recovery::placement::Facts,
-    types::{Instant, ServiceName, Slot, service::Failover},
-    wire::{UnitReport, UnitState},
+    recovery::{Shift, placement::Facts},
+    types::{Instant, NodeName, ServiceName, Slot, service::Failover},
+    wire::{Trouble, UnitReport, UnitState},
 };
 
 /// The tickets of a cluster in the cluster above.
@@ -77,12 +77,28 @@ impl Lead {
             let Some(site) = post.safety.as_ref().and_then(|safety| safety.site.as_ref()) else { continue };
             for (name, ticket) in &self.catalog.services {
                 let key = (name.clone(), node.clone());
-                let is_there =
-                    post.units.get(&Slot { service: name.clone(), index: 0 }).is_some_and(|unit| unit.state.is_live());
-                facts.site_obstacles.extend(site.obstacle(ticket).filter(|_| !is_there).map(|why| (key.clone(), why)));
+                let unit =
+                    post.units.get(&Slot { service: name.clone(), index: 0 }).filter(|unit| unit.state.is_live());
+                // A ticket that has to restart is placed anew, and its plan must say so.
+                let (is_there, runs_on) = (unit.is_some(), unit.is_some_and(|unit| self.is_current(unit)));
+                facts.site_obstacles.extend(site.obstacle(ticket).filter(|_| !runs_on).map(|why| (key.clone(), why)));
                 let trouble = site.tickets.get(name).and_then(|services| services.trouble.clone());
                 let stays = is_there && ticket.failover == Failover::Manual;
                 facts.troubles.extend(trouble.filter(|_| !stays).map(|trouble| (key, trouble)));
+            }
+        }
+    }
+
+    /// Takes the target from each forecast move of a ticket to a site where its services would not work.
+    pub(super) fn drop_troubled_sites(&self, shifts: &mut [Shift]) {
+        for shift in shifts {
+            let trouble = |site: &NodeName| {
+                let state = self.posts.get(site)?.safety.as_ref()?.site.as_ref()?;
+                let (kind, why) = state.tickets.get(&shift.slot.service)?.trouble.as_ref()?;
+                (*kind != Trouble::EarlierFailure).then(|| format!("{site}: {why}"))
+            };
+            if let Some(why) = shift.to.as_ref().and_then(trouble) {
+                (shift.to, shift.why) = (None, why);
             }
         }
     }

@@ -61,7 +61,7 @@ impl fmt::Display for Obstacle {
             Self::Maintenance => f.write_str("in maintenance, so nothing is started"),
             Self::Kept => f.write_str(
                 "absent since maintenance, and the instance may still run there \
-                 (see `quorate maintenance confirm-stopped`)",
+                 (see `quorate maintenance confirm-stopped NODE`)",
             ),
             Self::Unfenced => f.write_str("lost, and the instance may still run there (see `quorate fence list`)"),
             Self::QuorumEnds => f.write_str("quorum ends when the leaving nodes are gone"),

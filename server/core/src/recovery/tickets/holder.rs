@@ -204,6 +204,11 @@ impl TicketHolder {
             let fact = match (ticket.stage, ticket.trouble(now, &survey)) {
                 (Stage::Ending, _) if is_free => Some(ProcessFactKind::Gone(String::from("stopped"))),
                 (Stage::Lapsed, _) if is_free => Some(ProcessFactKind::Lapsed),
+                // The cluster above records that, so that the ticket also waits if the site is lost or evicted (H10).
+                (Stage::Ending | Stage::Lapsed, _) if survey.failed_stops.contains_key(&slot.service) => {
+                    let service = survey.failed_stops.get(&slot.service);
+                    service.map(|service| ProcessFactKind::Stuck(format!("{service} has failed to stop")))
+                }
                 // The next primary above may not know that the ticket ends.
                 (Stage::Ending, _) => {
                     Some(ProcessFactKind::Degraded(String::from("its services have not stopped yet")))
@@ -292,6 +297,9 @@ impl TicketHolder {
             });
             let trouble = match ticket.filter(|ticket| matches!(ticket.stage, Stage::Waiting | Stage::Held)) {
                 Some(ticket) => ticket.trouble(now, survey),
+                None if services.is_disabled => {
+                    Some((Trouble::NoNode, String::from("its services are disabled there")))
+                }
                 None => services.obstacle.clone().map(|why| (Trouble::NoNode, why)).or(failure),
             };
             state.tickets.insert(name.clone(), SiteTicket { slowest: services.slowest.clone(), trouble });

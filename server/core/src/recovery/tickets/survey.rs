@@ -16,6 +16,8 @@ pub struct Survey {
     pub tickets: BTreeMap<ServiceName, TicketSurvey>,
     /// The tickets under which a process may run or start, whatever the definitions say now.
     pub in_use: BTreeSet<ServiceName>,
+    /// The tickets with a service that has failed to stop, and that service.
+    pub failed_stops: BTreeMap<ServiceName, ServiceName>,
     /// Whether a process may run whose ticket is unknown.
     pub has_unknown_process: bool,
 }
@@ -27,6 +29,8 @@ pub struct TicketSurvey {
     pub slowest: (ServiceName, Duration),
     /// Whether all of them are ready or stopped.
     pub is_ready: bool,
+    /// Whether all services are disabled.
+    pub is_disabled: bool,
     /// The failure of a service that has been tried on all its nodes.
     pub failure: Option<String>,
     /// The reason why a service can run on no node, even with the ticket.

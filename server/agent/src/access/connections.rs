@@ -1,0 +1,46 @@
+//! The share of each account in the connections of an agent (A15).
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use hyper::{HeaderMap, header::AUTHORIZATION};
+use quorate_core::access::{AccessMode, Subject};
+use tokio::time::sleep;
+
+use super::{error::AccessError, gate::Gate, identity};
+use crate::{clock::wall, transport::SocketInfo};
+
+/// Time for the response before a connection over the limit is closed.
+const LAST_RESPONSE: Duration = Duration::from_millis(500);
+
+impl Gate {
+    /// Counts a new connection. Under enforced rules, each account leaves a tenth of all connections to the others.
+    pub(super) fn count_connection(
+        &self,
+        socket: &SocketInfo,
+        subject: &Subject,
+        mode: AccessMode,
+    ) -> Result<(), AccessError> {
+        let all = u32::try_from(self.options.max_connections).unwrap_or(u32::MAX);
+        let limit = if mode == AccessMode::Enforced && !subject.superuser { all - all.div_ceil(10) } else { 0 };
+        let place = self.usage.connection(&subject.account, limit).inspect_err(|_| {
+            let cut = socket.cut.clone();
+            tokio::spawn(sleep(LAST_RESPONSE).map(move |()| cut.cancel()));
+        })?;
+        socket.place.get_or_init(|| place);
+        Ok(())
+    }
+
+    /// Counts the connection of a caller that only reads quorum. Its key is not checked, so a caller with one is counted later.
+    ///
+    /// # Errors
+    /// [`AccessError::Limit`].
+    pub fn count_quorum_reader(&self, socket: &SocketInfo, headers: &HeaderMap) -> Result<(), AccessError> {
+        let (rules, credentials) = (self.rules.get(), identity::of_socket(self, socket));
+        if socket.place.get().is_some() || headers.contains_key(AUTHORIZATION) || socket.certificate.is_some() {
+            return Ok(());
+        }
+        let subject = rules.identify(&credentials, wall())?;
+        self.count_connection(socket, &subject, self.mode(&rules))
+    }
+}

@@ -1,0 +1,41 @@
+//! What keeps the owner of a space from harming other accounts with the spaces inside it (A15).
+
+use quorate_core::{
+    access::{AccessState, Need, Right, Space},
+    types::Path,
+};
+
+use crate::{
+    access::Permit,
+    api::shared::{error::ApiError, request::require},
+};
+
+/// Most bytes of all spaces inside the outermost space of an account.
+const MAX_BYTES: usize = 64 * 1024;
+/// Bytes that a space takes beside its path.
+const OVERHEAD: usize = 64;
+
+/// Checks a space that the caller sets.
+pub(super) fn check(state: &AccessState, path: &Path, space: &Space) -> Result<(), ApiError> {
+    let (permit, spaces) = (Permit::current(), &state.rules.spaces);
+    if permit.has(&Need::Right(Right::Root)) {
+        return Ok(());
+    }
+    // The author of a service must have all its spaces. So a new space can take the service from its author.
+    let shown = state.rules.accounts().get(space.owner.as_str()).into_iter().flat_map(|account| &account.shows);
+    let credentials = shown.map(|credential| &**credential).chain([space.owner.as_str()]);
+    for service in credentials.filter_map(|credential| credential.strip_prefix("service:")) {
+        require(Need::Right(Right::OperateService(service.into())))?;
+    }
+    let is_inside = |inner: &Path, outer: &Path| {
+        inner.as_str().strip_prefix(outer.as_str()).is_some_and(|rest| rest.starts_with('/'))
+    };
+    let account = permit.author().account;
+    let outermost = spaces.iter().find(|(outer, space)| is_inside(path, outer) && *space.owner == *account);
+    let Some((outermost, _)) = outermost.filter(|_| !spaces.contains_key(path)) else { return Ok(()) };
+    let inner = spaces.keys().filter(|inner| is_inside(inner, outermost)).chain([path]);
+    if inner.map(|inner| inner.as_str().len() + OVERHEAD).sum::<usize>() > MAX_BYTES {
+        return Err(ApiError::LimitReached { what: "bytes of the spaces inside one space", limit: Some(MAX_BYTES) });
+    }
+    Ok(())
+}
