@@ -8,7 +8,7 @@ use tokio::{task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    clock::wall,
+    expiry::warning,
     metrics::Metrics,
     problems::{Problems, Subject},
     tls::{ApiTls, Expiry, Known, Own, PeerTls},
@@ -16,10 +16,6 @@ use crate::{
 
 /// How often the files are looked at.
 const EVERY: Duration = Duration::from_secs(5);
-const HOUR: i64 = 3600;
-const DAY: i64 = 24 * HOUR;
-/// How long before it expires a certificate should have been renewed; for one that is valid for a short time, a fifth of it.
-const AHEAD: i64 = 21 * DAY;
 
 /// Looks after the certificates of an agent.
 #[derive(Clone, Debug)]
@@ -89,21 +85,4 @@ impl Caretaker {
             set(part, expiry.and_then(warning));
         }
     }
-}
-
-/// Returns the time before its end at which a credential with this lifetime should have been renewed, in seconds.
-#[must_use]
-pub fn renewal_time(lifetime: i64) -> i64 {
-    AHEAD.min(lifetime / 5)
-}
-
-/// Returns the warning about a certificate that is due for renewal. `then` says what follows from its expiry.
-#[must_use]
-pub fn warning(what: &str, (from, until): (i64, i64), then: &str) -> Option<String> {
-    let left = until - i64::try_from(wall().0 / 1000).unwrap_or(i64::MAX);
-    (left <= renewal_time(until - from)).then(|| match left {
-        ..0 => format!("{what} has expired, and {then}: renew it"),
-        0..DAY => format!("{what} expires in less than {} h: renew it", left / HOUR + 1),
-        _ => format!("{what} expires in {} days: renew it", left / DAY),
-    })
 }

@@ -21,6 +21,7 @@ pub mod dns;
 pub mod driver;
 pub mod ended;
 pub mod error;
+mod expiry;
 pub mod http;
 pub mod init;
 pub mod level;

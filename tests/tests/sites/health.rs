@@ -292,12 +292,14 @@ async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_aft
     paris.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
     says(&paris, &["status"], "site berlin: service disk has failed to stop").await;
     says(&paris, &["status"], "next: quorate --at eu fence list").await;
+    // This change comes after the record of the failed stop.
+    shop.allow(&paris, &format!("{TICKET}description = 'later'\n")).await;
     sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
     sites.quorum().await;
-    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "fence confirm berlin").await;
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
     assert_eq!(shop.sites(), ["berlin"]);
     fs::remove_file(file.with_extension("on")).unwrap();
-    paris.stdout(&["--at", LEVEL, "fence", "confirm", "berlin", "--yes"]).await;
+    paris.stdout(&["--at", LEVEL, "maintenance", "confirm-stopped", "berlin", "--yes"]).await;
     shop.runs_in("paris").await;
 }
 

@@ -135,7 +135,8 @@ fn confirm_also(question: &str, loss: Option<String>, yes: bool, end_quorum: boo
 /// Turns the cluster's refusal to end quorum into the failure that names the flag.
 fn refusal(error: Error) -> Failure {
     match error.reason() {
-        Some(Reason::ClusterState) => {
+        // The SDK does not pass on which state it is.
+        Some(Reason::ClusterState) if error.to_string().contains("end_quorum") => {
             Failure::EndsQuorum("The remaining nodes will lose quorum: another voter has gone, is silent, or cannot write. See `quorate status`.".to_owned())
         }
         _ => error.into(),

@@ -9,7 +9,7 @@ use crate::words::{clean, count};
 /// Most services that are named one by one.
 const NAMED: usize = 5;
 /// Seconds of recovery after which a participant is named.
-const PARTICIPANT_PATIENCE: i64 = 5;
+const PARTICIPANT_TIMEOUT: i64 = 5;
 
 /// Those that fail, suit no node, or wait for an operator. A first start, or a service that requires one of these, is none.
 pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
@@ -48,7 +48,7 @@ pub fn fencing(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
 
 /// Returns the programs for which recovery has waited for long. Services on higher levels wait with it.
 pub fn participants(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
-    let is_late = recovery.took.is_none() && recovery.since.is_some_and(|since| since.seconds >= PARTICIPANT_PATIENCE);
+    let is_late = recovery.took.is_none() && recovery.since.is_some_and(|since| since.seconds >= PARTICIPANT_TIMEOUT);
     let is_participant = |wait: &&v1::RecoveryWait| {
         let nodes = recovery.nodes.iter().filter(|node| node.node_name == wait.node_name);
         is_late && nodes.flat_map(|node| &node.participants).any(|one| one.name == wait.what)

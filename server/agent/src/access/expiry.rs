@@ -16,8 +16,8 @@ use tokio::time::sleep;
 
 use super::{gate::Gate, keys::DEFAULT_LIFETIME, lock};
 use crate::{
-    certificates::{renewal_time, warning},
     clock::wall,
+    expiry::{renewal_time, warning},
     problems::Subject,
 };
 

@@ -22,7 +22,7 @@ pub(super) struct Usage {
     connections: Places,
 }
 
-/// What each account has open. Each open thing holds a reference.
+/// The open streams or connections of each account. Each one holds a reference.
 #[derive(Debug, Default)]
 struct Places(Mutex<HashMap<Arc<str>, Arc<()>>>);
 

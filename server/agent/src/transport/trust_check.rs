@@ -24,7 +24,7 @@ use crate::{
 /// Pause between two looks at the files, and between two handshakes with a member that has failed one.
 const EVERY: Duration = Duration::from_secs(5);
 /// Time limit of a handshake.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tries a handshake with all other members after each change of the TLS files, and repeats those that fail. Never ends while the
 /// certificates come from files.
@@ -65,7 +65,7 @@ pub async fn check_trust<F: Future<Output = Vec<(NodeName, Address)>>>(
 pub async fn handshake(dns: &Dns, address: &str, tls: Arc<ClientConfig>) -> Option<Result<(), Fault>> {
     let cut = CancellationToken::new();
     let _close = cut.clone().drop_guard();
-    match timeout(PATIENCE, attempt(dns, Target::new(address, &cut), Some(tls))).await.ok()? {
+    match timeout(TIMEOUT, attempt(dns, Target::new(address, &cut), Some(tls))).await.ok()? {
         Err(CallError::Untrusted(fault @ (Fault::UnknownIssuer | Fault::Refused(_)))) => Some(Err(fault)),
         Ok(_) | Err(CallError::Untrusted(_)) => Some(Ok(())),
         Err(_) => None,

@@ -1,4 +1,4 @@
-//! What keeps the owner of a space from harming other accounts with the spaces inside it (A15).
+//! Checks of new spaces, so that the owner of a space cannot harm other accounts (A15).
 
 use quorate_core::{
     access::{AccessState, Need, Right, Space},

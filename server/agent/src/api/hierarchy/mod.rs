@@ -80,7 +80,7 @@ pub(super) async fn check_leave(context: &Context) -> Result<(), ApiError> {
     if context.about.level > 0 && context.handle.epoch() > 0 {
         let catalog = context.latest_database().await?.rules.catalog;
         if catalog.kept.iter().any(|(_, site)| *site == context.about.identity.name) {
-            let text = "a ticket of this site is in maintenance, so it cannot move: end the maintenance first";
+            let text = "a ticket of this site cannot move: end the maintenance first, or repair its failed stop";
             return Err(ApiError::ClusterState { state: "maintenance", text });
         }
     }

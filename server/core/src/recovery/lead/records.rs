@@ -19,12 +19,15 @@ impl Lead {
 
     /// An instance that runs in maintenance without a record of it, or a record without such an instance.
     fn unkept(&self) -> Option<((Slot, NodeName), bool)> {
-        if self.catalog.maintained.is_empty() && self.catalog.kept.is_empty() {
+        if self.catalog.maintained.is_empty() && self.catalog.kept.is_empty() && !self.is_seat {
             return None;
         }
         let runs_on = |slot: &Slot, node: &NodeName| {
             let is_maintained = || self.catalog.is_maintained(&slot.service, node);
-            self.unit(slot, node).is_some_and(|unit| unit.kept || unit.state == UnitState::Ready && is_maintained())
+            // A cluster of clusters has no duties. So this record also holds a ticket that has failed to stop (H10).
+            self.unit(slot, node).is_some_and(|unit| {
+                unit.kept || unit.state == UnitState::Ready && is_maintained() || self.is_seat && unit.safety.is_stuck
+            })
         };
         let reported = self.posts.iter().filter(|(_, post)| post.reported);
         let units = reported.flat_map(|(node, post)| post.units.keys().map(move |slot| (slot, node)));

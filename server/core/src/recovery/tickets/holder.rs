@@ -17,7 +17,7 @@ const MARGIN: Duration = Duration::from_millis(500);
 /// Length of the lease of a ticket whose right has no end.
 const ENDLESS_LEASE: Duration = Duration::from_secs(5);
 /// Time for which a service may be without a node before its ticket may leave. It covers the restart of an agent.
-const PLACEMENT_PATIENCE: Duration = Duration::from_secs(10);
+const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for which the services of a ticket must be ready before their earlier failure is forgotten.
 const PROBATION: Duration = Duration::from_secs(10);
 /// Pause before a ticket returns to a site that it has left for a failure: at first, and at most. It doubles each time.
@@ -103,7 +103,7 @@ impl Ticket {
     /// Returns the reason why its services do not work in this site.
     fn trouble(&self, now: Instant, survey: &Survey) -> Option<(Trouble, String)> {
         let services = survey.tickets.get(&self.run.service.name)?;
-        let has_waited = self.unplaced_since.is_some_and(|since| now.since(since) >= PLACEMENT_PATIENCE);
+        let has_waited = self.unplaced_since.is_some_and(|since| now.since(since) >= PLACEMENT_TIMEOUT);
         let obstacle = services.obstacle.clone().filter(|_| has_waited).map(|why| (Trouble::NoNode, why));
         services.failure.clone().map(|why| (Trouble::Failure, why)).or(obstacle)
     }

@@ -160,6 +160,7 @@ fn u9_neither_move_nor_failback_goes_to_a_site_whose_needs_are_unmet() {
     let mut shop = Shop::new(3);
     let copy = shop.name(COPY).to_string();
     shop.change_ticket(|ticket| ticket.site_needs = vec![copy]);
+    shop.both.run_for(S);
     shop.move_to(1);
     shop.expect_no_stop(0, S * 20);
     shop.define(1, COPY, b"");
