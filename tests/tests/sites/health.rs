@@ -292,8 +292,8 @@ async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_aft
     paris.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
     says(&paris, &["status"], "site berlin: service disk has failed to stop").await;
     says(&paris, &["status"], "next: quorate --at eu fence list").await;
-    // This change comes after the record of the failed stop.
-    shop.allow(&paris, &format!("{TICKET}description = 'later'\n")).await;
+    // The primary records the failed stop within a heartbeat.
+    says(&paris, &["--at", LEVEL, "recovery", "what-if", "--fail", "berlin"], "may still run there").await;
     sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
     sites.quorum().await;
     says(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
