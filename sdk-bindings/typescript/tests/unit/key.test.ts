@@ -84,7 +84,10 @@ test("an endpoint may be an IPv6 address", async () => {
     router.service(v1.AccessService, { getCaller: (_, { url }) => ({ shows: [new URL(url).hostname] }) });
   });
   await serving(server, async (endpoint) => {
-    await using client = new Client({ endpoints: [endpoint.replace("127.0.0.1", "[::ffff:7f00:1]")], key: "qk.secret" });
+    await using client = new Client({
+      endpoints: [endpoint.replace("127.0.0.1", "[::ffff:7f00:1]")],
+      key: "qk.secret",
+    });
     assert.deepEqual((await client.caller()).shows, ["[::ffff:7f00:1]"]);
   });
 });
