@@ -89,7 +89,7 @@ impl Guard {
                 turn_away(socket, SPEAKS_PLAIN).await;
                 Err(Some(if self.tls.is_some() { Fault::NotAdmitted } else { Fault::SpeaksTls }))
             }
-            None if !(self.accepts_plain)(&socket.info()) => {
+            None if !(self.accepts_plain)(socket.info()) => {
                 turn_away(
                     socket,
                     if head.starts_with(HTTP2) || head.starts_with(&[0]) { SPEAKS_TLS } else { HTTP1_SPEAKS_TLS },

@@ -183,7 +183,7 @@ impl History {
     /// Returns the position of the record to drop, so that a flood from one source displaces only its own records (A15). Each
     /// account is a source, and so are the notes of agents, and all other records.
     fn oldest_of_largest_source(&self, by_count: bool) -> usize {
-        let mut sources: BTreeMap<(Option<&str>, bool), (usize, Reverse<usize>)> = BTreeMap::new();
+        let mut sources: BTreeMap<_, (usize, Reverse<usize>)> = BTreeMap::new();
         for (at, record) in self.records.iter().enumerate() {
             let account = record.author.as_ref().map(|author| &*author.account);
             let source = (account, account.is_none() && matches!(record.kind, RecordKind::Action(_)));
