@@ -112,10 +112,8 @@ impl Node {
         let told = |name: &NodeName| integration.report(name).cloned();
         // Without quorum no other node can take over the vote. Quorum may return soon.
         let works = !self.is_idle(now);
-        // Nobody stays to take anything over from the only member, or in a shutdown of the cluster.
-        let is_alone = || integration.view().0.is_some_and(|view| view.members.len() == 1);
-        let is_free =
-            || is_alone() || self.recovery.shutdown_time().is_some() || self.quorum.is_free(now, &told, works);
+        // In a shutdown of the cluster, nobody stays to take anything over.
+        let is_free = || self.recovery.shutdown_time().is_some() || self.quorum.is_free(now, &told, works);
         let is_needed = |until: Instant| works && self.quorum.is_needed(now, &told) && now.at < until + LAST_VOTE;
         if let Departure::HandingOver { until, .. } = self.departure
             && (self.recovery.patience().is_none() && is_free() || until <= now.at && !is_needed(until))
