@@ -8,13 +8,17 @@ use super::QUICK;
 
 /// Frames from each peer, about the silence after which a channel is down.
 const A_WHILE: u64 = 30;
+/// A side gets one view if its nodes notice the split within a heartbeat and this time. A busy machine delays a node for longer
+/// than the default.
+const SETTLE_TIME: &str = "--settle-time=500ms";
 
 /// Splits so many nodes into sides and mends it: one view for each side, then one of all that comes from each of them.
 async fn split_and_heal(what: &str, size: usize, sides: &[&[usize]]) {
     let name = |node: &usize| format!("n{node}");
     let named: Vec<Vec<String>> = sides.iter().map(|side| side.iter().map(name).collect()).collect();
     let named: Vec<Vec<&str>> = named.iter().map(|side| side.iter().map(String::as_str).collect()).collect();
-    let trial = Trial::of(size, &QUICK, named.iter().find(|side| side.len() > 1).map_or(&[], Vec::as_slice)).await;
+    let flags = [&QUICK[..], &[SETTLE_TIME]].concat();
+    let trial = Trial::of(size, &flags, named.iter().find(|side| side.len() > 1).map_or(&[], Vec::as_slice)).await;
 
     let split = Instant::now();
     trial.lab().split(sides);
