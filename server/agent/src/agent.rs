@@ -294,9 +294,9 @@ impl Agent {
 
     async fn leave(&mut self) -> Result<Ended, tokio::task::JoinError> {
         let handle = self.handle.clone();
-        let services = handle.look(|access| access.services_patience()).await.ok().flatten().unwrap_or_default();
+        let handover = handle.look(|access| access.handover_time()).await.unwrap_or_default();
         tokio::spawn(async move { handle.leave().await });
-        if let Ok(ended) = timeout(self.leave_limit + services, &mut self.driver).await {
+        if let Ok(ended) = timeout(self.leave_limit + handover, &mut self.driver).await {
             return ended;
         }
         tracing::warn!(

@@ -80,3 +80,13 @@ async fn all_leave_together() {
     }
     println!("all three have ended {:?} after SIGTERM", asked.elapsed());
 }
+
+#[tokio::test]
+async fn only_member_finishes_its_departure_also_with_long_times() {
+    let mut cluster = Plan::new(1).flags(&["--lease=3s", "--heartbeat=500ms", "--detect-timeout=5s"]).quorate().start();
+    cluster.quorum_all().await;
+    cluster.agent("n1").sigterm();
+    assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(0));
+    let log = cluster.agent("n1").log();
+    assert!(!log.contains("took too long"), "{log}");
+}

@@ -182,10 +182,10 @@ impl<'a> Access<'a> {
         self.node.loss_times()
     }
 
-    /// How long the services of this node may need to end; none when nothing runs.
+    /// Returns for how long a departure may wait for the stops of services and for a successor.
     #[must_use]
-    pub fn services_patience(&self) -> Option<Duration> {
-        self.node.recovers().patience()
+    pub fn handover_time(&self) -> Duration {
+        self.node.handover_time()
     }
 
     /// What changed after this revision, as far as it is committed.

@@ -89,12 +89,17 @@ impl Node {
         }
     }
 
+    /// Returns for how long a departure may wait for the stops of services and for a successor.
+    #[must_use]
+    pub fn handover_time(&self) -> Duration {
+        self.recovery.patience().unwrap_or_default() + self.quorum.patience()
+    }
+
     /// Leaves once nothing depends on this node, or it has tried for long enough.
     pub(super) fn on_leave(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.departure == Departure::Staying {
-            let services = self.recovery.patience().unwrap_or_default();
-            let until = now.at + self.quorum.patience();
-            self.departure = Departure::HandingOver { until, limit: until + services };
+            let (until, limit) = (now.at + self.quorum.patience(), now.at + self.handover_time());
+            self.departure = Departure::HandingOver { until, limit };
             self.recovery(now, out, |recovery, out| recovery.on_leave(now.at, out));
             self.told(|quorum, told, out| quorum.resign(now, told, out));
         }
