@@ -43,7 +43,7 @@ mod values;
 mod voters;
 
 use crate::app::App;
-use crate::args::{Cli, Command};
+use crate::args::{AgentArgs, Cli, Command};
 use crate::failure::Failure;
 use crate::output::Output;
 
@@ -76,7 +76,6 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
             | Command::Voters(_)
             | Command::Explain(_)
             | Command::Links(_)
-            | Command::Access(_)
             | Command::ForceNewCluster(_)
             | Command::Free(_)
             | Command::Service(_)
@@ -85,7 +84,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
             | Command::Undrain(_)
             | Command::Maintenance(_)
             | Command::Fence(_)
-            | Command::Agent(_)
+            | Command::Agent(AgentArgs { config: false })
     ) {
         app.out.qualify_hints();
     }

@@ -63,7 +63,8 @@ pub fn of_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>,
 /// The fields of a definition with their values as TOML, by their paths, as in `placement.instances`.
 pub fn fields(definition: &Definition) -> BTreeMap<String, String> {
     let mut fields = BTreeMap::new();
-    if let Ok(toml::Value::Table(table)) = toml::Value::try_from(definition) {
+    let value = definition.to_ticket().map_or_else(|| toml::Value::try_from(definition), toml::Value::try_from);
+    if let Ok(toml::Value::Table(table)) = value {
         flatten("", &table, &mut fields);
         // Resources have no watchdog, though the long form uses that key for the interval of their monitor.
         if table.contains_key("ocf") || table.contains_key("systemd") {

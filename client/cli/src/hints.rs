@@ -17,6 +17,11 @@ pub fn set_level(level: &str) {
     LEVEL.get_or_init(|| level.to_owned());
 }
 
+/// Returns whether the command names a level.
+pub fn has_level() -> bool {
+    LEVEL.get().is_some()
+}
+
 /// Returns a text whose commands name the level of this command.
 pub fn qualified(text: &str) -> Cow<'_, str> {
     LEVEL.get().map_or(Cow::Borrowed(text), |level| Cow::Owned(at_level(text, level)))

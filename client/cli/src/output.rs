@@ -39,6 +39,14 @@ impl Output {
         self.has_hints = true;
     }
 
+    /// Writes output that contains the text of users, so nothing is added to it.
+    pub fn verbatim<T>(&mut self, write: impl FnOnce(&mut Self) -> T) -> T {
+        let has_hints = std::mem::take(&mut self.has_hints);
+        let result = write(self);
+        self.has_hints = has_hints;
+        result
+    }
+
     pub fn paint(&self) -> Paint {
         self.paint
     }

@@ -11,6 +11,7 @@ use crate::app::App;
 use crate::args::{FollowArgs, MaintenanceAction, ScopeArgs};
 use crate::confirm::confirm;
 use crate::failure::Failure;
+use crate::hints;
 use crate::json::Decision;
 use crate::text::services as text;
 use crate::words::clean;
@@ -30,10 +31,12 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
     let answer = app.client.maintain(Maintenance { reason, ..message(&scope) }).await?;
     let wait = FollowArgs { wait: Some(Some(LONGEST)) };
     let recovery = follow(&app, wait, Goal::unattended(answer.revision, &scope)).await?;
-    let said = format!(
-        "{} is in maintenance: nothing is started, stopped or checked",
-        text::scope(&scope.node, &scope.service)
-    );
+    let effect = if hints::has_level() {
+        "no ticket starts, stops or moves; a site still checks and restarts the services of its tickets"
+    } else {
+        "nothing is started, stopped or checked"
+    };
+    let said = format!("{} is in maintenance: {effect}", text::scope(&scope.node, &scope.service));
     app.report(&decision("maintenance-on", scope).answered(&answer, recovery.as_ref()), &said)
 }
 

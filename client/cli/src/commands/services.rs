@@ -14,6 +14,7 @@ use crate::args::{
 use crate::confirm::confirm;
 use crate::definition::{self, Definitions, nearest};
 use crate::failure::Failure;
+use crate::hints::qualified;
 use crate::json::{self, Decision};
 use crate::output::Paint;
 use crate::standing::{Services, Standing, why as explain};
@@ -151,8 +152,10 @@ fn show_plan(
     let before = fields(&mut known.iter().filter_map(|one| one.service.as_ref()));
     let after = fields(&mut services.iter());
     if !app.out.is_json() {
-        let text = text::plan(plan, &before, &after, app.out.paint());
-        app.out.text(&text)?;
+        let warnings = plan.warnings.iter().map(|warning| qualified(warning).into_owned()).collect();
+        let text =
+            text::plan(&v1::ApplyServicesResponse { warnings, ..plan.clone() }, &before, &after, app.out.paint());
+        app.out.verbatim(|out| out.text(&text))?;
     } else if !manner.yes && !manner.dry_run {
         let paint = Paint::new(crate::args::Color::Never, false, true);
         eprint!("{}", text::plan(plan, &before, &after, paint));
@@ -189,16 +192,21 @@ async fn show(mut app: App, args: ShowArgs) -> Result<(), Failure> {
         let answer = app.client.services().await?;
         let toml = toml_of(find(&answer.services, &args.name)?)?;
         let text = if app.out.is_terminal() { clean_lines(&toml) } else { toml };
-        return Ok(app.out.text(&text)?);
+        return Ok(app.out.verbatim(|out| out.text(&text))?);
     }
     let Services { defined: answer, recovery } = read(&app).await?;
     let defined = find(&answer.services, &args.name)?;
     let standing = Standing::new(defined, &recovery);
-    let why = explain(&args.name, &answer.services, &recovery).ok_or_else(|| unknown(&answer.services, &args.name))?;
+    let mut why =
+        explain(&args.name, &answer.services, &recovery).ok_or_else(|| unknown(&answer.services, &args.name))?;
+    for text in why.causes.iter_mut().map(|cause| &mut cause.text).chain(&mut why.advice) {
+        *text = qualified(text).into_owned();
+    }
     let toml = toml_of(defined)?;
     let definition = definition::of_message(&defined.service.clone().unwrap_or_default()).map_err(Failure::Usage)?;
     let shown = json::ServiceShown::new(answer.header.as_ref(), &standing, definition, &why);
-    Ok(app.out.show(&shown, |paint| text::one(&standing, &toml, &why, paint))?)
+    let text = |paint| format!("{}\n{}", qualified(&text::one(&standing, &why, paint)), clean_lines(&toml));
+    Ok(app.out.verbatim(|out| out.show(&shown, text))?)
 }
 
 fn toml_of(defined: &v1::DefinedService) -> Result<String, Failure> {

@@ -4,6 +4,7 @@ use prost_types::Timestamp;
 use quorate::v1;
 
 use super::history::when;
+use crate::hints::qualified;
 use crate::output::{Paint, Tone, lines};
 use crate::rules::Rules;
 use crate::words::{clean, count, or_dash, word};
@@ -45,7 +46,13 @@ pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
         (Ok(v1::AccessMode::Guarded), _) => {
             "guarded: the rules decide about accounts, and about calls that need root or define".to_owned()
         }
-        (_, Some(_)) => format!("enforced on trial until {}; to keep it, run: quorate access confirm", when(trial_end)),
+        (_, Some(_)) => {
+            format!(
+                "enforced on trial until {}; to keep it, run: {}",
+                when(trial_end),
+                qualified("quorate access confirm")
+            )
+        }
         _ => word::<v1::AccessMode>(mode),
     }
 }

@@ -7,7 +7,7 @@ use quorate::v1::{self, ChangeKind, InstanceState, OutputStream, ServiceIntent};
 use super::recovery::add_instance;
 use crate::output::{Paint, Tone, lines};
 use crate::standing::{Services, Standing, Why};
-use crate::words::{clean, clean_lines, count, or_dash, short, time, word};
+use crate::words::{clean, count, or_dash, short, time, word};
 
 /// Fields of a definition with their values, by their paths.
 pub type Fields = BTreeMap<String, String>;
@@ -78,7 +78,7 @@ pub fn scope(node: &str, service: &str) -> String {
 }
 
 /// One service: its state, its instances, its definition, and why it does not run.
-pub fn one(standing: &Standing<'_>, toml: &str, answer: &Why, paint: Paint) -> String {
+pub fn one(standing: &Standing<'_>, answer: &Why, paint: Paint) -> String {
     let state = standing.state();
     let intent = word::<ServiceIntent>(standing.defined.intent);
     let reason = match standing.defined.reason.as_str() {
@@ -101,7 +101,7 @@ pub fn one(standing: &Standing<'_>, toml: &str, answer: &Why, paint: Paint) -> S
     if !answer.runs {
         text += &format!("\n{}", causes(answer));
     }
-    text + "\n" + &clean_lines(toml)
+    text
 }
 
 /// Why a service does not run.

@@ -70,9 +70,8 @@ impl Notes {
                 let is_news = self.is_news(*reason, &remote, text);
                 warn_if!(is_news, remote, ?reason, text, "refused by a peer");
                 if !is_routine(*reason) {
-                    // A member that has dialled this node refuses it from another port each time.
-                    let host = remote.rsplit_once(':').filter(|_| *reason == Refusal::Evicted);
-                    let remote = host.map_or(remote.as_str(), |(host, _)| host).to_owned();
+                    // All members refuse an evicted node, each time from another port.
+                    let remote = if *reason == Refusal::Evicted { "the cluster".to_owned() } else { remote };
                     let text = format!("{remote} refuses this node: {text}");
                     let which = match reason {
                         Refusal::Evicted => format!("{EVICTED}{remote}"),
@@ -197,7 +196,7 @@ mod tests {
         refuse("n2:1", Refusal::Evicted);
         refuse("n2:2", Refusal::Evicted);
         refuse("other:1", Refusal::WrongCluster);
-        assert_eq!(problems.list().len(), 3);
+        assert_eq!(problems.list().len(), 2);
         let name = NodeName::new("n1").expect("a name");
         notes.write(&Note::LinkUp { peer: Identity { name, id: NodeId::default(), boot: Boot::default() } });
         let left: Vec<String> = problems.list().into_iter().map(|problem| problem.text).collect();

@@ -166,7 +166,8 @@ impl Gate {
             return Err((Refusal::Myself, String::from("the address belongs to this agent itself")));
         }
         if let Some(reason) = self.evicted.get(&peer.name) {
-            let text = format!("{0} was evicted ({reason}); `quorate readmit {0}` lifts the eviction", peer.name);
+            let at = if hello.seat.is_some() { format!("--at {} ", self.cluster) } else { String::new() };
+            let text = format!("{0} was evicted ({reason}); `quorate {at}readmit {0}` lifts the eviction", peer.name);
             return Err((Refusal::Evicted, text));
         }
         if self.leaving {

@@ -39,6 +39,11 @@ impl Recoveries {
         let has_duties = self.0.about.level == 0;
         let most =
             if has_duties { MAX_LOSS_TIME } else { self.0.handle.look(|access| access.loss_times().most).await? };
+        if let Some(ticket) = services.values().find(|service| !has_duties && service.loss_time() > most) {
+            let (name, limit) = (&ticket.name, most.saturating_sub(ticket.grace));
+            let text = format!("ticket {name}: stop_within (loss_timeout in the API): at most {limit:?} are allowed");
+            return Err(ApiError::ServiceInvalid(text));
+        }
         let is_slow = has_duties && services.values().any(|service| service.loss_time() > LossTimes::LOCAL.most);
         let features = if is_slow { Features::FENCING } else { Features::default() };
         let features = request.services.iter().fold(features, |all, service| all | definition::features(service));
