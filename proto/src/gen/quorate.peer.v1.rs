@@ -2567,6 +2567,18 @@ pub struct SiteState {
     /// The tickets that services name.
     #[prost(message, repeated, tag = "2")]
     pub tickets: ::prost::alloc::vec::Vec<SiteTicket>,
+    /// Names of the tickets under which a process may run.
+    #[prost(string, repeated, tag = "3")]
+    pub tickets_in_use: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True while a process may run whose ticket is unknown.
+    #[prost(bool, tag = "4")]
+    pub has_unknown_process: bool,
+    /// Name of a service that has failed to stop, by the name of its ticket.
+    #[prost(map = "string, string", tag = "5")]
+    pub failed_stops: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 impl ::prost::Name for SiteState {
     const NAME: &'static str = "SiteState";
@@ -2596,6 +2608,9 @@ pub struct SiteTicket {
     /// That reason as text.
     #[prost(string, tag = "5")]
     pub why: ::prost::alloc::string::String,
+    /// True if a service has `fencing = "required"`.
+    #[prost(bool, tag = "6")]
+    pub requires_fencing: bool,
 }
 impl ::prost::Name for SiteTicket {
     const NAME: &'static str = "SiteTicket";

@@ -1,6 +1,6 @@
 //! Tickets follow the state of their services (H3, H10), and each site reports the state of the whole.
 
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
 
 use quorate_tests::{
     Cli, LIMIT,
@@ -266,9 +266,8 @@ async fn h2_ticket_goes_on_when_the_only_voting_site_changes_its_seat() {
     assert_eq!(shop.runs_in("paris").await, process);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_after_the_loss_of_its_site() {
-    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+/// Runs the shop in berlin with a resource that fails to stop. Returns the file that stands for the active resource.
+async fn open_with_failing_stop(sites: &mut Sites, shop: &Shop) -> PathBuf {
     let (root, file) = (shop.file("ocf"), shop.file("ocf/resource.d/test/Disk"));
     fs::create_dir_all(file.parent().unwrap()).unwrap();
     fs::write(
@@ -283,12 +282,112 @@ async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_aft
     agent.restart();
     sites.quorum().await;
     let resource = "[services.disk]\nticket = 'shop'\nocf.agent = 'test:Disk'\n";
-    shop.define(&sites, "berlin", &shop.script("berlin"), resource).await;
-    shop.open(&sites, &["paris"]).await;
-    let paris = cli(&sites, "paris");
+    shop.define(sites, "berlin", &shop.script("berlin"), resource).await;
+    shop.open(sites, &["paris"]).await;
+    let paris = cli(sites, "paris");
     shop.allow(&paris, TICKET).await;
     shop.runs_in("berlin").await;
     is_healthy(&paris).await;
+    file.with_extension("on")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_failed_stop_in_a_restart_holds_the_ticket_after_the_loss_of_its_site() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    open_with_failing_stop(&mut sites, &shop).await;
+    let paris = cli(&sites, "paris");
+    cli(&sites, "berlin").stdout(&["service", "restart", "disk"]).await;
+    says(&paris, &["status"], "shop: degraded").await;
+    says(&paris, &["--at", LEVEL, "fence", "list"], "shop/0").await;
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
+    assert_eq!(shop.sites(), ["berlin"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_failed_stop_holds_the_ticket_through_a_restart_of_the_only_agent() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let resource = open_with_failing_stop(&mut sites, &shop).await;
+    let paris = cli(&sites, "paris");
+    shop.allow(&paris, &TICKET.replace("'berlin', ", "")).await;
+    says(&paris, &["--at", LEVEL, "fence", "list"], "shop/0").await;
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
+    sites.site_mut("berlin").agent_mut("n1").restart();
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "in berlin, where disk has failed to stop").await;
+    assert_eq!(shop.sites(), ["berlin"]);
+    fs::remove_file(resource).unwrap();
+    shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h3_ticket_with_required_fencing_leaves_a_lost_site_only_after_a_proof() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    for site in ["berlin", "paris"] {
+        shop.define(&sites, site, &shop.script(site), "fencing = 'required'\n").await;
+    }
+    let rome = cli(&sites, "rome");
+    shop.allow(&rome, TICKET).await;
+    shop.runs_in("berlin").await;
+    rome.stdout(&["--at", LEVEL, "service", "move", "shop", "paris", "--wait"]).await;
+    shop.runs_in("paris").await;
+    is_healthy(&rome).await;
+    sites.site_mut("paris").agent_mut("n1").kill_dash_nine();
+    says(&rome, &["--at", LEVEL, "service", "why", "shop"], "no device can fence a site").await;
+    assert_eq!(shop.sites(), ["berlin", "paris"]);
+    rome.stdout(&["--at", LEVEL, "fence", "confirm", "paris", "--yes"]).await;
+    shop.runs_in("berlin").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ticket_with_required_fencing_moves_when_its_site_leaves() {
+    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    shop.define(&sites, "berlin", &shop.script("berlin"), "fencing = 'required'\n").await;
+    shop.open(&sites, &["paris"]).await;
+    let berlin = cli(&sites, "berlin");
+    shop.allow(&berlin, TICKET).await;
+    shop.runs_in("berlin").await;
+    berlin.stdout(&["--at", LEVEL, "leave", "--yes"]).await;
+    shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn service_of_an_isolated_site_has_the_time_of_its_ticket_to_stop() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let done = shop.file("done");
+    let script = format!("trap 'sleep 3; touch {}; exit' TERM; {}", done.display(), shop.script("berlin"));
+    shop.define(&sites, "berlin", &script, "stop_timeout = '60s'\n").await;
+    shop.allow(&cli(&sites, "berlin"), "stop_within = '15s'\n").await;
+    shop.runs_in("berlin").await;
+    ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
+    wait_until("the orderly end of the service", async || done.exists()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn output_about_a_ticket_has_its_keys_and_the_unchanged_text_of_its_author() {
+    let sites = Sites::form(&THREE).await;
+    let description = "see `quorate status`";
+    let (shop, berlin) = (open(&sites, &format!("description = '{description}'\n")).await, cli(&sites, "berlin"));
+    for format in [&[][..], &["--toml"], &["-o", "json"]] {
+        let shown = berlin.stdout(&[&["--at", LEVEL, "service", "show", "shop"], format].concat()).await;
+        assert!(shown.contains(description), "{shown}");
+    }
+    let file = shop.file("changed.toml");
+    let plan = async |keys: &str| {
+        fs::write(&file, format!("[tickets.shop]\n{keys}")).unwrap();
+        berlin.run(&["--at", LEVEL, "service", "apply", "--dry-run", file.to_str().unwrap()]).await
+    };
+    let changed = plan("stop_within = '3s'").await.stdout;
+    assert!(["stop_within:", "sites:", description].iter().all(|words| changed.contains(words)), "{changed}");
+    let refused = plan("stop_within = '1m'").await.stderr;
+    assert!(refused.contains("ticket shop: stop_within"), "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_after_the_loss_of_its_site() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let resource = open_with_failing_stop(&mut sites, &shop).await;
+    let paris = cli(&sites, "paris");
     paris.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
     says(&paris, &["status"], "site berlin: service disk has failed to stop").await;
     says(&paris, &["status"], "next: quorate --at eu fence list").await;
@@ -298,7 +397,7 @@ async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_aft
     sites.quorum().await;
     says(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
     assert_eq!(shop.sites(), ["berlin"]);
-    fs::remove_file(file.with_extension("on")).unwrap();
+    fs::remove_file(resource).unwrap();
     paris.stdout(&["--at", LEVEL, "maintenance", "confirm-stopped", "berlin", "--yes"]).await;
     shop.runs_in("paris").await;
 }

@@ -18,7 +18,7 @@ use super::{
     standby,
 };
 use crate::{
-    api::{FAILED_STOP, REPORTS, timestamp},
+    api::{REPORTS, timestamp},
     clock::wall,
     driver::Handle,
 };
@@ -95,7 +95,7 @@ async fn look(below: &Below) -> Option<SiteReport> {
         tickets,
         problems: missing
             .chain(standby::problems(&below.name, &seats))
-            .chain(failed_stops.iter().map(|name| format!("service {name} {FAILED_STOP}")))
+            .chain(failed_stops.iter().map(|name| format!("service {name} has failed to stop")))
             .chain(not_ready)
             .chain(own)
             .take(PROBLEM_COUNT)

@@ -44,7 +44,7 @@ pub use allowed_hosts::AllowedHosts;
 pub use at::{AtLayer, Calls, level_calls};
 pub use browser::page_calls;
 pub use health::readiness;
-pub use hierarchy::{FAILED_STOP, REPORTS};
+pub use hierarchy::REPORTS;
 pub use intake::IntakeLayer;
 pub use shared::{
     context::{About, Context},

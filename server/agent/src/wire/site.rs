@@ -13,21 +13,33 @@ use super::{
     words::{nanos, service_name},
 };
 
-pub(super) fn state_out(SiteState { ready, tickets }: &SiteState) -> pb::SiteState {
+pub(super) fn state_out(SiteState { ready, tickets, in_use, failed_stops }: &SiteState) -> pb::SiteState {
     pb::SiteState {
         ready: ready.iter().map(ToString::to_string).collect(),
         tickets: tickets.iter().map(ticket_out).collect(),
+        tickets_in_use: in_use.iter().flatten().map(ToString::to_string).collect(),
+        has_unknown_process: in_use.is_none(),
+        failed_stops: failed_stops.iter().map(|(ticket, service)| (ticket.to_string(), service.to_string())).collect(),
     }
 }
 
 pub(super) fn state(from: pb::SiteState) -> Result<SiteState, WireError> {
+    let in_use = list("site.tickets_in_use", from.tickets_in_use, |name| service_name("site.tickets_in_use", &name))?;
+    let failed_stop = |(ticket, service): (String, String)| {
+        Ok((service_name("site.failed_stops", &ticket)?, service_name("site.failed_stops", &service)?))
+    };
+    let failed_stops = list("site.failed_stops", from.failed_stops.into_iter().collect(), failed_stop)?;
     Ok(SiteState {
+        in_use: (!from.has_unknown_process).then(|| in_use.into_iter().collect()),
+        failed_stops: failed_stops.into_iter().collect(),
         ready: list("site.ready", from.ready, |name| service_name("site.ready", &name))?.into_iter().collect(),
         tickets: list("site.tickets", from.tickets, ticket)?.into_iter().collect(),
     })
 }
 
-fn ticket_out((name, SiteTicket { slowest, trouble }): (&ServiceName, &SiteTicket)) -> pb::SiteTicket {
+fn ticket_out(
+    (name, SiteTicket { slowest, trouble, requires_fencing }): (&ServiceName, &SiteTicket),
+) -> pb::SiteTicket {
     let kind = match trouble {
         None => pb::Trouble::Unspecified,
         Some((Trouble::EarlierFailure, _)) => pb::Trouble::EarlierFailure,
@@ -40,6 +52,7 @@ fn ticket_out((name, SiteTicket { slowest, trouble }): (&ServiceName, &SiteTicke
         loss_timeout_nanos: nanos(slowest.1),
         trouble: kind.into(),
         why: trouble.as_ref().map(|(_, why)| clip(why)).unwrap_or_default(),
+        requires_fencing: *requires_fencing,
     }
 }
 
@@ -54,6 +67,7 @@ fn ticket(from: pb::SiteTicket) -> Result<(ServiceName, SiteTicket), WireError> 
     let ticket = SiteTicket {
         slowest: (slowest, Duration::from_nanos(from.loss_timeout_nanos)),
         trouble: kind.zip(Some(text("site.why", from.why)?)),
+        requires_fencing: from.requires_fencing,
     };
     Ok((service_name("site.ticket", &from.ticket)?, ticket))
 }
@@ -67,8 +81,14 @@ mod tests {
         let name = |text: &str| ServiceName::new(text).unwrap();
         for kind in [None, Some(Trouble::EarlierFailure), Some(Trouble::Failure), Some(Trouble::NoNode)] {
             let trouble = kind.map(|kind| (kind, "db keeps failing".to_owned()));
-            let ticket = SiteTicket { slowest: (name("db"), Duration::from_secs(2)), trouble };
-            let site = SiteState { ready: [name("copy")].into(), tickets: [(name("shop"), ticket)].into() };
+            let ticket =
+                SiteTicket { slowest: (name("db"), Duration::from_secs(2)), trouble, requires_fencing: kind.is_some() };
+            let site = SiteState {
+                ready: [name("copy")].into(),
+                tickets: [(name("shop"), ticket)].into(),
+                in_use: kind.map(|_| [name("shop")].into()),
+                failed_stops: [(name("shop"), name("db"))].into(),
+            };
             assert_eq!(state(state_out(&site)), Ok(site));
         }
     }

@@ -34,6 +34,7 @@ mod records;
 mod rolling;
 mod starts;
 mod survey;
+mod ticket_records;
 mod tickets;
 
 use alloc::{

@@ -322,7 +322,7 @@ impl Member {
         }
         if self.lost != lost {
             self.lost = lost;
-            self.hurry(out);
+            self.hurry(now, out);
         }
         let mut ordered = BTreeSet::new();
         for order in units.into_iter().take(MAX_UNITS) {

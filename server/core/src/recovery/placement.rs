@@ -70,6 +70,8 @@ pub struct Facts {
     pub site_obstacles: BTreeMap<(ServiceName, NodeName), String>,
     /// The sites in which the services of a ticket do not work, each with the reason.
     pub troubles: BTreeMap<(ServiceName, NodeName), (Trouble, String)>,
+    /// The entries of `Catalog::kept` that do not hold a ticket in its site.
+    pub movable: Units,
     /// Instances that may still run on a lost node.
     pub unfenced: BTreeMap<Slot, NodeName>,
     /// Running services that could start nowhere, with their nodes. They leave for no drain and no preference (U9).
@@ -200,7 +202,8 @@ impl<'a> Places<'a> {
     fn is_held(&self, slot: &Slot, node: &NodeName) -> bool {
         let at = (slot.clone(), node.clone());
         let is_maintained = self.catalog.is_maintained(&slot.service, node);
-        self.catalog.kept.contains(&at) || is_maintained && self.facts.running.contains(&at)
+        self.catalog.kept.contains(&at) && !self.facts.movable.contains(&at)
+            || is_maintained && self.facts.running.contains(&at)
     }
 
     /// Keeps instances in maintenance on their nodes, and returns them. An instance whose node is absent, or that has ended

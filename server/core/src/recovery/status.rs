@@ -220,6 +220,11 @@ impl Lead {
             (Some(duty), _) if duty.kind != DutyKind::Timed => {
                 alloc::format!("it may still run on {}", duty.holder.name)
             }
+            _ if report.state == UnitState::Claiming
+                && let Some(why) = self.record_obstacle(slot, node) =>
+            {
+                why
+            }
             _ if is_unmanaged(&self.catalog, report, node) => {
                 alloc::format!("{}; it stays as it is until `quorate maintenance off`", report.why)
             }

@@ -15,6 +15,10 @@ pub struct SiteState {
     pub ready: BTreeSet<ServiceName>,
     /// The tickets that services name.
     pub tickets: BTreeMap<ServiceName, SiteTicket>,
+    /// The tickets under which a process may run; none while that may be any ticket.
+    pub in_use: Option<BTreeSet<ServiceName>>,
+    /// The tickets with a service that has failed to stop, and that service.
+    pub failed_stops: BTreeMap<ServiceName, ServiceName>,
 }
 
 /// The services of one ticket in a site.
@@ -24,6 +28,8 @@ pub struct SiteTicket {
     pub slowest: (ServiceName, Duration),
     /// The reason to prefer another site, with its text.
     pub trouble: Option<(Trouble, String)>,
+    /// Whether a service has `fencing = "required"`.
+    pub requires_fencing: bool,
 }
 
 /// A reason to prefer another site for a ticket.

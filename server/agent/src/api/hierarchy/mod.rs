@@ -21,9 +21,6 @@ use super::{
 /// The names in a cluster of clusters under which sites report.
 pub const REPORTS: &str = "_quorate/sites/";
 
-/// The end of the problem with which a site reports a failed stop.
-pub const FAILED_STOP: &str = "has failed to stop";
-
 /// The service.
 #[derive(Clone, Debug)]
 pub struct Hierarchy(pub Arc<Context>);
@@ -64,23 +61,13 @@ async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
     Ok(nodes.into_iter().map(site).collect())
 }
 
-/// Refuses the eviction of a connected site that has a ticket and a failed stop. Another site would start the services (H10).
-pub(super) async fn check_eviction(context: &Context, name: &str) -> Result<(), ApiError> {
-    let all = if context.about.level > 0 { sites(context).await? } else { Vec::new() };
-    let report = all.into_iter().find(|site| site.site_name == name).and_then(|site| site.report).unwrap_or_default();
-    if !report.tickets.is_empty() && report.problems.iter().any(|problem| problem.ends_with(FAILED_STOP)) {
-        let text = "the site has a ticket, and a service that has failed to stop: repair that in the site first";
-        return Err(ApiError::ClusterState { state: "failed_stop", text });
-    }
-    Ok(())
-}
-
 /// Refuses the departure of a site whose ticket is in maintenance. Its services would stop, and start nowhere else.
 pub(super) async fn check_leave(context: &Context) -> Result<(), ApiError> {
     if context.about.level > 0 && context.handle.epoch() > 0 {
         let catalog = context.latest_database().await?.rules.catalog;
-        if catalog.kept.iter().any(|(_, site)| *site == context.about.identity.name) {
-            let text = "a ticket of this site cannot move: end the maintenance first, or repair its failed stop";
+        let me = &context.about.identity.name;
+        if catalog.kept.iter().any(|(slot, site)| site == me && catalog.is_maintained(&slot.service, site)) {
+            let text = "a ticket of this site cannot move: end the maintenance first";
             return Err(ApiError::ClusterState { state: "maintenance", text });
         }
     }

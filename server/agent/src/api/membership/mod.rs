@@ -84,7 +84,6 @@ impl Membership {
             let problem = format!("has {} bytes; at most {MAX_REASON} are allowed", request.reason.len());
             return Err(ApiError::bad_request("reason", problem));
         }
-        super::hierarchy::check_eviction(&self.0, name.as_str()).await?;
         // The core refuses to evict the node itself.
         let is_myself = name == self.0.about.identity.name;
         let turn = self.0.await_departure(&name, DepartureKind::Eviction, accepts_end || is_myself).await?;

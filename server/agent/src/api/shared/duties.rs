@@ -8,7 +8,7 @@ use quorate_core::{
         fencing::{Duty, DutyKind, FenceChange, Proof},
     },
     recovery::{instance_path, runner_releases},
-    types::{Epoch, Identity, NodeName, Path, Slot, Token},
+    types::{Epoch, Identity, NodeName, Path, Slot, Token, service::Failover},
 };
 use quorate_proto::store::v1::{
     ConnectionRequest, recovery_answer::Kind as Response, recovery_request::Kind as Request,
@@ -105,7 +105,22 @@ impl Context {
         for node in duties.map(|(_, duty)| &duty.holder.name).collect::<BTreeSet<_>>() {
             self.check_disconnected(node).await?;
         }
+        self.free_manual_tickets(&database, is_named).await?;
         self.confirm_duties(&database, selects).await.map(drop)
+    }
+
+    /// Ends the records of the selected tickets with manual failover in lost sites.
+    async fn free_manual_tickets(&self, database: &Database, selects: impl Fn(&Slot) -> bool) -> Result<(), ApiError> {
+        let (catalog, view) = (&database.rules.catalog, self.handle.view().view.filter(|_| self.about.level > 0));
+        for unit @ (slot, site) in catalog.kept.iter().filter(|(slot, _)| selects(slot)) {
+            let is_manual = catalog.services.get(&slot.service).is_some_and(|one| one.failover == Failover::Manual);
+            let is_lost = view.as_ref().is_some_and(|view| view.member(site).is_none());
+            if is_manual && is_lost && !catalog.is_maintained(&slot.service, site) {
+                self.check_disconnected(site).await?;
+                self.change(ChangeKind::Kept { unit: unit.clone(), kept: false }).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.

@@ -35,8 +35,9 @@ impl Lead {
 
     /// Returns the instances whose maintenance has ended, and that their members take over as soon as they hold the names.
     pub(in crate::recovery) fn pending_takeovers(&self) -> impl Iterator<Item = &(Slot, NodeName)> {
-        self.catalog.kept.iter().filter(|(slot, node)| {
+        self.catalog.kept.iter().filter(|unit @ (slot, node)| {
             self.posts.contains_key(node)
+                && !self.is_ticket_record(unit)
                 && !self.catalog.is_maintained(&slot.service, node)
                 && self.catalog.services.get(&slot.service).is_some_and(|service| service.failover == Failover::Auto)
         })

@@ -265,7 +265,7 @@ impl Lead {
             _ => post.stop_delays.get(&slot.service).copied().unwrap_or_default(),
         };
         Guard {
-            needs_duty: required.is_some() || duty.is_some(),
+            needs_duty: required.is_some() || duty.is_some() || self.record_obstacle(slot, &post.site.name).is_some(),
             duty: own.map_or(0, |duty| duty.serial),
             stop_delay,
             failed_change: self.rollouts.failures.get(&slot.service).copied().unwrap_or_default(),

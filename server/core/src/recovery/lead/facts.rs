@@ -107,6 +107,7 @@ impl Lead {
         let decided: BTreeSet<&Slot> = self.goal.units.iter().map(|(slot, _)| slot).collect();
         facts.running.retain(|(slot, _)| !decided.contains(slot));
         facts.running.extend(self.goal.units.iter().cloned());
+        self.add_record_facts(&mut facts);
         self.prefer_strays(&mut facts);
         self.add_site_facts(&mut facts);
         // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.

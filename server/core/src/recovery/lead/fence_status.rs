@@ -103,6 +103,7 @@ impl Lead {
             .chain(state.proofs.keys())
             .chain(&state.former_nodes)
             .chain(state.suspects.iter().map(|(_, node)| node))
+            .chain(self.catalog.kept.iter().filter(|_| self.is_seat).map(|(_, site)| site))
             .chain(members);
         let mut nodes: BTreeMap<&NodeName, Vec<(&Slot, &Duty)>> = named.map(|node| (node, Vec::new())).collect();
         let unfenced = self.unfenced();
@@ -135,6 +136,8 @@ impl Lead {
             problems.push("it has no fence device and no watchdog, so its loss needs an operator".into());
         }
         let mut slots: BTreeSet<Slot> = duties.iter().map(|(slot, _)| (*slot).clone()).collect();
+        let tickets = self.catalog.kept.iter().filter(|(_, site)| self.is_seat && site == node);
+        slots.extend(tickets.map(|(slot, _)| slot.clone()));
         let is_due = |(name, at): &(ServiceName, NodeName)| at == node && !self.catalog.is_unmanaged(name);
         let is_doubtful =
             !self.posts.contains_key(node) && (state.former_nodes.contains(node) || state.suspects.iter().any(is_due));
@@ -149,6 +152,13 @@ impl Lead {
                 FenceStage::Blocked,
                 "a probe has found a resource there, or it has not probed one that is new or was in maintenance".into(),
             ),
+            (FenceStage::Absent, _) if self.is_seat && !slots.is_empty() => {
+                let is_manual = slots.iter().all(|slot| self.is_manual(slot));
+                (
+                    FenceStage::Blocked,
+                    if is_manual { "failover is manual" } else { "no device can fence a site" }.into(),
+                )
+            }
             stage => stage,
         };
         // An earlier proof, or that of another instance, would read as the one that the node still lacks.

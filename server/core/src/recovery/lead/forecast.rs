@@ -269,7 +269,8 @@ impl Lead {
         let stops = |unit @ (slot, node): &&(Slot, NodeName)| {
             let service = self.catalog.services.get(&slot.service);
             let carries_on = service.is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
-            let survives = !gone.contains(node) && (carries_on || self.catalog.kept.contains(*unit));
+            let survives = !gone.contains(node)
+                && (carries_on || self.catalog.kept.contains(*unit) && !self.is_ticket_record(unit));
             !survives && !self.catalog.is_finished(slot, node)
         };
         let units = self.goal.units.iter().filter(stops).cloned();

@@ -20,6 +20,8 @@ use crate::{
 
 /// Most bytes of definitions in one message.
 const BATCH: usize = 128 * 1024;
+/// Time for which a site that leaves waits for the end of a ticket's record.
+const RECORD_TIME: Duration = Duration::from_secs(5);
 
 /// The instances that must stop now, and the levels that decide their order.
 pub(super) struct Ending<'a> {
@@ -302,7 +304,11 @@ impl Lead {
             strays: post.units.values().filter(|unit| unit.safety.is_stray).map(|unit| unit.slot.clone()).collect(),
             jobs: self.fencer.jobs_of(node),
             watchdog: self.catalog.fencing.config.watchdog(node).cloned(),
-            stop_time: if post.may_go { Duration::ZERO } else { stop_time },
+            stop_time: match post.may_go {
+                true => Duration::ZERO,
+                false if post.site.leaving && self.awaits_end_of_record(node) => RECORD_TIME,
+                false => stop_time,
+            },
             shuts_down: self.shuts_down,
             in_maintenance: self.catalog.maintained.contains_key(&Scope::Node(node.clone())),
             maintenance_revision: if self.catalog.kept.iter().any(|(_, at)| at == node) {

@@ -1,4 +1,4 @@
-//! Records that follow from the reports: finished tasks, and instances that run in maintenance.
+//! Records that follow from the reports: finished tasks, instances that run in maintenance, and tickets that need a proof.
 
 use super::{Lead, Post};
 use crate::{
@@ -14,20 +14,19 @@ impl Lead {
     /// The next change of services that the cluster database must record.
     pub fn unrecorded(&self) -> Option<ChangeKind> {
         let kept = || self.unkept().map(|(unit, kept)| ChangeKind::Kept { unit, kept });
-        self.unfinished().map(|(finished, version)| ChangeKind::Finished { finished, version }).or_else(kept)
+        let ticket = || self.unrecorded_ticket().map(|unit| ChangeKind::Kept { unit, kept: true });
+        let finished = self.unfinished().map(|(finished, version)| ChangeKind::Finished { finished, version });
+        finished.or_else(kept).or_else(ticket)
     }
 
     /// An instance that runs in maintenance without a record of it, or a record without such an instance.
     fn unkept(&self) -> Option<((Slot, NodeName), bool)> {
-        if self.catalog.maintained.is_empty() && self.catalog.kept.is_empty() && !self.is_seat {
+        if self.catalog.maintained.is_empty() && self.catalog.kept.is_empty() {
             return None;
         }
         let runs_on = |slot: &Slot, node: &NodeName| {
             let is_maintained = || self.catalog.is_maintained(&slot.service, node);
-            // A cluster of clusters has no duties. So this record also holds a ticket that has failed to stop (H10).
-            self.unit(slot, node).is_some_and(|unit| {
-                unit.kept || unit.state == UnitState::Ready && is_maintained() || self.is_seat && unit.safety.is_stuck
-            })
+            self.unit(slot, node).is_some_and(|unit| unit.kept || unit.state == UnitState::Ready && is_maintained())
         };
         let reported = self.posts.iter().filter(|(_, post)| post.reported);
         let units = reported.flat_map(|(node, post)| post.units.keys().map(move |slot| (slot, node)));
@@ -56,6 +55,7 @@ impl Lead {
                 && !is_reserved(slot, node)
                 && !runs_on(slot, node)
                 && !may_get_ready(slot, node)
+                && !self.keeps_record(slot, node)
         };
         let over = || self.catalog.kept.iter().find(is_over).map(|unit| (unit.clone(), false));
         begun.map(|unit| (unit, true)).or_else(over)

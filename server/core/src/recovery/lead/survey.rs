@@ -8,14 +8,14 @@ use alloc::{
 
 use super::{Lead, forecast::obstacles_text};
 use crate::{
-    database::catalog::Intent,
+    database::{catalog::Intent, fencing::DutyKind},
     recovery::{
         Survey, TicketSurvey,
         placement::{Facts, Obstacle, of_service, place},
     },
     types::{
         Instant, NodeName, ServiceName, Slot,
-        service::{LossTimes, Service},
+        service::{Fencing, LossTimes, Service},
     },
     wire::{Stage, UnitState},
 };
@@ -45,6 +45,7 @@ impl Lead {
                 slowest: slowest.clone(),
                 is_ready: true,
                 is_disabled: true,
+                requires_fencing: false,
                 failure: None,
                 obstacle: None,
                 generation: 0,
@@ -55,6 +56,7 @@ impl Lead {
             }
             services.is_ready &= self.is_ready_or_stopped(name);
             services.is_disabled &= matches!(self.catalog.intents.get(name), Some(Intent::Disabled(_)));
+            services.requires_fencing |= service.safeguards.fencing == Fencing::Required;
             services.failure = services.failure.take().or(failures.remove(name));
             services.obstacle = services.obstacle.take().or(obstacles.remove(name));
             services.generation += service.revision + self.generations.get(name).copied().unwrap_or_default();
@@ -82,6 +84,10 @@ impl Lead {
                 Some(service) => survey.in_use.extend(service.ticket.clone()),
                 None => survey.has_unknown_process |= self.unit(slot, &duty.holder.name).is_none(),
             }
+        }
+        for (slot, _) in self.lost_duties().filter(|(_, duty)| duty.kind == DutyKind::FailedStop) {
+            let ticket = self.catalog.services.get(&slot.service).and_then(|service| service.ticket.clone());
+            survey.failed_stops.extend(ticket.map(|ticket| (ticket, slot.service.clone())));
         }
         let with_name = self.order.iter().filter(|service| service.ticket.is_some() && has_name(&service.name));
         survey.in_use.extend(with_name.filter_map(|service| service.ticket.clone()));

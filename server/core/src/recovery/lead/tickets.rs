@@ -74,7 +74,7 @@ impl Lead {
     /// Adds what seats report about their sites. A site keeps its ticket whatever becomes of the ticket's `needs`.
     pub(super) fn add_site_facts(&self, facts: &mut Facts) {
         for (node, post) in &self.posts {
-            let Some(site) = post.safety.as_ref().and_then(|safety| safety.site.as_ref()) else { continue };
+            let Some(site) = self.site_state(node) else { continue };
             for (name, ticket) in &self.catalog.services {
                 let key = (name.clone(), node.clone());
                 let unit =
@@ -93,8 +93,7 @@ impl Lead {
     pub(super) fn drop_troubled_sites(&self, shifts: &mut [Shift]) {
         for shift in shifts {
             let trouble = |site: &NodeName| {
-                let state = self.posts.get(site)?.safety.as_ref()?.site.as_ref()?;
-                let (kind, why) = state.tickets.get(&shift.slot.service)?.trouble.as_ref()?;
+                let (kind, why) = self.site_state(site)?.tickets.get(&shift.slot.service)?.trouble.as_ref()?;
                 (*kind != Trouble::EarlierFailure).then(|| format!("{site}: {why}"))
             };
             if let Some(why) = shift.to.as_ref().and_then(trouble) {

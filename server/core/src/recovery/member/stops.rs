@@ -144,7 +144,8 @@ impl Member {
 
     pub(super) fn stop(&mut self, now: Instant, slot: &Slot, within: Duration, failed: bool, out: Out<'_>) {
         let Some(unit) = self.units.get_mut(slot) else { return };
-        let within = if is_lost(&unit.service, &self.lost) { unit.service.loss_timeout.min(within) } else { within };
+        let is_lost = is_lost(&unit.service, &self.lost);
+        let within = if is_lost { self.leases.stop_time(now, &unit.service).min(within) } else { within };
         if unit.state == State::Stray && unit.safety.is_from_probe {
             out.push(Effect::Publish(News::Failure(FailureKind::Stray, unit.report(slot, None))));
         }
@@ -176,10 +177,10 @@ impl Member {
     }
 
     /// Shortens the stops of instances whose ticket is lost meanwhile.
-    pub(super) fn hurry(&self, out: Out<'_>) {
+    pub(super) fn hurry(&self, now: Instant, out: Out<'_>) {
         let ends = |unit: &Unit| matches!(unit.state, State::Stopping { .. }) && is_lost(&unit.service, &self.lost);
         for (slot, unit) in self.units.iter().filter(|(_, unit)| ends(unit)) {
-            let (slot, within) = (slot.clone(), unit.service.loss_timeout);
+            let (slot, within) = (slot.clone(), self.leases.stop_time(now, &unit.service));
             out.push(Effect::Order(ProcessOrder::Stop { slot, run: unit.run, within }));
         }
     }

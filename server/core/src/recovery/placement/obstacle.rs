@@ -60,7 +60,7 @@ impl fmt::Display for Obstacle {
             Self::Drained => f.write_str("drained"),
             Self::Maintenance => f.write_str("in maintenance, so nothing is started"),
             Self::Kept => f.write_str(
-                "absent since maintenance or a failed stop, and the instance may still run there \
+                "absent since maintenance, a failed stop or a start with fencing, and the instance may still run there \
                  (see `quorate maintenance confirm-stopped NODE`)",
             ),
             Self::Unfenced => f.write_str("lost, and the instance may still run there (see `quorate fence list`)"),

@@ -48,7 +48,7 @@ impl Cluster {
 #[test]
 fn h3_a_service_runs_only_while_the_cluster_has_its_ticket() {
     let shop = shop();
-    let (stop_timeout, loss_timeout) = (shop.stop_timeout, shop.loss_timeout);
+    let (stop_timeout, rest_of_lease) = (shop.stop_timeout, STOP_WITHIN..=STOP_WITHIN + Duration::from_secs(5));
     let mut cluster = Cluster::of(&["n1", "n2"], vec![shop]);
     assert_eq!(cluster.host("db"), None, "nobody knows yet whether there is the ticket");
     cluster.renew(60);
@@ -62,17 +62,20 @@ fn h3_a_service_runs_only_while_the_cluster_has_its_ticket() {
     cluster.tickets(&["shop"], &[]);
     let at = cluster.host("db").unwrap();
     cluster.lingers.insert(String::from("db"));
+    cluster.renew(5);
+    cluster.pass(400);
     cluster.tickets(&[], &["shop"]);
     assert_eq!(cluster.within, stop_timeout);
     cluster.tickets(&[], &[]);
-    assert_eq!(cluster.within, loss_timeout, "it has less time when the ticket is lost meanwhile");
+    assert!(rest_of_lease.contains(&cluster.within), "it has less time when the ticket is lost meanwhile");
     cluster.lingers.clear();
     cluster.end(&node(&at), &slot("db"), "asked to");
     cluster.tickets(&["shop"], &[]);
     assert!(cluster.host("db").is_some());
     cluster.edit(vec![Edit::Maintain(Scope::Cluster, Some(String::from("upgrade")))]);
     cluster.tickets(&[], &[]);
-    assert_eq!((cluster.host("db"), cluster.within), (None, loss_timeout), "another site may run it soon");
+    assert_eq!(cluster.host("db"), None);
+    assert!(rest_of_lease.contains(&cluster.within), "another site may run it soon");
 }
 
 #[test]

@@ -82,7 +82,7 @@ enum Stage {
     Held,
     /// Its services stop within their `stop_timeout`.
     Ending,
-    /// Its services stop within their `loss_timeout`.
+    /// Its services stop within the rest of its `stop_within`.
     Lapsed,
 }
 
@@ -113,9 +113,10 @@ impl TicketHolder {
     /// Continues with a run of an earlier seat.
     pub fn adopt(&mut self, now: Instant, slot: Slot, run: TicketRun, is_ending: bool) {
         let TicketRun { run: number, ref service, generation, level, .. } = run;
-        let kind = ProcessFactKind::Adopted { service: service.clone(), generation, level, ready: true, kept: false };
+        let (service, ready) = (service.clone(), !is_ending);
+        let kind = ProcessFactKind::Adopted { service, generation, level, ready, kept: false };
         let ticket = Ticket::new(run, if is_ending { Stage::Ending } else { Stage::Held }, Some(now + INHERITED));
-        let ticket = Ticket { is_inherited: true, health: Some(ProcessFactKind::Ready), ..ticket };
+        let ticket = Ticket { is_inherited: true, health: ready.then_some(ProcessFactKind::Ready), ..ticket };
         if self.tickets.insert(slot.clone(), ticket).is_none() {
             self.facts.push(ProcessFact { slot, run: number, kind });
         }
@@ -201,14 +202,12 @@ impl TicketHolder {
             let is_unplaced = services.is_some_and(|services| services.obstacle.is_some());
             ticket.unplaced_since = ticket.unplaced_since.or(Some(now)).filter(|_| is_unplaced);
             let is_free = survey.is_free(&slot.service);
+            let failed_stop = survey.failed_stops.get(&slot.service).map(|name| format!("{name} has failed to stop"));
             let fact = match (ticket.stage, ticket.trouble(now, &survey)) {
                 (Stage::Ending, _) if is_free => Some(ProcessFactKind::Gone(String::from("stopped"))),
                 (Stage::Lapsed, _) if is_free => Some(ProcessFactKind::Lapsed),
-                // The cluster above records that, so that the ticket also waits if the site is lost or evicted (H10).
-                (Stage::Ending | Stage::Lapsed, _) if survey.failed_stops.contains_key(&slot.service) => {
-                    let service = survey.failed_stops.get(&slot.service);
-                    service.map(|service| ProcessFactKind::Stuck(format!("{service} has failed to stop")))
-                }
+                (Stage::Ending | Stage::Lapsed, _) if failed_stop.is_some() => failed_stop.map(ProcessFactKind::Stuck),
+                (Stage::Held, _) if failed_stop.is_some() => failed_stop.map(ProcessFactKind::Degraded),
                 // The next primary above may not know that the ticket ends.
                 (Stage::Ending, _) => {
                     Some(ProcessFactKind::Degraded(String::from("its services have not stopped yet")))
@@ -248,10 +247,12 @@ impl TicketHolder {
         self.tickets.is_empty()
     }
 
-    /// Returns whether a ticket waits for the end of its processes. Only a survey that is made after this call may show that end.
+    /// Returns whether processes are to end. Only a survey that is made after this call may show that end.
     #[must_use]
     pub fn awaits_end(&self) -> bool {
+        let is_left = |name: &ServiceName| self.tickets.keys().all(|slot| slot.service != *name);
         self.tickets.values().any(|ticket| matches!(ticket.stage, Stage::Ending | Stage::Lapsed))
+            || self.survey.as_ref().is_some_and(|one| one.has_unknown_process || one.in_use.iter().any(is_left))
     }
 
     /// Returns the rights for the leases of the site's members. A right that this seat has only taken over does not count.
@@ -289,7 +290,12 @@ impl TicketHolder {
     #[must_use]
     pub fn site_state(&self, now: Instant) -> SiteState {
         let Some(survey) = &self.survey else { return SiteState::default() };
-        let mut state = SiteState { ready: survey.ready.clone(), tickets: BTreeMap::new() };
+        let mut state = SiteState {
+            ready: survey.ready.clone(),
+            tickets: BTreeMap::new(),
+            in_use: (!survey.has_unknown_process).then(|| survey.in_use.clone()),
+            failed_stops: survey.failed_stops.clone(),
+        };
         for (name, services) in &survey.tickets {
             let ticket = self.tickets.get(&Slot { service: name.clone(), index: 0 });
             let failure = self.failures.get(name).map(|Failure { why, pause_end, .. }| {
@@ -302,7 +308,8 @@ impl TicketHolder {
                 }
                 None => services.obstacle.clone().map(|why| (Trouble::NoNode, why)).or(failure),
             };
-            state.tickets.insert(name.clone(), SiteTicket { slowest: services.slowest.clone(), trouble });
+            let (slowest, requires_fencing) = (services.slowest.clone(), services.requires_fencing);
+            state.tickets.insert(name.clone(), SiteTicket { slowest, trouble, requires_fencing });
         }
         state
     }

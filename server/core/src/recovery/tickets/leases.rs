@@ -89,6 +89,12 @@ impl Leases {
         Some(until + stop_within - service.loss_timeout)
     }
 
+    /// Returns the time that a service has to stop after the loss of its ticket. The next site waits for that long.
+    pub fn stop_time(&self, now: Instant, service: &Service) -> Duration {
+        let rest = self.deadline(service).map_or(Duration::ZERO, |deadline| deadline.since(now));
+        (service.loss_timeout + rest).min(service.stop_timeout.max(service.loss_timeout))
+    }
+
     /// Returns the token with which an instance starts: its `own` one, within that of its ticket.
     pub fn token(&self, service: &Service, own: Option<Token>) -> Option<Token> {
         let ticket = service.ticket.as_ref().and_then(|ticket| self.right(ticket).token);

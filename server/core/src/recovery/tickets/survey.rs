@@ -31,6 +31,8 @@ pub struct TicketSurvey {
     pub is_ready: bool,
     /// Whether all services are disabled.
     pub is_disabled: bool,
+    /// Whether one of them has `fencing = "required"`.
+    pub requires_fencing: bool,
     /// The failure of a service that has been tried on all its nodes.
     pub failure: Option<String>,
     /// The reason why a service can run on no node, even with the ticket.

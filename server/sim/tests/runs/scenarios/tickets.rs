@@ -8,7 +8,7 @@ use quorate_core::{
     recovery::Directive,
     types::{
         Duration, Features, ServiceName, Slot,
-        service::{Restart, Service},
+        service::{Failover, Fencing, Restart, Service},
     },
 };
 use quorate_sim::{
@@ -112,6 +112,32 @@ impl Shop {
         assert_eq!(self.both.violation(), None);
     }
 
+    /// Makes each stop of the database fail in a site.
+    fn fail_stops(&mut self, site: usize) {
+        let (db, world) = (self.name(DB), &mut self.both.sites[site]);
+        world.fences.stuck_services = (0..world.hosts.len()).map(|host| (host, db.clone())).collect();
+    }
+
+    /// Gives the database `fencing = "required"` in both sites.
+    fn require_fencing(&mut self) {
+        let db = self.name(DB);
+        for world in &mut self.both.sites[..2] {
+            let mut service = Service::clone(&world.catalog().unwrap().services[&db]);
+            service.safeguards.fencing = Fencing::Required;
+            assert!(world.amend(vec![Edit::Put(service.into())]));
+        }
+        self.both.run_for(S * 20);
+    }
+
+    /// Checks that the database does not run in a site for so long.
+    #[track_caller]
+    fn expect_no_start(&mut self, site: usize, span: Duration) {
+        for _ in 0..span.as_secs() {
+            self.both.run_for(S);
+            self.expect("H3", Duration::ZERO, |shop| !shop.runs(site, DB));
+        }
+    }
+
     /// Checks that the process of the database runs on for so long.
     #[track_caller]
     fn expect_no_stop(&mut self, site: usize, span: Duration) {
@@ -209,6 +235,9 @@ fn h3_services_of_a_ticket_run_in_one_site_through_random_faults_and_moves() {
         println!("seed {seed}");
         let sizes: &[usize] = if seed < 12 { &[3, 3, 1] } else { &[3, 3] };
         let (mut shop, mut dice) = (Shop::with_sites(seed, sizes), Dice::new(seed));
+        if seed % 3 == 2 {
+            shop.require_fencing();
+        }
         for _ in 0..20 {
             faults::strike(&mut shop.both, &mut dice);
             if shop.both.leading_site().is_some() && dice.chance(0.3) {
@@ -219,4 +248,60 @@ fn h3_services_of_a_ticket_run_in_one_site_through_random_faults_and_moves() {
         faults::converge(&mut shop.both);
         shop.expect("recovery", S * 90, |shop| shop.runs(0, DB) || shop.runs(1, DB));
     }
+}
+
+#[test]
+fn h10_failed_stop_outside_a_move_holds_the_ticket_after_the_loss_of_its_site() {
+    let mut shop = Shop::new(5);
+    shop.fail_stops(0);
+    shop.define(0, DB, b"changed");
+    shop.both.run_for(S * 20);
+    (0..3).for_each(|host| shop.both.sites[0].crash(host));
+    shop.expect_no_start(1, S * 60);
+}
+
+#[test]
+fn h10_failed_stop_holds_the_ticket_through_a_restart_of_its_site_until_it_is_repaired() {
+    let mut shop = Shop::with_sites(6, &[1, 1, 1]);
+    shop.fail_stops(0);
+    shop.move_to(1);
+    shop.both.run_for(S * 20);
+    shop.both.sites[0].crash(0);
+    shop.both.run_for(S * 20);
+    shop.both.sites[0].start(0);
+    shop.both.run_for(S * 20);
+    shop.change_ticket(|ticket| ticket.placement.preferred = vec![host::name(1)]);
+    shop.expect_no_start(1, S * 60);
+    shop.both.sites[0].fences.stuck_services.clear();
+    shop.expect("recovery", S * 60, |shop| shop.runs(1, DB));
+}
+
+#[test]
+fn h3_ticket_with_required_fencing_moves_in_order_and_waits_for_a_proof_from_a_lost_site() {
+    let mut shop = Shop::new(7);
+    shop.require_fencing();
+    shop.move_to(1);
+    shop.expect("recovery", S * 30, |shop| shop.runs(1, DB));
+    (0..3).for_each(|host| shop.both.sites[1].crash(host));
+    shop.expect_no_start(0, S * 60);
+    assert!(shop.both.above.amend(vec![Edit::Confirm(host::name(1))]));
+    shop.expect("recovery", S * 30, |shop| shop.runs(0, DB));
+}
+
+#[test]
+fn h3_manual_ticket_stays_in_its_site_after_a_restart_of_the_only_voter() {
+    let mut shop = Shop::with_sites(8, &[1, 1]);
+    let voter = shop.both.leading_site().unwrap();
+    shop.ticket.failover = Failover::Manual;
+    shop.ticket.placement.preferred = vec![host::name(voter), host::name(1 - voter)];
+    assert!(shop.both.above.amend(vec![Edit::Put(shop.ticket.clone().into())]));
+    shop.both.run_for(S * 20);
+    shop.move_to(1 - voter);
+    shop.expect("recovery", S * 30, |shop| shop.runs(1 - voter, DB));
+    (0..2).for_each(|site| shop.both.sites[site].crash(0));
+    shop.both.run_for(S * 20);
+    shop.both.sites[voter].start(0);
+    shop.expect_no_start(voter, S * 120);
+    shop.both.sites[1 - voter].start(0);
+    shop.expect_no_start(voter, S * 120);
 }

@@ -1,0 +1,121 @@
+//! Records of tickets that no timeout frees: those with a failed stop, with required fencing, or with manual failover (H3, H10).
+//!
+//! A cluster of clusters has no duties, and keeps these records in `Catalog::kept`. A ticket starts in no other site while it has one.
+//! The word of the site or of an operator ends it.
+
+use alloc::{format, string::String};
+
+use super::Lead;
+use crate::{
+    recovery::{
+        instance_path,
+        placement::{Facts, of_service},
+    },
+    types::{NodeName, Slot, service::Failover},
+    wire::{SiteState, UnitState},
+};
+
+impl Lead {
+    pub(super) fn site_state(&self, site: &NodeName) -> Option<&SiteState> {
+        self.posts.get(site)?.safety.as_ref()?.site.as_deref()
+    }
+
+    pub(super) fn is_manual(&self, slot: &Slot) -> bool {
+        self.catalog.services.get(&slot.service).is_some_and(|service| service.failover == Failover::Manual)
+    }
+
+    /// Returns whether a ticket needs a record before it starts in a site.
+    fn needs_record_to_start(&self, slot: &Slot, site: &NodeName) -> bool {
+        self.site_state(site).is_some_and(|state| {
+            self.is_manual(slot) || state.tickets.get(&slot.service).is_some_and(|one| one.requires_fencing)
+        })
+    }
+
+    fn has_failed_stop(&self, slot: &Slot, site: &NodeName) -> bool {
+        self.site_state(site).is_some_and(|state| state.failed_stops.contains_key(&slot.service))
+    }
+
+    fn is_live_in(&self, slot: &Slot, site: &NodeName) -> bool {
+        self.unit(slot, site).is_some_and(|unit| unit.state.is_live())
+    }
+
+    fn needs_record(&self, slot: &Slot, site: &NodeName) -> bool {
+        let is_there = self.is_live_in(slot, site) || self.goal.units.contains(&(slot.clone(), site.clone()));
+        self.has_failed_stop(slot, site) || is_there && self.needs_record_to_start(slot, site)
+    }
+
+    fn knows_places(&self) -> bool {
+        self.found_by.is_some() && self.posts.values().all(|post| post.reported)
+    }
+
+    /// Returns a ticket that lacks its record. A ticket has one at most, or two sites would wait for each other.
+    pub(super) fn unrecorded_ticket(&self) -> Option<(Slot, NodeName)> {
+        if !self.is_seat || !self.knows_places() {
+            return None;
+        }
+        let mut slots = self.catalog.services.keys().map(|name| Slot { service: name.clone(), index: 0 });
+        slots.find_map(|slot| {
+            if of_service(&self.catalog.kept, &slot.service).next().is_some() {
+                return None;
+            }
+            let holder = self.posts.keys().find(|site| self.is_live_in(&slot, site));
+            let mut sites = self.posts.keys().filter(|site| holder.is_none_or(|holder| holder == *site));
+            let site = sites.clone().find(|site| self.has_failed_stop(&slot, site));
+            let site = site.or_else(|| sites.find(|site| self.needs_record(&slot, site)))?.clone();
+            Some((slot, site))
+        })
+    }
+
+    /// Returns whether the record of a ticket stays. A site that has restarted must first have found what is left running.
+    pub(super) fn keeps_record(&self, slot: &Slot, site: &NodeName) -> bool {
+        let is_ready = self.unit(slot, site).is_some_and(|unit| unit.state == UnitState::Ready);
+        let is_in_doubt =
+            |state: &SiteState| state.in_use.as_ref().is_none_or(|used| used.contains(&slot.service) && !is_ready);
+        self.needs_record(slot, site)
+            || self.site_state(site).is_some_and(|state| !self.knows_places() || is_in_doubt(state))
+    }
+
+    /// Returns whether an entry of `Catalog::kept` is only the record of a ticket, and stands for no maintenance.
+    pub(super) fn is_ticket_record(&self, (slot, site): &(Slot, NodeName)) -> bool {
+        self.is_seat
+            && !self.catalog.is_maintained(&slot.service, site)
+            && self.unit(slot, site).is_none_or(|unit| !unit.kept)
+    }
+
+    /// Adds the records that leave placement a choice. A manual ticket prefers the site of its record, which has the latest data.
+    pub(super) fn add_record_facts(&self, facts: &mut Facts) {
+        for record @ (slot, site) in self.catalog.kept.iter().filter(|record| self.is_ticket_record(record)) {
+            let (is_member, is_manual) = (self.posts.contains_key(site), self.is_manual(slot));
+            if is_member || is_manual {
+                facts.movable.insert(record.clone());
+            }
+            if is_member && is_manual {
+                facts.running.retain(|(other, _)| other != slot);
+                facts.running.insert(record.clone());
+            }
+        }
+    }
+
+    /// Returns the reason why a ticket must not start in a site yet.
+    pub(in crate::recovery) fn record_obstacle(&self, slot: &Slot, site: &NodeName) -> Option<String> {
+        let mut holders = of_service(&self.catalog.kept, &slot.service).map(|(_, holder)| holder);
+        let Some(other) = holders.clone().find(|holder| *holder != site) else {
+            let is_unrecorded = self.needs_record_to_start(slot, site) && holders.next().is_none();
+            return is_unrecorded.then(|| String::from("its start is being recorded"));
+        };
+        let failed = self.site_state(other).and_then(|state| state.failed_stops.get(&slot.service));
+        self.is_seat.then(|| match (failed, instance_path(slot)) {
+            (Some(service), _) => format!("it may still run in {other}, where {service} has failed to stop"),
+            (None, Some(path)) if !self.posts.contains_key(other) => {
+                format!("it may still run in {other}, which is lost (see `quorate free {path}`)")
+            }
+            (None, _) => format!("it may still run in {other}"),
+        })
+    }
+
+    /// Returns whether a site that leaves must wait for the end of a record. An operator would have to end it later.
+    pub(super) fn awaits_end_of_record(&self, site: &NodeName) -> bool {
+        let mut records = self.catalog.kept.iter().filter(|record| record.1 == *site && self.is_ticket_record(record));
+        records.any(|(slot, _)| !self.has_failed_stop(slot, site))
+    }
+}
