@@ -7,7 +7,7 @@ use quorate_consensus::{Consensus, ProposeError, WeakConsensus};
 use quorate_core::types::NodeName;
 use quorate_proto::store::v1::{
     self as pb, AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, Author, CertifyRequest, JoinRequest,
-    OpenInvitation, RecordedKey, Registry, RegistryChange, RenewRequest, admission_request::Kind as Asked,
+    OpenInvitation, RecordedKey, Registry, RegistryChange, RenewRequest, admission_request::Kind as Request,
     registry_change::Kind,
 };
 use tokio::sync::watch;
@@ -57,29 +57,29 @@ impl Issuer {
         let with = |registry: &Registry| AdmissionAnswer { registry: Some(registry.clone()), ..Default::default() };
         let AdmissionRequest { kind, author } = request;
         match kind {
-            Some(Asked::Probe(_)) => Ok(AdmissionAnswer::default()),
-            Some(Asked::Read(_)) => {
+            Some(Request::Probe(_)) => Ok(AdmissionAnswer::default()),
+            Some(Request::Read(_)) => {
                 let (mut registry, now) = (Arc::unwrap_or_clone(self.latest().await?), wall().0);
                 registry.invitations.retain(|open| registry::is_valid(open, now));
                 let root =
                     self.signing_key(&registry).ok().and_then(|key| x509::authority_certificate(&key, None).ok());
                 Ok(AdmissionAnswer { root: root.unwrap_or_default(), ..with(&registry) })
             }
-            Some(Asked::Certify(request)) => self.certify_for_api(request).await,
-            Some(Asked::Invite(invitation)) => {
+            Some(Request::Certify(request)) => self.certify_for_api(request).await,
+            Some(Request::Invite(invitation)) => {
                 self.signing_key(&*self.latest().await?)?;
                 self.change(Kind::Invite(OpenInvitation { unix_millis: wall().0, ..invitation }), author).await?;
                 Ok(with(&self.registry()))
             }
             // The registry from before the change shows whether there was an invitation.
-            Some(Asked::Cancel(node)) => {
+            Some(Request::Cancel(node)) => {
                 let before = self.latest().await?;
                 self.change(Kind::Cancel(node), author).await.map(|()| with(&before))
             }
-            Some(Asked::Join(request)) => self.join(request, author).await,
-            Some(Asked::Renew(request)) => self.renew(request).await,
+            Some(Request::Join(request)) => self.join(request, author).await,
+            Some(Request::Renew(request)) => self.renew(request).await,
             // Links may be relayed or in plain text, so they never carry the key of the CA.
-            Some(Asked::AuthorityKey(_)) | None => Err(Refusal::BadRequest),
+            Some(Request::AuthorityKey(_)) | None => Err(Refusal::BadRequest),
         }
     }
 
