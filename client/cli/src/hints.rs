@@ -27,6 +27,11 @@ pub fn qualified(text: &str) -> Cow<'_, str> {
     LEVEL.get().map_or(Cow::Borrowed(text), |level| Cow::Owned(at_level(text, level)))
 }
 
+/// Replaces a text with the [`qualified`] one.
+pub fn qualify(text: &mut String) {
+    *text = qualified(text).into_owned();
+}
+
 /// Returns a text whose commands name a level. A command follows a backtick or a colon, or begins a line or a JSON string.
 pub fn at_level(text: &str, level: &str) -> String {
     static COMMANDS: LazyLock<Vec<String>> =

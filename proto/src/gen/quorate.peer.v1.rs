@@ -2611,6 +2611,9 @@ pub struct SiteTicket {
     /// True if a service has `fencing = "required"`.
     #[prost(bool, tag = "6")]
     pub requires_fencing: bool,
+    /// True if all services are disabled.
+    #[prost(bool, tag = "7")]
+    pub is_disabled: bool,
 }
 impl ::prost::Name for SiteTicket {
     const NAME: &'static str = "SiteTicket";

@@ -2198,6 +2198,12 @@ pub struct KeptInstance {
     /// True if the instance continues to run in maintenance, false if it no longer does.
     #[prost(bool, tag = "4")]
     pub kept: bool,
+    /// For a ticket, the id of its site (16 bytes); otherwise empty.
+    #[prost(bytes = "vec", tag = "5")]
+    pub site_id: ::prost::alloc::vec::Vec<u8>,
+    /// For a ticket, the revision of the catalog when this record began.
+    #[prost(uint64, tag = "6")]
+    pub revision: u64,
 }
 impl ::prost::Name for KeptInstance {
     const NAME: &'static str = "KeptInstance";

@@ -444,3 +444,92 @@ async fn standby_with_the_files_of_another_ca_says_so() {
     agent.restart();
     says(&Cli::new([agent.socket()]), &["status"], "[above.tls] of this agent does not fit").await;
 }
+
+/// Runs a shop that requires fencing in berlin, and waits until paris has lost that site.
+async fn lose_site_with_fencing(sites: &mut Sites, shop: &Shop) -> Cli {
+    for site in ["berlin", "paris"] {
+        shop.define(sites, site, &shop.script(site), "fencing = 'required'\n").await;
+    }
+    let paris = cli(sites, "paris");
+    shop.allow(&paris, TICKET).await;
+    shop.runs_in("berlin").await;
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    says(&paris, &["--at", LEVEL, "fence", "list"], "berlin may still run shop/0").await;
+    paris
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h3_rebuilt_site_gives_no_proof() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let paris = lose_site_with_fencing(&mut sites, &shop).await;
+    let agent = sites.site_mut("berlin").agent_mut("n1");
+    // The runner of the service may still write into the folder.
+    fs::rename(&agent.spec().data, agent.spec().data.with_extension("lost")).unwrap();
+    agent.restart();
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "in berlin, which has joined as a new member").await;
+    assert_eq!(shop.sites(), ["berlin"]);
+    paris.stdout(&["--at", LEVEL, "fence", "confirm", "berlin", "--yes"]).await;
+    shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h3_renamed_ticket_waits_for_the_proof_of_its_earlier_name() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let (paris, file) = (lose_site_with_fencing(&mut sites, &shop).await, shop.file("new.toml"));
+    let apply = ["service", "apply", "--prune", "--yes", file.to_str().unwrap()];
+    fs::write(&file, format!("[services.db]\ncommand = ['sh', '-c', {:?}]\nticket = 'new'", shop.script("paris")))
+        .unwrap();
+    paris.stdout(&apply).await;
+    fs::write(&file, format!("[tickets.new]\n{TICKET}")).unwrap();
+    paris.stdout(&[&["--at", LEVEL], &apply[..]].concat()).await;
+    let words = "shop may still run in berlin, which is lost (see `quorate --at eu fence confirm berlin`)";
+    says(&paris, &["--at", LEVEL, "service", "why", "new"], words).await;
+    assert_eq!(shop.sites(), ["berlin"]);
+    paris.stdout(&["--at", LEVEL, "fence", "confirm", "berlin", "--yes"]).await;
+    shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_new_ticket_of_a_service_waits_for_its_failed_stop() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let resource = open_with_failing_stop(&mut sites, &shop).await;
+    let (paris, file) = (cli(&sites, "paris"), shop.file("new.toml"));
+    let apply = ["service", "apply", "--yes", file.to_str().unwrap()];
+    for (site, kind) in [("berlin", "ocf.agent = 'test:Disk'"), ("paris", "command = ['sleep', '600']")] {
+        fs::write(&file, format!("[services.disk]\nticket = 'new'\n{kind}")).unwrap();
+        cli(&sites, site).stdout(&apply).await;
+    }
+    says(&paris, &["status"], "disk has failed to stop").await;
+    fs::write(&file, "[tickets.new]\nsites = ['paris']").unwrap();
+    paris.stdout(&[&["--at", LEVEL], &apply[..]].concat()).await;
+    says(&paris, &["--at", LEVEL, "service", "why", "new"], "in berlin, where disk has failed to stop").await;
+    fs::remove_file(resource).unwrap();
+    says(&paris, &["service", "why", "disk"], "disk runs: 1 of 1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn site_whose_services_are_disabled_gets_no_ticket_and_the_last_site_warns_when_it_leaves() {
+    let sites = Sites::form(&THREE).await;
+    let (_shop, berlin, paris) = (open(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
+    paris.stdout(&["service", "disable", "db", "--reason=test"]).await;
+    says(&berlin, &["status"], "disabled there").await;
+    let left = berlin.run(&["--at", LEVEL, "leave", "--yes"]).await;
+    assert!(left.stderr.contains("the ticket shop will run nowhere"), "{left:?}");
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "paris: its services are disabled there").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fencing_under_a_ticket_is_refused_while_another_site_would_ignore_it() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let agent = sites.site_mut("rome").agent_mut("n1");
+    agent.kill_dash_nine();
+    agent.spec_mut().flags.push("--disable-feature=fencing".into());
+    agent.restart();
+    let file = shop.file("db.toml");
+    fs::write(&file, "services.db = { command = ['sleep', '600'], ticket = 'shop', fencing = 'required' }").unwrap();
+    wait_until("the refusal", async || {
+        let plan = cli(&sites, "berlin").run(&["service", "apply", "--dry-run", file.to_str().unwrap()]).await;
+        plan.stderr.contains("'rome' does not support fencing")
+    })
+    .await;
+}

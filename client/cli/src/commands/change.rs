@@ -16,6 +16,10 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     let name = clean(&node);
     let loss = lost_quorum(&app, &node, Departure::Leaves).await?;
     let mut question = format!("{name} will leave the cluster, and its agent will stop.");
+    if crate::hints::has_level() {
+        question = format!("{name} will leave the cluster of clusters. Its services without a ticket run on.");
+        warn_of_stopped_tickets(&app, &node).await;
+    }
     if !args.yes && may_be_fenced(&recovery(&app).await, &node) {
         question += " If a service with fencing fails to stop, a device will switch the node off.";
     }
@@ -40,6 +44,15 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
             "{} failed to stop on {name}, and may still be in use there; `quorate fence list` on another node tells whether a device switches {name} off",
             count(number as usize, "instance")
         ))),
+    }
+}
+
+/// Warns of the tickets of a site that no other site can take. A site without quorum knows of none.
+async fn warn_of_stopped_tickets(app: &App, site: &str) {
+    let request = v1::ExplainRecoveryRequest { drained_nodes: vec![site.to_owned()], ..<_>::default() };
+    let shifts = app.client.explain_recovery(request).await.unwrap_or_default().shifts;
+    for shift in shifts.iter().filter(|shift| shift.from_node == site && shift.to_node.is_empty()) {
+        app.out.warn("no_standby", &clean(&format!("the ticket {} will run nowhere: {}", shift.service, shift.reason)));
     }
 }
 

@@ -14,7 +14,7 @@ use crate::args::{
 use crate::confirm::confirm;
 use crate::definition::{self, Definitions, nearest};
 use crate::failure::Failure;
-use crate::hints::qualified;
+use crate::hints::{qualified, qualify};
 use crate::json::{self, Decision};
 use crate::output::Paint;
 use crate::standing::{Services, Standing, why as explain};
@@ -152,9 +152,10 @@ fn show_plan(
     let before = fields(&mut known.iter().filter_map(|one| one.service.as_ref()));
     let after = fields(&mut services.iter());
     if !app.out.is_json() {
-        let warnings = plan.warnings.iter().map(|warning| qualified(warning).into_owned()).collect();
-        let text =
-            text::plan(&v1::ApplyServicesResponse { warnings, ..plan.clone() }, &before, &after, app.out.paint());
+        let mut plan = plan.clone();
+        let reasons = plan.shifts.iter_mut().chain(&mut plan.restarts).map(|shift| &mut shift.reason);
+        reasons.chain(&mut plan.warnings).for_each(qualify);
+        let text = text::plan(&plan, &before, &after, app.out.paint());
         app.out.verbatim(|out| out.text(&text))?;
     } else if !manner.yes && !manner.dry_run {
         let paint = Paint::new(crate::args::Color::Never, false, true);
@@ -199,9 +200,7 @@ async fn show(mut app: App, args: ShowArgs) -> Result<(), Failure> {
     let standing = Standing::new(defined, &recovery);
     let mut why =
         explain(&args.name, &answer.services, &recovery).ok_or_else(|| unknown(&answer.services, &args.name))?;
-    for text in why.causes.iter_mut().map(|cause| &mut cause.text).chain(&mut why.advice) {
-        *text = qualified(text).into_owned();
-    }
+    why.causes.iter_mut().map(|cause| &mut cause.text).chain(&mut why.advice).for_each(qualify);
     let toml = toml_of(defined)?;
     let definition = definition::of_message(&defined.service.clone().unwrap_or_default()).map_err(Failure::Usage)?;
     let shown = json::ServiceShown::new(answer.header.as_ref(), &standing, definition, &why);

@@ -20,7 +20,10 @@ pub fn list(now: &v1::Recovery, paint: Paint) -> String {
         notes += &details(node);
     }
     notes.extend(now.warnings.iter().map(|warning| format!("! {}\n", clean(warning))));
-    let none = "no fence devices are defined: `quorate fence apply FILE.toml` defines some\n";
+    let none = match crate::hints::has_level() {
+        true => "no ticket needs a proof\n",
+        false => "no fence devices are defined: `quorate fence apply FILE.toml` defines some\n",
+    };
     (if now.fencing.is_empty() { none.to_owned() } else { lines(&table) }) + &notes
 }
 

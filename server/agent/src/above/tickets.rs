@@ -3,8 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use quorate_core::{
-    recovery::{ENDING_TICKETS, ProcessFact, Survey, TICKET_TOKENS, TICKETS, TicketHolder, TicketName, TicketRun},
-    types::{Epoch, Instant, NodeName, Path, Secret, SessionId, Slot, Token},
+    recovery::{
+        ENDING_TICKETS, OUTDATED_SITE, ProcessFact, Survey, TICKET_TOKENS, TICKETS, TicketHolder, TicketName, TicketRun,
+    },
+    types::{Epoch, Features, Instant, NodeName, Path, Secret, SessionId, Slot, Token},
     wire::{Act, Opening, SiteState},
 };
 use quorate_processes::{Moment, Right};
@@ -45,6 +47,8 @@ pub(super) struct Tickets {
     survey: Option<Survey>,
     /// The last state that the seat was given.
     state: SiteState,
+    /// A member of the cluster above that lacks fencing.
+    outdated_site: Option<NodeName>,
 }
 
 impl Tickets {
@@ -68,6 +72,7 @@ impl Tickets {
             facts,
             survey: None,
             state: SiteState::default(),
+            outdated_site: None,
         };
         let names = names.unwrap_or_default();
         for (prefix, is_ending) in [(TICKETS, false), (ENDING_TICKETS, true)] {
@@ -117,6 +122,10 @@ impl Tickets {
             if let Some(Work { order, right, .. }) = work {
                 self.holder.on_order(now(), order, end_of(right));
             }
+            if is_tick && let Ok(members) = seat.look(|access| access.member_features()).await {
+                let outdated = members.into_iter().find(|(_, features)| !features.contains(Features::FENCING));
+                self.outdated_site = outdated.map(|(name, _)| name);
+            }
             self.update_site(is_tick).await;
             self.send_facts();
             let state = self.holder.site_state(now());
@@ -144,15 +153,18 @@ impl Tickets {
         for ticket in self.holder.check_rights(now()) {
             tracing::warn!(%ticket, "the services of a ticket stop: the cluster above has not renewed it");
         }
-        if self.holder.is_idle() && !self.session.is_open() {
+        let is_idle = self.holder.is_idle() && self.outdated_site.is_none();
+        if is_idle && !self.session.is_open() {
             return;
         }
         self.site.hold_tickets(self.holder.rights(now())).await;
-        let wanted: Vec<_> = self.holder.names().into_iter().filter_map(encode).collect();
+        let outdated = self.outdated_site.as_ref().map(|site| Arc::from(site.as_str().as_bytes()));
+        let mut wanted: Vec<_> = self.holder.names().into_iter().filter_map(encode).collect();
+        wanted.extend(outdated.and_then(|site| Some((Path::new(OUTDATED_SITE).ok()?, site))));
         let secret = self.secret;
         let Ok(found) = self.site.look(move |access| bound_names(&access, secret)).await else { return };
         let (id, mut bound) = found.map_or((None, Names::new()), |(id, names)| (Some(id), names));
-        if id.is_some() || self.holder.is_idle() {
+        if id.is_some() || is_idle {
             self.session.set_id(id);
         }
         if renews && !wanted.is_empty() {

@@ -6,10 +6,10 @@ use prost::Message;
 use quorate_core::{
     database::{
         Applied, Change, ChangeKind, Database, History, Record, RecordKind, Rules,
-        catalog::{Catalog, Edit, Finished, Intent, Scope},
+        catalog::{Catalog, Edit, Finished, Intent, Origin, Scope},
     },
     integration::Evictions,
-    types::{Duration, Epoch, Features, NodeName, ServiceName, Slot, VoterPolicy, WallTime, service::Service},
+    types::{Duration, Epoch, Features, NodeId, NodeName, ServiceName, Slot, VoterPolicy, WallTime, service::Service},
     values::Outcome,
 };
 use quorate_proto::store::v1::{
@@ -61,7 +61,7 @@ pub fn change_out(change: &Change) -> Vec<u8> {
             edits: edits.iter().map(edit_out).collect(),
         }),
         ChangeKind::Finished { finished, version } => Kind::Finished(finished_out(finished, *version)),
-        ChangeKind::Kept { unit, kept } => Kind::Kept(kept_out(unit, *kept)),
+        ChangeKind::Kept { unit, kept, origin } => Kind::Kept(kept_out(unit, *kept, origin.as_ref())),
         ChangeKind::Fencing { epoch, changes } => Kind::Fencing(pb::FenceChanges {
             epoch: epoch.0,
             changes: changes.iter().map(fencing::change_out).collect(),
@@ -96,10 +96,7 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
             let (finished, version) = finished(from)?;
             ChangeKind::Finished { finished, version }
         }
-        Kind::Kept(from) => {
-            let (unit, kept) = kept(from)?;
-            ChangeKind::Kept { unit, kept }
-        }
+        Kind::Kept(from) => ChangeKind::Kept { unit: kept_unit(&from)?, kept: from.kept, origin: origin(&from) },
         Kind::Fencing(from) => ChangeKind::Fencing {
             epoch: Epoch(from.epoch),
             changes: from.changes.into_iter().map(fencing::change).collect::<Result<_, _>>()?,
@@ -368,13 +365,19 @@ fn finished(from: pb::FinishedTask) -> Result<(Finished, u64), WireError> {
     Ok(((slot, node), from.version))
 }
 
-fn kept_out((slot, node): &(Slot, NodeName), kept: bool) -> pb::KeptInstance {
-    pb::KeptInstance { service: slot.service.to_string(), index: slot.index, node: node.to_string(), kept }
+fn kept_out((slot, node): &(Slot, NodeName), kept: bool, origin: Option<&Origin>) -> pb::KeptInstance {
+    let (site_id, revision) = origin.map(|one| (one.site_id.0.to_vec(), one.revision)).unwrap_or_default();
+    let (service, node) = (slot.service.to_string(), node.to_string());
+    pb::KeptInstance { service, index: slot.index, node, kept, site_id, revision }
 }
 
-fn kept(from: pb::KeptInstance) -> Result<((Slot, NodeName), bool), WireError> {
+fn kept_unit(from: &pb::KeptInstance) -> Result<(Slot, NodeName), WireError> {
     let slot = Slot { service: parts::service_name("kept.service", &from.service)?, index: from.index };
-    Ok(((slot, parts::name("kept.node", &from.node)?), from.kept))
+    Ok((slot, parts::name("kept.node", &from.node)?))
+}
+
+fn origin(from: &pb::KeptInstance) -> Option<Origin> {
+    Some(Origin { site_id: NodeId(from.site_id[..].try_into().ok()?), revision: from.revision })
 }
 
 fn maintenance_out(scope: &Scope, reason: &str) -> pb::Maintenance {
@@ -419,7 +422,7 @@ fn catalog_out(catalog: &Catalog) -> pb::Catalog {
         drained: catalog.drained.iter().map(drained).collect(),
         finished: catalog.finished.iter().map(|(finished, version)| finished_out(finished, *version)).collect(),
         maintained: catalog.maintained.iter().map(|(scope, reason)| maintenance_out(scope, reason)).collect(),
-        kept: catalog.kept.iter().map(|unit| kept_out(unit, true)).collect(),
+        kept: catalog.kept.iter().map(|unit| kept_out(unit, true, catalog.origins.get(unit))).collect(),
         previous: catalog.previous.values().map(|service| parts::service_out(service)).collect(),
         fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_out(&catalog.fencing)),
     }
@@ -449,7 +452,7 @@ fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
         catalog.maintained.insert(scope(&one)?, one.reason);
     }
     for one in from.kept {
-        catalog.kept.insert(kept(one)?.0);
+        catalog.keep(kept_unit(&one)?, true, origin(&one));
     }
     Ok(catalog)
 }

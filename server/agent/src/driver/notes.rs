@@ -27,12 +27,14 @@ const NAME_TAKEN: &str = "name taken at ";
 pub(super) struct Notes {
     told: Throttle,
     problems: Problems,
+    /// Whether the node is a seat. Its peers reach it through a local proxy, so their addresses say nothing.
+    is_seat: bool,
 }
 
 impl Notes {
     /// Nothing was told yet. What a peer does not like of this node is one of its problems.
-    pub(super) fn new(problems: Problems) -> Self {
-        Self { told: Throttle::default(), problems }
+    pub(super) fn new(problems: Problems, is_seat: bool) -> Self {
+        Self { told: Throttle::default(), problems, is_seat }
     }
 
     /// Writes a note.
@@ -61,7 +63,10 @@ impl Notes {
                 warn_if!(is_news, peer, remote, ?reason, text, "peer refused");
                 if needs_somebody(*reason) {
                     let who = if peer.is_empty() { host.to_owned() } else { format!("{peer} at {host}") };
-                    let text = format!("{who} is refused: {text}");
+                    let text = format!(
+                        "{} is refused: {text}",
+                        if self.is_seat && !peer.is_empty() { &peer[..] } else { &who }
+                    );
                     self.problems.begin_for(REFUSED_FOR, Subject::Peer, &who, text);
                 }
             }
@@ -188,7 +193,7 @@ mod tests {
     #[tokio::test]
     async fn a_readmitted_node_is_no_longer_reported_as_refused() {
         let problems = Problems::default();
-        let notes = Notes::new(problems.clone());
+        let notes = Notes::new(problems.clone(), false);
         let refuse = |remote: &str, reason: Refusal| {
             notes.write(&Note::RefusedBy { remote: Some(Address::new(remote)), reason, text: "why".into() });
         };

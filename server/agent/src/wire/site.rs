@@ -38,7 +38,7 @@ pub(super) fn state(from: pb::SiteState) -> Result<SiteState, WireError> {
 }
 
 fn ticket_out(
-    (name, SiteTicket { slowest, trouble, requires_fencing }): (&ServiceName, &SiteTicket),
+    (name, SiteTicket { slowest, trouble, requires_fencing, is_disabled }): (&ServiceName, &SiteTicket),
 ) -> pb::SiteTicket {
     let kind = match trouble {
         None => pb::Trouble::Unspecified,
@@ -53,6 +53,7 @@ fn ticket_out(
         trouble: kind.into(),
         why: trouble.as_ref().map(|(_, why)| clip(why)).unwrap_or_default(),
         requires_fencing: *requires_fencing,
+        is_disabled: *is_disabled,
     }
 }
 
@@ -68,6 +69,7 @@ fn ticket(from: pb::SiteTicket) -> Result<(ServiceName, SiteTicket), WireError> 
         slowest: (slowest, Duration::from_nanos(from.loss_timeout_nanos)),
         trouble: kind.zip(Some(text("site.why", from.why)?)),
         requires_fencing: from.requires_fencing,
+        is_disabled: from.is_disabled,
     };
     Ok((service_name("site.ticket", &from.ticket)?, ticket))
 }
@@ -81,8 +83,12 @@ mod tests {
         let name = |text: &str| ServiceName::new(text).unwrap();
         for kind in [None, Some(Trouble::EarlierFailure), Some(Trouble::Failure), Some(Trouble::NoNode)] {
             let trouble = kind.map(|kind| (kind, "db keeps failing".to_owned()));
-            let ticket =
-                SiteTicket { slowest: (name("db"), Duration::from_secs(2)), trouble, requires_fencing: kind.is_some() };
+            let ticket = SiteTicket {
+                slowest: (name("db"), Duration::from_secs(2)),
+                trouble,
+                requires_fencing: kind.is_some(),
+                is_disabled: kind.is_none(),
+            };
             let site = SiteState {
                 ready: [name("copy")].into(),
                 tickets: [(name("shop"), ticket)].into(),

@@ -16,7 +16,7 @@ use core::fmt;
 pub use self::{groups::GroupIndex, usage::Usage, validation::Fault};
 use super::fencing::FenceState;
 use crate::types::{
-    NodeName, ServiceName, Slot,
+    NodeId, NodeName, ServiceName, Slot,
     fencing::FenceConfig,
     service::{Count, Failover, Service, Units},
 };
@@ -29,6 +29,15 @@ pub const MAX_ALL_INSTANCES: usize = 10_000;
 pub const MAX_DRAINED: usize = 1000;
 /// Most bytes of all definitions together (L1).
 pub const MAX_CATALOG_BYTES: usize = 8 * 1024 * 1024;
+
+/// The site and the time at which the record of a ticket began.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct Origin {
+    /// The id of the site.
+    pub site_id: NodeId,
+    /// The revision of the catalog.
+    pub revision: u64,
+}
 
 /// All service definitions, and the operators' decisions about them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -48,6 +57,8 @@ pub struct Catalog {
     /// Instances that run in maintenance, also without their agents. No other node starts such an instance until it is
     /// known to have ended, or an agent checks it again.
     pub kept: Units,
+    /// The origins of the entries of `kept` that are tickets.
+    pub origins: BTreeMap<(Slot, NodeName), Origin>,
     /// The definition of each service before its last change. Version 0 means that no instance can have it.
     pub previous: BTreeMap<ServiceName, Arc<Service>>,
     /// Fence devices, duties and proofs.
@@ -206,6 +217,7 @@ impl Catalog {
                     let is_kept = |slot: &Slot| self.kept.contains(&(slot.clone(), node.clone()));
                     self.fencing.duties.retain(|slot, duty| duty.holder.name != node || !is_kept(slot));
                     self.kept.retain(|(_, at)| *at != node);
+                    self.origins.retain(|(_, at), _| *at != node);
                 }
             }
         }
@@ -308,12 +320,20 @@ impl Catalog {
 
     /// An instance runs on in maintenance, or is known to have ended, or to be attended to again. That is no decision,
     /// so the revision stays.
-    pub fn keep(&mut self, unit: (Slot, NodeName), kept: bool) {
+    pub fn keep(&mut self, unit: (Slot, NodeName), kept: bool, origin: Option<Origin>) {
         if !kept {
             self.kept.remove(&unit);
-        } else if self.kept.len() < MAX_ALL_INSTANCES {
+            self.origins.remove(&unit);
+        } else if self.kept.len() < MAX_ALL_INSTANCES && !self.kept.contains(&unit) {
+            self.origins.extend(origin.map(|origin| (unit.clone(), origin)));
             self.kept.insert(unit);
         }
+    }
+
+    /// Returns whether a member with this id knows what is left of an entry of `kept`. A site that was formed anew does not.
+    #[must_use]
+    pub fn is_heir(&self, unit: &(Slot, NodeName), id: NodeId) -> bool {
+        self.origins.get(unit).is_none_or(|origin| origin.site_id == id)
     }
 
     /// Returns whether the maintenance of a service covers another one: the earlier members of its group, and with fencing all.

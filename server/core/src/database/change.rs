@@ -63,6 +63,8 @@ pub enum ChangeKind {
         unit: (Slot, NodeName),
         /// Whether it does.
         kept: bool,
+        /// The origin of the record, if the instance is a ticket.
+        origin: Option<super::catalog::Origin>,
     },
     /// Changes duties and proofs.
     Fencing {

@@ -154,7 +154,7 @@ impl Database {
             ChangeKind::Finished { finished, version } => {
                 Arc::make_mut(&mut self.rules.catalog).finish(finished, version);
             }
-            ChangeKind::Kept { unit, kept } => Arc::make_mut(&mut self.rules.catalog).keep(unit, kept),
+            ChangeKind::Kept { unit, kept, origin } => Arc::make_mut(&mut self.rules.catalog).keep(unit, kept, origin),
             // The node of a proof may have returned with a later grant (F3).
             ChangeKind::Fencing { epoch, .. } if epoch != self.epoch => {
                 return Applied::Stale { revision: self.rules.catalog.revision };

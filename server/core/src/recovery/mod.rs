@@ -41,8 +41,8 @@ pub use participants::MAX_PARTICIPANTS;
 pub use placement::{Facts, Goal, Obstacle, Site, place};
 pub use status::{Post as PostStatus, Question, RecoveryStatus, Shift, UnitStatus, Wait};
 pub use tickets::{
-    ENDING_TICKETS, Survey, TICKET_TOKENS, TICKETS, TicketHolder, TicketName, TicketRight, TicketRights, TicketRun,
-    TicketSurvey,
+    ENDING_TICKETS, OUTDATED_SITE, Survey, TICKET_TOKENS, TICKETS, TicketHolder, TicketName, TicketRight, TicketRights,
+    TicketRun, TicketSurvey,
 };
 pub use unit::MAX_WHY;
 

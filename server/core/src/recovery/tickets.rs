@@ -17,5 +17,7 @@ pub use survey::{Survey, TicketSurvey};
 pub const TICKETS: &str = "_quorate/tickets/";
 /// Prefix of the names of the tickets that a site gives back once their services have stopped.
 pub const ENDING_TICKETS: &str = "_quorate/ending-tickets/";
+/// Name that a site has while another site lacks fencing, and would not wait for a proof. Its value is the name of that site.
+pub const OUTDATED_SITE: &str = "_quorate/outdated-site";
 /// Prefix of the names that keep the token of each ticket for the next seat.
 pub const TICKET_TOKENS: &str = "_quorate/ticket-tokens/";

@@ -30,6 +30,8 @@ pub struct SiteTicket {
     pub trouble: Option<(Trouble, String)>,
     /// Whether a service has `fencing = "required"`.
     pub requires_fencing: bool,
+    /// Whether all services are disabled.
+    pub is_disabled: bool,
 }
 
 /// A reason to prefer another site for a ticket.
@@ -47,9 +49,12 @@ impl SiteState {
     /// Returns the reason why the site must not get a ticket.
     #[must_use]
     pub fn obstacle(&self, ticket: &Service) -> Option<String> {
-        let Some(SiteTicket { slowest: (service, needed), .. }) = self.tickets.get(&ticket.name) else {
+        let Some(SiteTicket { slowest: (service, needed), is_disabled, .. }) = self.tickets.get(&ticket.name) else {
             return Some(String::from("no service there has this ticket"));
         };
+        if *is_disabled {
+            return Some(String::from("its services are disabled there"));
+        }
         // The next site waits no longer than the ticket says.
         let allowed = ticket.loss_timeout;
         if *needed > allowed {

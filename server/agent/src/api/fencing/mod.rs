@@ -101,8 +101,9 @@ impl Fencing {
         }
         self.0.check_disconnected(&node).await?;
         let mut slots = self.0.confirm_duties(&database, |_, duty| duty.holder.name == node).await?;
-        let mut paths: Vec<_> = slots.iter().filter_map(instance_path).collect();
         let catalog = &database.rules.catalog;
+        slots.extend(self.0.confirm_tickets(catalog, |_, site| *site == node).await?);
+        let paths: Vec<_> = slots.iter().filter_map(instance_path).collect();
         if self.0.handle.view().view.is_none_or(|view| view.member(&node).is_none()) {
             self.0.change_fencing(database.epoch, catalog.fencing.clearances(&node)).await?;
             slots.extend(catalog.doubtful_slots(&node));
@@ -113,7 +114,6 @@ impl Fencing {
                     "the services have changed, so the node is confirmed only in part: repeat this",
                 ));
             }
-            paths.extend(kept.iter().filter_map(|(slot, _)| instance_path(slot)));
             slots.extend(kept.into_iter().map(|(slot, _)| slot.clone()));
         } else if slots.is_empty() {
             return Err(ApiError::ClusterState { state: "member", text: "the node is a member, so it is not off" });

@@ -10,10 +10,10 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, Edit, Fault, MAX_SERVICES},
     },
-    recovery::failover_times,
+    recovery::{OUTDATED_SITE, failover_times},
     types::{
         Duration, Features, ServiceName,
-        service::{LossTimes, MAX_LOSS_TIME, Service},
+        service::{Fencing, LossTimes, MAX_LOSS_TIME, Service},
     },
 };
 use quorate_proto::{
@@ -60,6 +60,7 @@ impl Recoveries {
             let (mut edits, changes) = plan(catalog, &services, request.prune);
             rights::check_edits(catalog, &edits)?;
             let changed = check(catalog, &edits, most)?;
+            self.check_other_sites(catalog, &changed).await?;
             let mut response = ApplyServicesResponse {
                 header: self.0.header_of(&database),
                 revision: catalog.revision,
@@ -124,6 +125,20 @@ impl Recoveries {
             }
         }
         Err(ApiError::Conflict("other clients are changing the services at the same time"))
+    }
+
+    /// Refuses new fencing for a service with a ticket while another site would ignore it.
+    async fn check_other_sites(&self, before: &Catalog, after: &Catalog) -> Result<(), ApiError> {
+        let needs_proof = |one: &Arc<Service>| one.ticket.is_some() && one.safeguards.fencing == Fencing::Required;
+        let is_new = |one: &Arc<Service>| needs_proof(one) && !before.services.get(&one.name).is_some_and(needs_proof);
+        if !after.services.values().any(is_new) {
+            return Ok(());
+        }
+        let outdated = self.0.handle.look(|access| {
+            let holder = access.state()?.name(OUTDATED_SITE)?.holders.values().next()?;
+            Some(String::from_utf8_lossy(&holder.value).into_owned())
+        });
+        outdated.await?.map_or(Ok(()), |name| Err(ApiError::TooOld { name, features: Features::FENCING }))
     }
 }
 

@@ -82,7 +82,11 @@ impl Recoveries {
     async fn list(&self, request: ListServicesRequest) -> Result<ListServicesResponse, ApiError> {
         let (size, listing) = (page::size(request.page_size, usize::MAX - 1)?, Listing::of("services", ""));
         let after = listing.text(&request.page_token)?.unwrap_or_default();
-        let database = self.0.database().await?;
+        let mut database = self.0.database().await?;
+        // The copy of a seat is empty until it has heard from the leader.
+        if self.0.about.level > 0 && database.rules.catalog.revision == 0 {
+            database = self.0.latest_database().await?;
+        }
         let catalog = &database.rules.catalog;
         let levels = catalog.levels();
         let defined = |service: &Arc<quorate_core::types::service::Service>| {

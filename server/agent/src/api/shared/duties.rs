@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use quorate_core::{
     database::{
         Applied, ChangeKind, Database,
+        catalog::Catalog,
         fencing::{Duty, DutyKind, FenceChange, Proof},
     },
     recovery::{instance_path, runner_releases},
@@ -105,22 +106,37 @@ impl Context {
         for node in duties.map(|(_, duty)| &duty.holder.name).collect::<BTreeSet<_>>() {
             self.check_disconnected(node).await?;
         }
-        self.free_manual_tickets(&database, is_named).await?;
+        let catalog = &database.rules.catalog;
+        let is_manual =
+            |slot: &Slot| catalog.services.get(&slot.service).is_some_and(|one| one.failover == Failover::Manual);
+        let is_freed = |slot: &Slot, site: &NodeName| {
+            is_named(slot) && is_manual(slot) && !catalog.is_maintained(&slot.service, site)
+        };
+        self.confirm_tickets(catalog, is_freed).await?;
         self.confirm_duties(&database, selects).await.map(drop)
     }
 
-    /// Ends the records of the selected tickets with manual failover in lost sites.
-    async fn free_manual_tickets(&self, database: &Database, selects: impl Fn(&Slot) -> bool) -> Result<(), ApiError> {
-        let (catalog, view) = (&database.rules.catalog, self.handle.view().view.filter(|_| self.about.level > 0));
-        for unit @ (slot, site) in catalog.kept.iter().filter(|(slot, _)| selects(slot)) {
-            let is_manual = catalog.services.get(&slot.service).is_some_and(|one| one.failover == Failover::Manual);
-            let is_lost = view.as_ref().is_some_and(|view| view.member(site).is_none());
-            if is_manual && is_lost && !catalog.is_maintained(&slot.service, site) {
+    /// Ends the selected records of tickets whose site is lost, or was formed anew. Returns these tickets.
+    ///
+    /// # Errors
+    /// Those of [`Self::check_disconnected`] and [`Self::change`].
+    pub async fn confirm_tickets(
+        &self,
+        catalog: &Catalog,
+        selects: impl Fn(&Slot, &NodeName) -> bool,
+    ) -> Result<Vec<Slot>, ApiError> {
+        let (view, mut slots) = (self.handle.view().view, Vec::new());
+        for unit @ (slot, site) in
+            catalog.kept.iter().filter(|(slot, site)| self.about.level > 0 && selects(slot, site))
+        {
+            let member = view.as_ref().ok_or(CHANGED)?.member(site);
+            if member.is_none_or(|member| !catalog.is_heir(unit, member.identity.id)) {
                 self.check_disconnected(site).await?;
-                self.change(ChangeKind::Kept { unit: unit.clone(), kept: false }).await?;
+                self.change(ChangeKind::Kept { unit: unit.clone(), kept: false, origin: None }).await?;
+                slots.push(slot.clone());
             }
         }
-        Ok(())
+        Ok(slots)
     }
 
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.

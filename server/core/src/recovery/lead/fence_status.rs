@@ -152,6 +152,9 @@ impl Lead {
                 FenceStage::Blocked,
                 "a probe has found a resource there, or it has not probed one that is new or was in maintenance".into(),
             ),
+            _ if slots.iter().any(|slot| self.is_rebuilt(&(slot.clone(), node.clone()))) => {
+                (FenceStage::Blocked, "it has joined as a new member, which does not know what was left running".into())
+            }
             (FenceStage::Absent, _) if self.is_seat && !slots.is_empty() => {
                 let is_manual = slots.iter().all(|slot| self.is_manual(slot));
                 (

@@ -13,10 +13,11 @@ use crate::{
 impl Lead {
     /// The next change of services that the cluster database must record.
     pub fn unrecorded(&self) -> Option<ChangeKind> {
-        let kept = || self.unkept().map(|(unit, kept)| ChangeKind::Kept { unit, kept });
-        let ticket = || self.unrecorded_ticket().map(|unit| ChangeKind::Kept { unit, kept: true });
-        let finished = self.unfinished().map(|(finished, version)| ChangeKind::Finished { finished, version });
-        finished.or_else(kept).or_else(ticket)
+        let kept = || {
+            let (unit, kept) = self.unkept().or_else(|| Some((self.unrecorded_ticket()?, true)))?;
+            Some(ChangeKind::Kept { origin: self.origin(&unit.1), unit, kept })
+        };
+        self.unfinished().map(|(finished, version)| ChangeKind::Finished { finished, version }).or_else(kept)
     }
 
     /// An instance that runs in maintenance without a record of it, or a record without such an instance.

@@ -38,6 +38,7 @@ impl Lead {
             return Some(survey);
         }
         let (mut failures, mut obstacles) = (self.service_failures(&survey.ready), self.service_obstacles(tickets));
+        let unfenced = self.unfenced();
         for service in self.order.iter() {
             let (name, Some(ticket)) = (&service.name, &service.ticket) else { continue };
             let slowest = (name.clone(), service.loss_timeout);
@@ -48,6 +49,7 @@ impl Lead {
                 requires_fencing: false,
                 failure: None,
                 obstacle: None,
+                missing_proof: None,
                 generation: 0,
             };
             let services = survey.tickets.entry(ticket.clone()).or_insert(new);
@@ -59,6 +61,9 @@ impl Lead {
             services.requires_fencing |= service.safeguards.fencing == Fencing::Required;
             services.failure = services.failure.take().or(failures.remove(name));
             services.obstacle = services.obstacle.take().or(obstacles.remove(name));
+            if let Some(node) = unfenced.get(&Slot { service: name.clone(), index: 0 }) {
+                services.missing_proof = Some(format!("{name} waits in its site until {node} is fenced"));
+            }
             services.generation += service.revision + self.generations.get(name).copied().unwrap_or_default();
         }
         Some(survey)
@@ -73,9 +78,14 @@ impl Lead {
         survey.in_use.extend(starts.map(|(ticket, _)| ticket.clone()));
         for post in self.posts.values() {
             for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
-                survey.in_use.extend(self.ticket_of(unit).cloned());
-                let stuck = self.ticket_of(unit).filter(|_| unit.safety.is_stuck);
-                survey.failed_stops.extend(stuck.map(|ticket| (ticket.clone(), unit.slot.service.clone())));
+                // A service that has got another ticket must end before that one starts elsewhere.
+                let present = self.catalog.services.get(&unit.slot.service).and_then(|one| one.ticket.as_ref());
+                for ticket in self.ticket_of(unit).into_iter().chain(present.filter(|_| unit.state.is_live())) {
+                    survey.in_use.insert(ticket.clone());
+                    if unit.safety.is_stuck {
+                        survey.failed_stops.insert(ticket.clone(), unit.slot.service.clone());
+                    }
+                }
                 survey.has_unknown_process |= post.safety.is_none() && unit.state.is_live() && !self.is_current(unit);
             }
         }

@@ -7,17 +7,29 @@ use alloc::{format, string::String};
 
 use super::Lead;
 use crate::{
+    database::catalog::Origin,
     recovery::{
         instance_path,
         placement::{Facts, of_service},
     },
-    types::{NodeName, Slot, service::Failover},
+    types::{NodeName, ServiceName, Slot, service::Failover},
     wire::{SiteState, UnitState},
 };
 
 impl Lead {
     pub(super) fn site_state(&self, site: &NodeName) -> Option<&SiteState> {
         self.posts.get(site)?.safety.as_ref()?.site.as_deref()
+    }
+
+    /// Returns the origin of a record that begins now.
+    pub(super) fn origin(&self, site: &NodeName) -> Option<Origin> {
+        let safety = self.posts.get(site)?.safety.as_ref().filter(|_| self.is_seat)?;
+        Some(Origin { site_id: safety.identity.id, revision: self.catalog.revision })
+    }
+
+    /// Returns whether the site of a record has returned with another id, and so cannot know what is left running.
+    pub(super) fn is_rebuilt(&self, record: &(Slot, NodeName)) -> bool {
+        self.origin(&record.1).is_some_and(|now| !self.catalog.is_heir(record, now.site_id))
     }
 
     pub(super) fn is_manual(&self, slot: &Slot) -> bool {
@@ -72,6 +84,7 @@ impl Lead {
         let is_in_doubt =
             |state: &SiteState| state.in_use.as_ref().is_none_or(|used| used.contains(&slot.service) && !is_ready);
         self.needs_record(slot, site)
+            || self.is_rebuilt(&(slot.clone(), site.clone()))
             || self.site_state(site).is_some_and(|state| !self.knows_places() || is_in_doubt(state))
     }
 
@@ -89,7 +102,7 @@ impl Lead {
             if is_member || is_manual {
                 facts.movable.insert(record.clone());
             }
-            if is_member && is_manual {
+            if is_member && is_manual && !self.is_rebuilt(record) {
                 facts.running.retain(|(other, _)| other != slot);
                 facts.running.insert(record.clone());
             }
@@ -98,24 +111,62 @@ impl Lead {
 
     /// Returns the reason why a ticket must not start in a site yet.
     pub(in crate::recovery) fn record_obstacle(&self, slot: &Slot, site: &NodeName) -> Option<String> {
-        let mut holders = of_service(&self.catalog.kept, &slot.service).map(|(_, holder)| holder);
-        let Some(other) = holders.clone().find(|holder| *holder != site) else {
-            let is_unrecorded = self.needs_record_to_start(slot, site) && holders.next().is_none();
-            return is_unrecorded.then(|| String::from("its start is being recorded"));
+        if !self.is_seat {
+            return None;
+        }
+        let mut records = of_service(&self.catalog.kept, &slot.service);
+        let is_in_use = |other: &&NodeName| {
+            let used = self.site_state(other).and_then(|state| state.in_use.as_ref());
+            *other != site
+                && (self.has_failed_stop(slot, other) || used.is_some_and(|used| used.contains(&slot.service)))
         };
-        let failed = self.site_state(other).and_then(|state| state.failed_stops.get(&slot.service));
-        self.is_seat.then(|| match (failed, instance_path(slot)) {
-            (Some(service), _) => format!("it may still run in {other}, where {service} has failed to stop"),
-            (None, Some(path)) if !self.posts.contains_key(other) => {
-                format!("it may still run in {other}, which is lost (see `quorate free {path}`)")
-            }
-            (None, _) => format!("it may still run in {other}"),
+        let own = records.clone().find(|record| record.1 != *site || self.is_rebuilt(record));
+        if let Some(record @ (ticket, other)) = own.or_else(|| self.find_predecessor(slot)) {
+            let subject = if ticket == slot { "it" } else { ticket.service.as_str() };
+            Some(format!("{subject} may still run in {other}{}", self.remedy(record)))
+        } else if let Some(other) = self.posts.keys().find(is_in_use) {
+            Some(format!("it may still run in {other}{}", self.remedy(&(slot.clone(), other.clone()))))
+        } else {
+            let is_unrecorded = self.needs_record_to_start(slot, site) && records.next().is_none();
+            is_unrecorded.then(|| String::from("its start is being recorded"))
+        }
+    }
+
+    /// Returns the record of an earlier ticket whose services this ticket may have got: no site has them under the earlier name now.
+    fn find_predecessor(&self, slot: &Slot) -> Option<&(Slot, NodeName)> {
+        let version = self.catalog.services.get(&slot.service)?.version;
+        let has_services = |name: &ServiceName| {
+            self.catalog.services.contains_key(name)
+                && self
+                    .posts
+                    .keys()
+                    .any(|site| self.site_state(site).is_none_or(|state| state.tickets.contains_key(name)))
+        };
+        let mut earlier = self.catalog.origins.iter().filter(|(_, origin)| origin.revision < version);
+        earlier.find_map(|(record @ (ticket, site), _)| {
+            let is_lost = !self.posts.contains_key(site) || self.is_rebuilt(record);
+            let may_run =
+                is_lost || self.has_failed_stop(ticket, site) || !self.catalog.services.contains_key(&ticket.service);
+            (ticket != slot && may_run && !has_services(&ticket.service)).then_some(record)
         })
+    }
+
+    /// Returns the clause that says why a ticket may still run in a site, and what ends the wait.
+    fn remedy(&self, record @ (slot, site): &(Slot, NodeName)) -> String {
+        let confirm = format!("fence confirm {site}");
+        let command =
+            instance_path(slot).filter(|_| self.is_manual(slot)).map_or(confirm, |path| format!("free {path}"));
+        match self.site_state(site).and_then(|state| state.failed_stops.get(&slot.service)) {
+            _ if !self.posts.contains_key(site) => format!(", which is lost (see `quorate {command}`)"),
+            _ if self.is_rebuilt(record) => format!(", which has joined as a new member (see `quorate {command}`)"),
+            Some(service) => format!(", where {service} has failed to stop"),
+            None => String::from(": the status of that site tells what it waits for"),
+        }
     }
 
     /// Returns whether a site that leaves must wait for the end of a record. An operator would have to end it later.
     pub(super) fn awaits_end_of_record(&self, site: &NodeName) -> bool {
         let mut records = self.catalog.kept.iter().filter(|record| record.1 == *site && self.is_ticket_record(record));
-        records.any(|(slot, _)| !self.has_failed_stop(slot, site))
+        records.any(|record| !self.has_failed_stop(&record.0, site) && !self.is_rebuilt(record))
     }
 }

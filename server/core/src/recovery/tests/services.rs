@@ -210,8 +210,8 @@ fn a_task_that_runs_is_not_reported_as_missing() {
 /// The cluster database remembers what runs on in maintenance.
 fn remember(cluster: &mut Cluster) {
     while let Some(news) = cluster.nodes[cluster.up.first().unwrap()].unrecorded() {
-        let ChangeKind::Kept { unit, kept } = news else { panic!("{news:?}") };
-        Arc::make_mut(&mut cluster.catalog).keep(unit, kept);
+        let ChangeKind::Kept { unit, kept, origin } = news else { panic!("{news:?}") };
+        Arc::make_mut(&mut cluster.catalog).keep(unit, kept, origin);
         cluster.edit(vec![]);
     }
 }

@@ -3,7 +3,7 @@
 
 use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
 
-use super::{ENDING_TICKETS, Survey, TICKET_TOKENS, TICKETS, TicketRight, TicketRights};
+use super::{ENDING_TICKETS, Survey, TICKET_TOKENS, TICKETS, TicketRight, TicketRights, TicketSurvey};
 use crate::{
     recovery::{ProcessFact, ProcessFactKind, ProcessOrder},
     types::{Duration, Instant, Path, ServiceName, Slot, Token, service::Service},
@@ -91,7 +91,7 @@ struct Failure {
     why: String,
     count: u32,
     pause_end: Instant,
-    /// The [`TicketSurvey::generation`](super::TicketSurvey::generation) that has failed.
+    /// The [`TicketSurvey::generation`] that has failed.
     generation: u64,
 }
 
@@ -213,6 +213,9 @@ impl TicketHolder {
                     Some(ProcessFactKind::Degraded(String::from("its services have not stopped yet")))
                 }
                 (Stage::Held, Some((_, why))) => Some(ProcessFactKind::Degraded(why)),
+                (Stage::Held, None) if let Some(why) = services.and_then(|one| one.missing_proof.clone()) => {
+                    Some(ProcessFactKind::Degraded(why))
+                }
                 (Stage::Held, None) if services.is_none_or(|services| services.is_ready) => {
                     Some(ProcessFactKind::Ready)
                 }
@@ -303,13 +306,10 @@ impl TicketHolder {
             });
             let trouble = match ticket.filter(|ticket| matches!(ticket.stage, Stage::Waiting | Stage::Held)) {
                 Some(ticket) => ticket.trouble(now, survey),
-                None if services.is_disabled => {
-                    Some((Trouble::NoNode, String::from("its services are disabled there")))
-                }
                 None => services.obstacle.clone().map(|why| (Trouble::NoNode, why)).or(failure),
             };
-            let (slowest, requires_fencing) = (services.slowest.clone(), services.requires_fencing);
-            state.tickets.insert(name.clone(), SiteTicket { slowest, trouble, requires_fencing });
+            let TicketSurvey { slowest, requires_fencing, is_disabled, .. } = services.clone();
+            state.tickets.insert(name.clone(), SiteTicket { slowest, trouble, requires_fencing, is_disabled });
         }
         state
     }

@@ -37,6 +37,8 @@ pub struct TicketSurvey {
     pub failure: Option<String>,
     /// The reason why a service can run on no node, even with the ticket.
     pub obstacle: Option<String>,
+    /// The text about a service that waits for the fencing of a lost node. No other site may take over for that.
+    pub missing_proof: Option<String>,
     /// A number that changes when an operator changes or restarts one of the services.
     pub generation: u64,
 }

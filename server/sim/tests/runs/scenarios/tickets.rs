@@ -303,5 +303,10 @@ fn h3_manual_ticket_stays_in_its_site_after_a_restart_of_the_only_voter() {
     shop.both.sites[voter].start(0);
     shop.expect_no_start(voter, S * 120);
     shop.both.sites[1 - voter].start(0);
-    shop.expect_no_start(voter, S * 120);
+    shop.expect("H3", S * 60, |shop| {
+        let is_placed = |site: usize| {
+            shop.both.above.hosts[site].node.as_ref().is_some_and(|node| !node.recovers().units().is_empty())
+        };
+        is_placed(1 - voter) && !is_placed(voter)
+    });
 }
