@@ -19,6 +19,14 @@ async fn a_site_with_a_new_address_comes_back_with_tls_through_an_agent_without_
     let authority = Certificates::new("sites");
     let mut sites = Sites::form_with_tls(&[("berlin", 2), ("paris", 1)], &authority).await;
     let berlin = sites.site("berlin");
+    // One of two sites votes, and paris is going to lose its vote.
+    berlin.cli(&["n1"]).stdout(&["--at", "eu", "--timeout=30s", "voters", "pin", "berlin"]).await;
+    quorate_tests::wait_until("berlin to be the only voter", async || {
+        let voters = sites.client("berlin").voters().await.unwrap_or_default().voters;
+        matches!(&voters[..], [voter] if voter.node_name == "berlin" && voter.leader)
+    })
+    .await;
+    sites.quorum().await;
     let follower = berlin.agent(berlin.others(&berlin.holder().await)[0]);
     let config = fs::read_to_string(follower.spec().data.with_extension("toml")).unwrap();
     let entry = config.lines().find_map(|line| line.strip_prefix("listen = ")).unwrap();
