@@ -533,3 +533,64 @@ async fn fencing_under_a_ticket_is_refused_while_another_site_would_ignore_it() 
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h10_ticket_waits_for_a_later_member_of_its_group() {
+    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let resource = open_with_failing_stop(&mut sites, &shop).await;
+    let (berlin, file) = (cli(&sites, "berlin"), shop.file("group.toml"));
+    let flag = resource.with_file_name("Late");
+    fs::copy(resource.with_extension(""), &flag).unwrap();
+    let late = "[services.late]\nocf.agent = 'test:Late'\nplacement.with = 'db'\nfencing = 'required'";
+    fs::write(&file, late).unwrap();
+    let plan = berlin.stdout(&["service", "apply", "--yes", "--wait", file.to_str().unwrap()]).await;
+    assert!(plan.contains("give it ticket = \"shop\" too"), "{plan}");
+    says(&berlin, &["--at", LEVEL, "fence", "list"], "shop/0").await;
+    berlin.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
+    says(&cli(&sites, "paris"), &["status"], "service late has failed to stop").await;
+    fs::remove_file(resource).unwrap();
+    says(&berlin, &["--at", LEVEL, "service", "why", "shop"], "late has failed to stop").await;
+    assert_eq!(shop.sites(), ["berlin"]);
+    fs::remove_file(flag.with_extension("on")).unwrap();
+    shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn d4_ticket_starts_with_a_new_epoch_after_a_restore_and_a_maintenance_refuses_that() {
+    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    shop.define(&sites, "berlin", &shop.script("berlin").replace("$$", "$QUORATE_TOKEN"), "").await;
+    let (berlin, backup) = (cli(&sites, "berlin"), shop.file("backup"));
+    let above = async |args: &[&str]| berlin.stdout(&[&["--at", LEVEL], args].concat()).await;
+    let restore = ["--at", LEVEL, "restore", "--yes", backup.to_str().unwrap()];
+    shop.allow(&berlin, TICKET).await;
+    shop.runs_in("berlin").await;
+    above(&["backup", backup.to_str().unwrap()]).await;
+    above(&["maintenance", "on", "--service", "shop", "--reason=test"]).await;
+    assert!(berlin.run(&restore).await.stderr.contains("end the maintenance first"));
+    above(&["maintenance", "off", "--service", "shop", "--yes"]).await;
+    above(&["service", "stop", "shop", "--wait"]).await;
+    let before = sites.client("berlin").quorum().await.unwrap().quorum.unwrap().epoch;
+    berlin.stdout(&restore).await;
+    let token = shop.runs_in("berlin").await;
+    assert!(token.split('.').next().unwrap().parse::<u64>().unwrap() >> 32 > before, "{token} after epoch {before}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_reports_a_missing_arbitrator_also_after_a_restart_of_the_other_sites() {
+    let mut sites = Sites::form(&THREE).await;
+    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    is_healthy(&berlin).await;
+    ["rome", "berlin", "paris"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
+    for site in ["berlin", "paris"] {
+        sites.site_mut(site).agent_mut("n1").restart();
+    }
+    says(&berlin, &["status"], "missing sites: rome").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shutdown_of_a_site_warns_of_its_ticket() {
+    let sites = Sites::form(&THREE).await;
+    let _shop = open(&sites, "").await;
+    let output = cli(&sites, "berlin").run(&["shutdown", "--yes"]).await;
+    assert!(output.stderr.contains("the ticket shop waits for an operator"), "{output:?}");
+}

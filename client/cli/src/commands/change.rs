@@ -40,6 +40,9 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     match answer.failed_stops {
         _ if !answer.confirmed => Err(Failure::Unconfirmed(name)),
         0 => Ok(()),
+        _ if crate::hints::has_level() => Err(Failure::Unsound(format!(
+            "a service has failed to stop in {name}, so its ticket waits: end it, and run `quorate fence confirm {name}` in another site"
+        ))),
         number => Err(Failure::Unsound(format!(
             "{} failed to stop on {name}, and may still be in use there; `quorate fence list` on another node tells whether a device switches {name} off",
             count(number as usize, "instance")

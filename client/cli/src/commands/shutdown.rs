@@ -1,5 +1,6 @@
 //! `quorate shutdown`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -25,6 +26,7 @@ const ANSWER_TIME: Duration = Duration::from_millis(500);
 pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
     let before = app.client.recovery().await?.recovery.unwrap_or_default();
     let agents = count(before.nodes.len(), "agent");
+    warn_of_tickets(&app, &before).await;
     confirm(&format!("All services will stop, and then {agents}."), yes)?;
     let answer = app.client.shut_down_cluster().await?;
     let unknown = "the shutdown was requested, but its end was not seen: check the logs of the agents";
@@ -92,5 +94,19 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
         if is_under_way {
             heard = Instant::now();
         }
+    }
+}
+
+/// Warns of the tickets that this site holds. Other sites count a site that has shut down as lost.
+async fn warn_of_tickets(app: &App, now: &v1::Recovery) {
+    let services = app.client.services().await.unwrap_or_default().services.into_iter().filter_map(|one| one.service);
+    let runs = |service: &v1::Service| now.instances.iter().any(|one| one.wanted && one.service == service.name);
+    let tickets: BTreeSet<_> =
+        services.filter(|one| !one.ticket.is_empty() && runs(one)).map(|one| one.ticket).collect();
+    for ticket in tickets {
+        let text = format!(
+            "this site will count as lost, so the ticket {ticket} waits for an operator if it is manual or requires fencing: move it first"
+        );
+        app.out.warn("ticket", &clean(&text));
     }
 }

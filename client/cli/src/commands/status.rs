@@ -69,7 +69,7 @@ pub(super) async fn look_at_all_levels(app: &App, global: &Global) -> Result<Hea
 }
 
 async fn level_view(client: &Client) -> Result<LevelView, Error> {
-    let (quorum, sites) = tokio::try_join!(client.quorum(), client.sites())?;
+    let (quorum, sites, voters) = tokio::try_join!(client.quorum(), client.sites(), client.voters())?;
     let quorum = quorum.quorum.unwrap_or_default();
     let tickets = if quorum.granted { services(client).await } else { None };
     let holders: BTreeSet<_> =
@@ -79,7 +79,7 @@ async fn level_view(client: &Client) -> Result<LevelView, Error> {
     };
     let answers = join_all(holders.into_iter().map(ask)).await.into_iter().flatten();
     let takeovers = answers.flat_map(|answer| answer.shifts).filter(|shift| !shift.from_node.is_empty()).collect();
-    Ok(LevelView { quorum, sites: sites.sites, tickets, takeovers })
+    Ok(LevelView { quorum, sites: sites.sites, voters: voters.voters, tickets, takeovers })
 }
 
 async fn services(client: &Client) -> Option<Services> {

@@ -14,6 +14,7 @@ use crate::words::{count, names};
 pub struct LevelView {
     pub quorum: v1::Quorum,
     pub sites: Vec<v1::Site>,
+    pub voters: Vec<v1::Voter>,
     /// The tickets; none without quorum.
     pub tickets: Option<Services>,
     /// The places of the tickets if their sites had to give them up.
@@ -88,7 +89,7 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
     if view.quorum.granted {
         let absent =
             view.sites.iter().filter(|site| site.state() == NodeState::Outsider).map(|site| site.site_name.as_str());
-        let missing = view.quorum.missing_voters.iter().map(String::as_str);
+        let missing = view.voters.iter().filter(|voter| !voter.present).map(|voter| voter.node_name.as_str());
         let absent = Vec::from_iter(absent.chain(missing).collect::<std::collections::BTreeSet<_>>());
         found.extend((!absent.is_empty()).then(|| above(format!("missing sites: {}", names(&absent)), "sites")));
     } else {

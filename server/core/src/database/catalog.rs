@@ -164,7 +164,7 @@ impl Catalog {
     /// Takes over the catalog of a backup. Instances of unchanged services continue. All other services receive a new
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
-        let Self { revision, mut services, finished, kept, mut fencing, .. } = core::mem::take(self);
+        let Self { revision, mut services, finished, kept, origins, mut fencing, .. } = core::mem::take(self);
         // Devices describe the present cables. Those of a backup may switch the wrong machines.
         if fencing.config.devices.is_empty() {
             fencing.configure(backup.fencing.config.clone());
@@ -173,7 +173,15 @@ impl Catalog {
         services.retain(|name, service| backup.services.get(name).is_some_and(|other| service.is_defined_as(other)));
         let changed = backup.services.values().filter(|service| !services.contains_key(&service.name));
         let changed: Vec<Edit> = changed.cloned().map(Edit::Put).collect();
-        *self = Self { revision: revision.max(backup.revision), services, finished, kept, fencing, ..backup.clone() };
+        *self = Self {
+            revision: revision.max(backup.revision),
+            services,
+            finished,
+            kept,
+            origins,
+            fencing,
+            ..backup.clone()
+        };
         self.previous.values_mut().for_each(|service| Arc::make_mut(service).version = 0);
         self.fencing.acquisitions.retain(|name, _| self.services.contains_key(name));
         self.apply(changed);

@@ -81,6 +81,7 @@ impl Node {
                 self.integration(|integration, out| integration.use_features(now, features, out));
             }
             Q::Catalog(catalog) => {
+                self.recovery.set_least_epoch(self.quorum.least_epoch());
                 self.recovery(now, out, |recovery, out| recovery.on_catalog(now.at, catalog, out));
             }
             Q::Arm { at } => out.push(Effect::Arm { timer: Timer::Quorum, at }),

@@ -239,7 +239,9 @@ impl Quorum {
     /// This node's grant begins.
     pub(super) fn begin_own_grant(&mut self, grant: Grant, alone: Instant) {
         self.bid = None;
-        self.own_grant = Some(OwnGrant { grant, in_force: false, outbid: false, alone });
+        // A seat may continue a grant from before a restore.
+        let outbid = grant.epoch < self.rules.least_epoch;
+        self.own_grant = Some(OwnGrant { grant, in_force: false, outbid, alone });
     }
 
     /// Announces the own grant to all members as soon as a majority supports it.

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     database::{Applied, Change, ChangeKind, Rules, catalog::Catalog},
     integration::Evictions,
-    types::{Duration, Now},
+    types::{Duration, Epoch, Now},
     wire::Eviction,
 };
 
@@ -49,6 +49,11 @@ impl Quorum {
             own.outbid |= own.grant.epoch < rules.least_epoch;
         }
         self.rules = rules;
+    }
+
+    /// Returns the first epoch after the last restore.
+    pub fn least_epoch(&self) -> Epoch {
+        self.rules.least_epoch
     }
 
     /// Evictions work without quorum. The leader records those that the database lacks.

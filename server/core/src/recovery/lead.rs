@@ -106,6 +106,8 @@ pub struct Lead {
     pub(super) revision: u64,
     /// This node is a seat. It may continue as the primary of its grant before it has read the whole catalog again.
     is_seat: bool,
+    /// The first epoch under which instances may start.
+    pub(super) least_epoch: Epoch,
     pub(super) conditions: Conditions,
     pub(super) fencer: Fencer,
     /// The changes of duties that follow from the reports.
@@ -213,6 +215,7 @@ impl Lead {
             recovered: None,
             revision: 1,
             is_seat,
+            least_epoch: Epoch::default(),
             conditions: Conditions::default(),
             fencer: Fencer::new(now),
             duty_changes: Vec::new(),

@@ -82,6 +82,8 @@ pub struct Recovery {
     /// Messages that wait for the next event: there were too many at once.
     unsaid: VecDeque<(NodeName, RecoveryTalk)>,
     is_seat: bool,
+    /// The first epoch after the last restore.
+    least_epoch: Epoch,
     /// What the seat of this cluster has said, while this node had it.
     ticket_rights: TicketRights,
 }
@@ -92,7 +94,18 @@ impl Recovery {
     pub fn new(settings: &Settings) -> Self {
         let (member, is_seat) = (Member::new(settings), settings.seat.is_some());
         let (catalog, unsaid, ticket_rights, duties) = <_>::default();
-        Self { member, lead: None, former_lead: None, duties, catalog, grant: None, unsaid, is_seat, ticket_rights }
+        Self {
+            member,
+            lead: None,
+            former_lead: None,
+            duties,
+            catalog,
+            grant: None,
+            unsaid,
+            is_seat,
+            least_epoch: Epoch::default(),
+            ticket_rights,
+        }
     }
 
     /// The members leave the old view.
@@ -124,6 +137,7 @@ impl Recovery {
         if let (Some(grant), Some((sites, recorded))) = (grant, sites) {
             let mut lead = Lead::new(now, grant, self.catalog.clone(), sites, self.is_seat);
             lead.conditions.duties = self.duties;
+            lead.least_epoch = self.least_epoch;
             if let Some(former) = self.former_lead.take() {
                 lead.succeed(&former, &recorded);
             }
@@ -138,6 +152,12 @@ impl Recovery {
         if self.lead.as_ref().is_some_and(|lead| Some(lead.epoch) != held) {
             self.former_lead = self.lead.take();
         }
+    }
+
+    /// Sets the first epoch after the last restore. Nothing starts under an earlier grant, whose tokens may have been given before (D4).
+    pub fn set_least_epoch(&mut self, epoch: Epoch) {
+        self.least_epoch = epoch;
+        self.lead.iter_mut().for_each(|lead| lead.least_epoch = epoch);
     }
 
     /// The cluster database has another catalog.

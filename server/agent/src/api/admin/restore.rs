@@ -86,7 +86,13 @@ impl Restore {
         context.check_features(rules.features).await?;
         // A dry run needs no quorum.
         let present = if self.dry_run { context.database().await.ok() } else { Some(context.latest_database().await?) };
-        present.map_or(Ok(()), |present| context.check_open_probes(&present.rules.catalog, &rules.catalog))?;
+        if let Some(present) = present {
+            context.check_open_probes(&present.rules.catalog, &rules.catalog)?;
+            if context.about.level > 0 && !present.rules.catalog.maintained.is_empty() {
+                let text = "a restore would end the maintenance, and its tickets could move: end the maintenance first";
+                return Err(ApiError::ClusterState { state: "maintenance", text }.into());
+            }
+        }
         let needs_history = rules.features.contains(Features::VALUE_HISTORY);
         let mut staging = Staging { context, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, needs_history };
         // The last piece waits for the end of the file, so a small file that is damaged adds nothing to the log.
@@ -107,6 +113,10 @@ impl Restore {
                 staging.add(piece).await?;
             }
             context.use_features(rules.features).await?;
+            // Without this feature a restore skips so many epochs that the tokens of tickets would run out.
+            if context.about.level > 0 {
+                context.start_value_history(true).await?;
+            }
             sleep(delay_before_skip(backup.database.epoch.max(context.database().await?.epoch), wall())).await;
             // A forced cluster has the rules of its predecessor, with all revocations since the backup (D4).
             let has_newer_rules =

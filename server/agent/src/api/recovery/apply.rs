@@ -13,7 +13,7 @@ use quorate_core::{
     recovery::{OUTDATED_SITE, failover_times},
     types::{
         Duration, Features, ServiceName,
-        service::{Fencing, LossTimes, MAX_LOSS_TIME, Service},
+        service::{LossTimes, MAX_LOSS_TIME, Service},
     },
 };
 use quorate_proto::{
@@ -25,7 +25,7 @@ use super::{
     ApiError, Recoveries, TRIES, rights,
     safeguards::{
         fence_wait_warnings, fencing_warning, group_warning, loss_timeout_warning, preference_warning, rolling_warning,
-        shrink_warning, stop_timeout_warning,
+        shrink_warning, stop_timeout_warning, ticket_warning,
     },
 };
 use crate::{consensus, definition, services::metadata};
@@ -72,6 +72,7 @@ impl Recoveries {
             }
             response.warnings = doubts(&edits, &mut described).await;
             response.warnings.extend(services.values().filter_map(|service| fencing_warning(&changed, service)));
+            response.warnings.extend(services.values().filter_map(|service| ticket_warning(&changed, service)));
             for warning in
                 [rolling_warning, group_warning, preference_warning, stop_timeout_warning, loss_timeout_warning]
             {
@@ -129,9 +130,7 @@ impl Recoveries {
 
     /// Refuses new fencing for a service with a ticket while another site would ignore it.
     async fn check_other_sites(&self, before: &Catalog, after: &Catalog) -> Result<(), ApiError> {
-        let needs_proof = |one: &Arc<Service>| one.ticket.is_some() && one.safeguards.fencing == Fencing::Required;
-        let is_new = |one: &Arc<Service>| needs_proof(one) && !before.services.get(&one.name).is_some_and(needs_proof);
-        if !after.services.values().any(is_new) {
+        if after.fenced_tickets().is_subset(&before.fenced_tickets()) {
             return Ok(());
         }
         let outdated = self.0.handle.look(|access| {

@@ -111,11 +111,21 @@ pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<St
         ))
     } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
         Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))
-    } else if catalog.requires_fencing(service) && service.ticket.is_some() {
+    } else if catalog.requires_fencing(service)
+        && service.ticket.as_ref().is_some_and(|ticket| !catalog.fenced_tickets().contains(ticket))
+    {
         Some(format!("service {name}: fencing holds within this site; another site waits only for the ticket"))
     } else {
         storage_warning(catalog, service)
     }
+}
+
+/// Returns a warning if a service follows a member with a ticket, and has none itself.
+pub(super) fn ticket_warning(catalog: &Catalog, service: &Service) -> Option<String> {
+    let (name, ticket) = (&service.name, catalog.ticket_of(service).filter(|_| service.ticket.is_none())?);
+    Some(format!(
+        "service {name}: its group has a ticket, so give it ticket = \"{ticket}\" too; otherwise its token does not rise across sites, and it may outlast the ticket in a site that is cut off"
+    ))
 }
 
 /// Returns warnings about services with fencing that newly delay the fencing of their node, beyond a few seconds.

@@ -56,6 +56,21 @@ impl Catalog {
         self.group_chain(service).any(|member| self.has_own_fencing(member) || self.groups.0.contains(&member.name))
     }
 
+    /// Returns the ticket of a service, or else that of an earlier member of its group.
+    #[must_use]
+    pub fn ticket_of<'a>(&'a self, service: &'a Service) -> Option<&'a ServiceName> {
+        self.group_chain(service).find_map(|member| member.ticket.as_ref())
+    }
+
+    /// Returns the tickets that leave a lost site only after a proof: a member of a group with the ticket has `fencing = "required"`.
+    #[must_use]
+    pub fn fenced_tickets(&self) -> BTreeSet<&ServiceName> {
+        let required = self.services.values().filter(|one| one.safeguards.fencing == Fencing::Required);
+        let groups: BTreeSet<_> = required.map(|one| &self.first_member(one).unwrap_or(one).name).collect();
+        let members = self.services.values().filter(|one| groups.contains(&self.first_member(one).unwrap_or(one).name));
+        members.filter_map(|one| self.ticket_of(one)).collect()
+    }
+
     fn has_own_fencing(&self, service: &Service) -> bool {
         match service.safeguards.fencing {
             Fencing::None => false,

@@ -208,6 +208,7 @@ impl Lead {
             && service.requires.iter().all(|on| self.serves(on, node, ending))
             && !self.awaits_earlier_starts(service, slot, node)
             && !self.lacks_storage(service, node, ending)
+            && self.epoch >= self.least_epoch
     }
 
     /// The present orders for a member.

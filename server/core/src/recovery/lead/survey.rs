@@ -15,7 +15,7 @@ use crate::{
     },
     types::{
         Instant, NodeName, ServiceName, Slot,
-        service::{Fencing, LossTimes, Service},
+        service::{LossTimes, Service},
     },
     wire::{Stage, UnitState},
 };
@@ -38,7 +38,7 @@ impl Lead {
             return Some(survey);
         }
         let (mut failures, mut obstacles) = (self.service_failures(&survey.ready), self.service_obstacles(tickets));
-        let unfenced = self.unfenced();
+        let (unfenced, fenced) = (self.unfenced(), self.catalog.fenced_tickets());
         for service in self.order.iter() {
             let (name, Some(ticket)) = (&service.name, &service.ticket) else { continue };
             let slowest = (name.clone(), service.loss_timeout);
@@ -46,7 +46,7 @@ impl Lead {
                 slowest: slowest.clone(),
                 is_ready: true,
                 is_disabled: true,
-                requires_fencing: false,
+                requires_fencing: fenced.contains(ticket),
                 failure: None,
                 obstacle: None,
                 missing_proof: None,
@@ -58,7 +58,6 @@ impl Lead {
             }
             services.is_ready &= self.is_ready_or_stopped(name);
             services.is_disabled &= matches!(self.catalog.intents.get(name), Some(Intent::Disabled(_)));
-            services.requires_fencing |= service.safeguards.fencing == Fencing::Required;
             services.failure = services.failure.take().or(failures.remove(name));
             services.obstacle = services.obstacle.take().or(obstacles.remove(name));
             if let Some(node) = unfenced.get(&Slot { service: name.clone(), index: 0 }) {
@@ -78,8 +77,8 @@ impl Lead {
         survey.in_use.extend(starts.map(|(ticket, _)| ticket.clone()));
         for post in self.posts.values() {
             for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
-                // A service that has got another ticket must end before that one starts elsewhere.
-                let present = self.catalog.services.get(&unit.slot.service).and_then(|one| one.ticket.as_ref());
+                // The definitions may give it another ticket now, or that of its group.
+                let present = self.present_ticket(&unit.slot);
                 for ticket in self.ticket_of(unit).into_iter().chain(present.filter(|_| unit.state.is_live())) {
                     survey.in_use.insert(ticket.clone());
                     if unit.safety.is_stuck {
@@ -91,16 +90,19 @@ impl Lead {
         }
         for (slot, duty) in &self.catalog.fencing.duties {
             match self.catalog.services.get(&slot.service) {
-                Some(service) => survey.in_use.extend(service.ticket.clone()),
+                Some(service) => survey.in_use.extend(self.catalog.ticket_of(service).cloned()),
                 None => survey.has_unknown_process |= self.unit(slot, &duty.holder.name).is_none(),
             }
         }
         for (slot, _) in self.lost_duties().filter(|(_, duty)| duty.kind == DutyKind::FailedStop) {
-            let ticket = self.catalog.services.get(&slot.service).and_then(|service| service.ticket.clone());
-            survey.failed_stops.extend(ticket.map(|ticket| (ticket, slot.service.clone())));
+            survey.failed_stops.extend(self.present_ticket(slot).map(|ticket| (ticket.clone(), slot.service.clone())));
         }
         let with_name = self.order.iter().filter(|service| service.ticket.is_some() && has_name(&service.name));
         survey.in_use.extend(with_name.filter_map(|service| service.ticket.clone()));
+    }
+
+    fn present_ticket(&self, slot: &Slot) -> Option<&ServiceName> {
+        self.catalog.ticket_of(self.catalog.services.get(&slot.service)?)
     }
 
     fn is_ready_or_stopped(&self, name: &ServiceName) -> bool {
