@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use quorate::{Client, ClientOptions, TlsOptions};
+use quorate::{Client, ClientOptions, Error, Reason, TlsOptions};
 use serde::Serialize;
 
 use crate::args::{Format, Global};
 use crate::failure::Failure;
+use crate::hints;
 use crate::output::{Output, warn};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,6 +68,12 @@ impl App {
     /// Says one of several things that a command did: in one line of text, or of JSON.
     pub fn report_line(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
         self.out.show_line(json, |_| format!("{text}\n")).map_err(Failure::Unreported)
+    }
+
+    /// Returns whether the command is about a cluster of clusters. `--at` may also name the site itself.
+    pub async fn is_above(&self) -> bool {
+        let is_site = |error: Error| error.reason() == Some(&Reason::BadRequest);
+        hints::has_level() && !self.client.sites().await.is_err_and(is_site)
     }
 
     /// Says on standard error that a list may be incomplete.

@@ -16,7 +16,8 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     let name = clean(&node);
     let loss = lost_quorum(&app, &node, Departure::Leaves).await?;
     let mut question = format!("{name} will leave the cluster, and its agent will stop.");
-    if crate::hints::has_level() {
+    let is_above = app.is_above().await;
+    if is_above {
         question = format!("{name} will leave the cluster of clusters. Its services without a ticket run on.");
         warn_of_stopped_tickets(&app, &node).await;
     }
@@ -40,7 +41,7 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     match answer.failed_stops {
         _ if !answer.confirmed => Err(Failure::Unconfirmed(name)),
         0 => Ok(()),
-        _ if crate::hints::has_level() => Err(Failure::Unsound(format!(
+        _ if is_above => Err(Failure::Unsound(format!(
             "a service has failed to stop in {name}, so its ticket waits: end it, and run `quorate fence confirm {name}` in another site"
         ))),
         number => Err(Failure::Unsound(format!(

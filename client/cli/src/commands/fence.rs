@@ -33,8 +33,8 @@ pub async fn run(mut app: App, action: FenceAction) -> Result<(), Failure> {
             Ok(app.out.show(&file, |_| toml)?)
         }
         FenceAction::List => {
-            let now = status(&app).await?;
-            Ok(app.out.show(&Fencing::from(&now), |paint| text::list(&now, paint))?)
+            let (now, is_above) = (status(&app).await?, app.is_above().await);
+            Ok(app.out.show(&Fencing::from(&now), |paint| text::list(&now, is_above, paint))?)
         }
         FenceAction::Plan { node } => plan(app, &node).await,
         FenceAction::Test { node: Some(node), power_off: true, level, yes } => power_off(app, &node, level, yes).await,

@@ -11,7 +11,6 @@ use crate::app::App;
 use crate::args::{FollowArgs, MaintenanceAction, ScopeArgs};
 use crate::confirm::confirm;
 use crate::failure::Failure;
-use crate::hints;
 use crate::json::Decision;
 use crate::text::services as text;
 use crate::words::clean;
@@ -31,7 +30,7 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
     let answer = app.client.maintain(Maintenance { reason, ..message(&scope) }).await?;
     let wait = FollowArgs { wait: Some(Some(LONGEST)) };
     let recovery = follow(&app, wait, Goal::unattended(answer.revision, &scope)).await?;
-    let effect = if hints::has_level() {
+    let effect = if app.is_above().await {
         "no ticket starts, stops or moves; a site still checks and restarts the services of its tickets"
     } else {
         "nothing is started, stopped or checked"

@@ -6,7 +6,7 @@ use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, or_dash, short, time, word};
 
 /// Returns the table of all nodes, with what waits and what is wrong.
-pub fn list(now: &v1::Recovery, paint: Paint) -> String {
+pub fn list(now: &v1::Recovery, is_above: bool, paint: Paint) -> String {
     let mut table = paint.table(["NODE", "STATE", "DEVICES", "WATCHDOG", "INSTANCES", "LAST PROOF"]);
     let mut notes = String::new();
     for node in &now.fencing {
@@ -20,7 +20,7 @@ pub fn list(now: &v1::Recovery, paint: Paint) -> String {
         notes += &details(node);
     }
     notes.extend(now.warnings.iter().map(|warning| format!("! {}\n", clean(warning))));
-    let none = match crate::hints::has_level() {
+    let none = match is_above {
         true => "no ticket needs a proof\n",
         false => "no fence devices are defined: `quorate fence apply FILE.toml` defines some\n",
     };
