@@ -71,7 +71,8 @@ impl Recoveries {
                 return Ok(response);
             }
             response.warnings = doubts(&edits, &mut described).await;
-            response.warnings.extend(services.values().filter_map(|service| fencing_warning(&changed, service)));
+            let fenced = changed.fenced_tickets();
+            response.warnings.extend(services.values().filter_map(|one| fencing_warning(&changed, &fenced, one)));
             response.warnings.extend(services.values().filter_map(|service| ticket_warning(&changed, service)));
             for warning in
                 [rolling_warning, group_warning, preference_warning, stop_timeout_warning, loss_timeout_warning]

@@ -90,8 +90,8 @@ impl Recoveries {
     }
 }
 
-/// Returns a warning if the fencing of a service does less than its keys suggest.
-pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<String> {
+/// Returns a warning if the fencing of a service does less than its keys suggest. `fenced` are the tickets that wait for a proof.
+pub(super) fn fencing_warning(catalog: &Catalog, fenced: &BTreeSet<&ServiceName>, service: &Service) -> Option<String> {
     let (name, devices) = (&service.name, &catalog.fencing.config.devices);
     if let Some(warning) = freeze_warning(catalog, service) {
         Some(warning)
@@ -112,7 +112,7 @@ pub(super) fn fencing_warning(catalog: &Catalog, service: &Service) -> Option<St
     } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
         Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))
     } else if catalog.requires_fencing(service)
-        && service.ticket.as_ref().is_some_and(|ticket| !catalog.fenced_tickets().contains(ticket))
+        && service.ticket.as_ref().is_some_and(|ticket| !fenced.contains(ticket))
     {
         Some(format!("service {name}: fencing holds within this site; another site waits only for the ticket"))
     } else {
