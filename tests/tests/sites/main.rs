@@ -3,8 +3,12 @@
 #![allow(clippy::unwrap_used)]
 
 mod addresses;
-mod health;
 mod levels;
+mod placement;
+mod proofs;
+mod seats;
+mod status;
+mod support;
 mod tickets;
 
 use std::fs;

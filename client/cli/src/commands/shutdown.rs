@@ -97,7 +97,7 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
     }
 }
 
-/// Warns of the tickets that this site holds. Other sites count a site that has shut down as lost.
+/// Warns of the tickets that this site holds.
 async fn warn_of_tickets(app: &App, now: &v1::Recovery) {
     let services = app.client.services().await.unwrap_or_default().services.into_iter().filter_map(|one| one.service);
     let runs = |service: &v1::Service| now.instances.iter().any(|one| one.wanted && one.service == service.name);
@@ -105,7 +105,7 @@ async fn warn_of_tickets(app: &App, now: &v1::Recovery) {
         services.filter(|one| !one.ticket.is_empty() && runs(one)).map(|one| one.ticket).collect();
     for ticket in tickets {
         let text = format!(
-            "this site will count as lost, so the ticket {ticket} waits for an operator if it is manual or requires fencing: move it first"
+            "the ticket {ticket} will move to another site, unless it is manual or in maintenance, or no site can take it"
         );
         app.out.warn("ticket", &clean(&text));
     }

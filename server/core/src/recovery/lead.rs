@@ -44,7 +44,10 @@ use alloc::{
     vec::Vec,
 };
 
-use self::{conflicts::UsageIndex, facts::Failure, outages::Outages, probes::Probes, rolling::Rollouts};
+use self::{
+    conflicts::UsageIndex, departures::TicketHandover, facts::Failure, outages::Outages, probes::Probes,
+    rolling::Rollouts,
+};
 pub use self::{
     duties::{is_unmanaged, runner_releases},
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
@@ -138,6 +141,7 @@ pub struct Lead {
     busy: BTreeSet<NodeName>,
     /// Whether the whole cluster shuts down.
     pub(super) shuts_down: bool,
+    ticket_handover: TicketHandover,
 }
 
 /// A member, as the primary knows it.
@@ -233,6 +237,7 @@ impl Lead {
             restarts: Units::new(),
             busy: BTreeSet::new(),
             shuts_down: false,
+            ticket_handover: TicketHandover::None,
         }
     }
 

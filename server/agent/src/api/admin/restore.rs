@@ -114,7 +114,8 @@ impl Restore {
             }
             context.use_features(rules.features).await?;
             // Without this feature a restore skips so many epochs that the tokens of tickets would run out.
-            if context.about.level > 0 {
+            let has_tickets = rules.catalog.services.values().any(|service| service.ticket.is_some());
+            if context.about.level > 0 || has_tickets && context.check_features(Features::VALUE_HISTORY).await.is_ok() {
                 context.start_value_history(true).await?;
             }
             sleep(delay_before_skip(backup.database.epoch.max(context.database().await?.epoch), wall())).await;

@@ -11,6 +11,18 @@ use crate::{
     wire::{UnitReport, UnitState},
 };
 
+/// Longest time for which a site that shuts down waits for its tickets to move, after its services have stopped.
+const TICKET_HANDOVER: Duration = Duration::from_secs(5);
+
+/// The wait of a site that shuts down for the move of its tickets.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum TicketHandover {
+    None,
+    Until(Instant),
+    /// A ticket stays: it is manual, or no other site can take it.
+    Expired,
+}
+
 impl Lead {
     /// Stops all services, and then all agents.
     pub fn shut_down(&mut self, now: Instant) -> Say {
@@ -23,10 +35,29 @@ impl Lead {
         post.site.leaving || self.shuts_down || self.conditions.expendable.contains(&post.site.name)
     }
 
+    fn is_idle(&self) -> bool {
+        self.posts.values().all(|post| post.units.is_empty()) && self.duty_changes.is_empty()
+    }
+
+    fn awaits_tickets(&self) -> bool {
+        matches!(self.ticket_handover, TicketHandover::Until(_))
+    }
+
+    /// Begins and ends the wait for tickets in a shutdown. Returns whether it did either.
+    pub(super) fn update_ticket_handover(&mut self, now: Instant, has_tickets: bool) -> bool {
+        let before = self.awaits_tickets();
+        self.ticket_handover = match self.ticket_handover {
+            _ if !self.shuts_down || !has_tickets => TicketHandover::None,
+            TicketHandover::Until(end) if self.is_idle() && now < end => TicketHandover::Until(end),
+            TicketHandover::Until(_) | TicketHandover::Expired if self.is_idle() => TicketHandover::Expired,
+            _ => TicketHandover::Until(now + TICKET_HANDOVER),
+        };
+        self.awaits_tickets() != before
+    }
+
     /// Returns the longest time for which a leaving member may have to stay.
     pub(super) fn stop_time(&self) -> Duration {
-        let is_idle = self.posts.values().all(|post| post.units.is_empty()) && self.duty_changes.is_empty();
-        if is_idle || self.is_seat {
+        if self.is_idle() && !self.awaits_tickets() || self.is_seat {
             return Duration::ZERO;
         }
         let services = self.order.iter().map(|service| (self.level_of(&service.name), &**service));

@@ -27,7 +27,7 @@ impl Lead {
     /// Returns the survey; none until all members have reported, and the tickets of the site are known.
     pub(in crate::recovery) fn survey(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool) -> Option<Survey> {
         let held = &self.tickets.as_ref().filter(|_| self.stage != Stage::Prepare)?.held;
-        let mut survey = Survey { in_use: held.clone(), ..Survey::default() };
+        let mut survey = Survey { in_use: held.clone(), shuts_down: self.shuts_down, ..Survey::default() };
         self.find_processes(now, has_name, &mut survey);
         let units = self.posts.values().flat_map(|post| post.units.values());
         let ready = units.filter(|unit| unit.state == UnitState::Ready).map(|unit| &unit.slot);

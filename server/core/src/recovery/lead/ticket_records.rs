@@ -115,6 +115,7 @@ impl Lead {
             return None;
         }
         let mut records = of_service(&self.catalog.kept, &slot.service);
+        // A site that cannot tell yet holds nothing up here: a record or the end of its lease covers it.
         let is_in_use = |other: &&NodeName| {
             let used = self.site_state(other).and_then(|state| state.in_use.as_ref());
             *other != site

@@ -21,7 +21,8 @@ pub struct Tickets {
 impl Lead {
     /// The cluster has these tickets now.
     pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets) -> Say {
-        if self.tickets.as_ref() == Some(tickets) {
+        let has_changed = self.update_ticket_handover(now, *tickets != Tickets::default());
+        if self.tickets.as_ref() == Some(tickets) && !has_changed {
             return Say::new();
         }
         if let Some(before) = self.tickets.replace(tickets.clone()) {

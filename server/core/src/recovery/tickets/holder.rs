@@ -105,8 +105,13 @@ impl Ticket {
         let services = survey.tickets.get(&self.run.service.name)?;
         let has_waited = self.unplaced_since.is_some_and(|since| now.since(since) >= PLACEMENT_TIMEOUT);
         let obstacle = services.obstacle.clone().filter(|_| has_waited).map(|why| (Trouble::NoNode, why));
-        services.failure.clone().map(|why| (Trouble::Failure, why)).or(obstacle)
+        shutdown(survey).or(services.failure.clone().map(|why| (Trouble::Failure, why))).or(obstacle)
     }
+}
+
+/// Returns the trouble of all tickets in a site that shuts down. They move while the site can still report their end.
+fn shutdown(survey: &Survey) -> Option<(Trouble, String)> {
+    survey.shuts_down.then(|| (Trouble::NoNode, String::from("the site shuts down")))
 }
 
 impl TicketHolder {
@@ -306,7 +311,7 @@ impl TicketHolder {
             });
             let trouble = match ticket.filter(|ticket| matches!(ticket.stage, Stage::Waiting | Stage::Held)) {
                 Some(ticket) => ticket.trouble(now, survey),
-                None => services.obstacle.clone().map(|why| (Trouble::NoNode, why)).or(failure),
+                None => shutdown(survey).or(services.obstacle.clone().map(|why| (Trouble::NoNode, why))).or(failure),
             };
             let TicketSurvey { slowest, requires_fencing, is_disabled, .. } = services.clone();
             state.tickets.insert(name.clone(), SiteTicket { slowest, trouble, requires_fencing, is_disabled });

@@ -20,6 +20,8 @@ pub struct Survey {
     pub failed_stops: BTreeMap<ServiceName, ServiceName>,
     /// Whether a process may run whose ticket is unknown.
     pub has_unknown_process: bool,
+    /// Whether the whole site shuts down.
+    pub shuts_down: bool,
 }
 
 /// The services of one ticket.

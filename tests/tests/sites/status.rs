@@ -1,0 +1,108 @@
+//! Each site reports the state of the whole, and its hints work as printed.
+
+use std::fs;
+
+use quorate_tests::{
+    Cli,
+    sites::{LEVEL, Sites},
+    wait_until,
+};
+
+use crate::support::{THREE, cli, is_healthy, open, says};
+
+/// Runs the first command that a text suggests after this label, as it is printed.
+async fn follow_hint(cli: &Cli, text: &str, label: &str, more: &[&str]) {
+    let hint = text.lines().find_map(|line| line.trim().strip_prefix(label)?.strip_prefix(" quorate ")).unwrap();
+    cli.stdout(&[&Vec::from_iter(hint.split(' ')), more].concat()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn isolated_site_says_so_and_lists_no_ticket() {
+    let mut sites = Sites::form(&THREE).await;
+    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    is_healthy(&berlin).await;
+    let ticket = &berlin.json(&["status"]).await["above"][0]["tickets"][0];
+    assert_eq!((&ticket["site_name"], &ticket["standby"]), (&"berlin".into(), &"paris".into()), "{ticket}");
+    says(&berlin, &["sites"], "shop").await;
+
+    ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
+    says(&berlin, &["status"], "eu: no quorum, so tickets stop here unless they are in maintenance").await;
+    assert_ne!(berlin.run(&["status", "--check"]).await.code, 0);
+    let listed = berlin.stdout(&["sites"]).await;
+    assert!(!listed.contains("shop"), "{listed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hints_for_a_manual_ticket_work_as_printed() {
+    let mut sites = Sites::form(&THREE).await;
+    let (shop, paris) = (open(&sites, "failover = 'manual'\n").await, cli(&sites, "paris"));
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    let why = says(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    follow_hint(&paris, &paris.stdout(&["status"]).await, "next:", &[]).await;
+    follow_hint(&paris, &why, "What helps:", &["--yes"]).await;
+    shop.runs_in("paris").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgrade_plan_of_a_site_with_one_agent_says_that_its_services_stop() {
+    let sites = Sites::form(&THREE).await;
+    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    is_healthy(&berlin).await;
+    let step = &berlin.json(&["upgrade", "--all", "--end-quorum"]).await["nodes"][0];
+    assert_eq!((&step["stopped_services"][0], step["moved_services"].get(0)), (&"db".into(), None), "{step}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn output_about_a_ticket_has_its_keys_and_the_unchanged_text_of_its_author() {
+    let sites = Sites::form(&THREE).await;
+    let description = "see `quorate status`";
+    let (shop, berlin) = (open(&sites, &format!("description = '{description}'\n")).await, cli(&sites, "berlin"));
+    for format in [&[][..], &["--toml"], &["-o", "json"]] {
+        let shown = berlin.stdout(&[&["--at", LEVEL, "service", "show", "shop"], format].concat()).await;
+        assert!(shown.contains(description), "{shown}");
+    }
+    let file = shop.file("changed.toml");
+    let plan = async |keys: &str| {
+        fs::write(&file, format!("[tickets.shop]\n{keys}")).unwrap();
+        berlin.run(&["--at", LEVEL, "service", "apply", "--dry-run", file.to_str().unwrap()]).await
+    };
+    let changed = plan("stop_within = '3s'").await.stdout;
+    assert!(["stop_within:", "sites:", description].iter().all(|words| changed.contains(words)), "{changed}");
+    let refused = plan("stop_within = '1m'").await.stderr;
+    assert!(refused.contains("ticket shop: stop_within"), "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_reports_a_missing_arbitrator_also_after_a_restart_of_the_other_sites() {
+    let mut sites = Sites::form(&THREE).await;
+    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    is_healthy(&berlin).await;
+    ["rome", "berlin", "paris"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
+    for site in ["berlin", "paris"] {
+        sites.site_mut(site).agent_mut("n1").restart();
+    }
+    says(&berlin, &["status"], "missing sites: rome").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn output_for_the_name_of_the_own_site_is_not_about_tickets() {
+    let sites = Sites::form(&THREE).await;
+    let berlin = cli(&sites, "berlin");
+    let own = sites.site("berlin").agent("n1").client().levels().await.unwrap().remove(0);
+    says(&berlin, &["--at", &own, "fence", "list"], "no fence devices are defined").await;
+    says(&berlin, &["--at", LEVEL, "fence", "list"], "no ticket needs a proof").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn site_that_has_just_restarted_never_says_that_there_are_no_tickets() {
+    let mut sites = Sites::form(&THREE).await;
+    let (_shop, paris) = (open(&sites, "").await, cli(&sites, "paris"));
+    sites.site_mut("paris").agent_mut("n1").kill_dash_nine();
+    sites.site_mut("paris").agent_mut("n1").restart();
+    wait_until("the list of tickets", async || {
+        let output = paris.run(&["--at", LEVEL, "service", "list"]).await;
+        assert!(output.code != 0 || output.stdout.contains("shop"), "{output:?}");
+        output.code == 0
+    })
+    .await;
+}
