@@ -29,4 +29,8 @@ pub trait Machine: Send + Sync + 'static {
     fn bulk(&self) -> Option<Arc<dyn Bulk>> {
         None
     }
+
+    /// Marks the start and the end of a replay: after a failure of the disk, the machine passes through its earlier states again.
+    /// It must not publish those.
+    fn set_replay(&mut self, _is_replay: bool) {}
 }

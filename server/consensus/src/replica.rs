@@ -40,11 +40,31 @@ struct Seat<M> {
     position: SnapshotMeta,
     /// Whose turn it is to apply: the library's tasks may outlive what they belonged to.
     era: u64,
+    /// During a replay: the index that the machine had reached before.
+    replay_end: Option<u64>,
+}
+
+impl<M: Machine> Seat<M> {
+    fn index(&self) -> Option<u64> {
+        self.position.last_log_id.map(|id| id.index)
+    }
+
+    fn end_replay(&mut self) {
+        if self.replay_end.take().is_some() {
+            self.machine.set_replay(false);
+        }
+    }
+
+    fn end_replay_if_complete(&mut self) {
+        if self.index() >= self.replay_end {
+            self.end_replay();
+        }
+    }
 }
 
 impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
-        let seat = Seat { machine, position: SnapshotMeta::default(), era: 0 };
+        let seat = Seat { machine, position: SnapshotMeta::default(), era: 0, replay_end: None };
         Self { seat: RwLock::new(seat), grown: AtomicU64::new(0), arrived: Mutex::new(None) }
     }
 
@@ -67,7 +87,21 @@ impl<M: Machine> Replica<M> {
     }
 
     pub(crate) fn write<T>(&self, change: impl FnOnce(&mut M) -> T) -> T {
+        self.end_replay();
         change(&mut self.change().machine)
+    }
+
+    /// Tells the machine that it will go back to a snapshot, and apply the entries up to its present position again.
+    pub(crate) fn begin_replay(&self) {
+        let mut seat = self.change();
+        seat.replay_end = seat.replay_end.max(seat.index());
+        let is_needed = seat.replay_end.is_some();
+        seat.machine.set_replay(is_needed);
+    }
+
+    /// Ends a replay whose log is given up.
+    pub(crate) fn end_replay(&self) {
+        self.change().end_replay();
     }
 
     /// How far it is.
@@ -90,6 +124,7 @@ impl<M: Machine> Replica<M> {
         }
         seat.machine.restore(state)?;
         seat.position = meta.clone();
+        seat.end_replay_if_complete();
         Ok(())
     }
 
@@ -112,6 +147,7 @@ impl<M: Machine> Replica<M> {
             EntryPayload::Blank => Answer::default(),
         };
         seat.position.last_log_id = Some(id);
+        seat.end_replay_if_complete();
         Ok(answer)
     }
 

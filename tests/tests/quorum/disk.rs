@@ -2,9 +2,11 @@
 //! Nothing ends: all nodes have quorum on, whoever led the log is followed by another, the agent says what is wrong, and when
 //! its disk is well again it votes again by itself, with all that was acknowledged.
 
+use std::fs;
+
 use quorate::v1::{SetVotersRequest, VoterMode};
 use quorate_tests::{
-    Agent, BrokenDisk, Cluster, LIMIT, Plan, Probe, SmallDisk, Spec, services::PATIENT, wait_for, wait_until,
+    Agent, BrokenDisk, Cli, Cluster, LIMIT, Plan, Probe, SmallDisk, Spec, services::PATIENT, wait_for, wait_until,
 };
 
 /// Three voters, one of them on a disk that can fail.
@@ -33,9 +35,15 @@ async fn is_well(cluster: &Cluster, name: &str) -> bool {
 
 async fn goes_on(mut cluster: Cluster, failing: &str, fail: impl FnOnce(), mend: impl FnOnce(), why: &str) {
     let all = ["n1", "n2", "n3"];
+    let (mut most, through) = (3, if failing == "n2" { "n3" } else { "n2" });
+    let folder = tempfile::tempdir().unwrap();
+    let (file, starts) = (folder.path().join("db.toml"), folder.path().join("starts"));
+    let command = format!("['sh', '-c', 'echo start >> {}; exec sleep 600']", starts.display());
+    fs::write(&file, format!("services.db = {{ command = {command}, placement.preferred = ['{through}'] }}")).unwrap();
+    let cli = Cli::new([cluster.agent(through).socket()]);
+    cli.stdout(&["service", "apply", "--yes", "--wait", file.to_str().unwrap()]).await;
     let probe = Probe::start(&cluster);
     fail();
-    let (mut most, through) = (3, if failing == "n2" { "n3" } else { "n2" });
     // On a full disk the file may find room in itself once it is opened anew: the problem is over then, until it fills up again.
     let told = |agent: &Agent| agent.log().contains("WARN the cluster database fails");
     wait_until("the failure to be told", async || {
@@ -51,6 +59,7 @@ async fn goes_on(mut cluster: Cluster, failing: &str, fail: impl FnOnce(), mend:
     wait_until("it to be over", async || is_well(&cluster, failing).await).await;
     assert!(cluster.agent(failing).is_running());
     probe.without_a_gap(&all);
+    assert_eq!(fs::read_to_string(starts).unwrap(), "start\n");
     // Another one is gone for good: what this one has is needed now.
     let gone = if failing == "n1" { "n3" } else { "n1" };
     cluster.agent_mut(gone).kill_dash_nine();

@@ -37,6 +37,8 @@ pub struct Keeper {
     values_position: (u64, u64),
     /// Node keys and invitations. Snapshots have them, backups do not.
     registry: Replica,
+    /// Whether the database is in an earlier state than its readers have seen.
+    is_replay: bool,
 }
 
 impl Keeper {
@@ -78,8 +80,10 @@ impl Keeper {
 
     fn tell_rules(&mut self) {
         self.registry.revoke(&self.database.rules.evictions);
-        self.rules.send_replace(self.database.rules.clone());
-        self.epoch.send_replace(self.database.epoch);
+        if !self.is_replay {
+            self.rules.send_replace(self.database.rules.clone());
+            self.epoch.send_replace(self.database.epoch);
+        }
     }
 
     /// The cluster is formed anew from this copy, which may lack what others had (Q2).
@@ -99,7 +103,7 @@ impl Keeper {
         let is_grant = matches!(message.kind, Some(Kind::Grant(_)));
         let author = message.author.take().map(access::author);
         let applied = self.database.apply_by(records::change(message)?, author);
-        if is_grant {
+        if is_grant && !self.is_replay {
             self.epoch.send_replace(self.database.epoch);
         } else {
             self.tell_rules();
@@ -207,6 +211,11 @@ impl Keeper {
 }
 
 impl Machine for Keeper {
+    fn set_replay(&mut self, is_replay: bool) {
+        self.is_replay = is_replay;
+        self.tell_rules();
+    }
+
     fn bulk(&self) -> Option<Arc<dyn quorate_consensus::Bulk>> {
         self.values.clone().map(|values| Arc::new(values::Bulk(values)) as _)
     }
@@ -300,6 +309,20 @@ mod tests {
         keeper.apply(2, &setting).unwrap();
         keeper.apply(3, &change(Kind::Features(1 << 63))).unwrap();
         assert!(keeper.apply(4, &setting).unwrap_err().to_string().contains("feature-63"));
+    }
+
+    #[test]
+    fn replay_publishes_no_earlier_rules() {
+        let mut keeper = Keeper::default();
+        let (snapshot, rules) = (keeper.snapshot(), keeper.watch_rules());
+        let kind = Some(Kind::VoterGrace(pb::VoterGrace { millis: 5000 }));
+        keeper.apply(1, &pb::Change { kind, ..<_>::default() }.encode_to_vec()).unwrap();
+        let latest = rules.borrow().clone();
+        keeper.set_replay(true);
+        keeper.restore(&snapshot).unwrap();
+        assert_eq!(*rules.borrow(), latest);
+        keeper.set_replay(false);
+        assert_ne!(*rules.borrow(), latest);
     }
 
     #[test]

@@ -39,7 +39,7 @@ use crate::{
 };
 
 /// How many leases a leader may be silent for before it counts as none: an election needs the silence of one.
-const SILENCE: u32 = 5;
+pub(super) const SILENCE: u32 = 5;
 
 impl<M: Machine> Consensus<M> {
     /// Founds a cluster with these voters, this node among them. The same again changes nothing. Each founder may do

@@ -79,6 +79,7 @@ impl<M: Machine> Inner<M> {
         self.news.mended();
         let gone_on = match self.disk.cluster().map_err(|why| self.failed(why))? {
             Some(cluster) => {
+                self.replica.begin_replay();
                 let started = self.start(cluster).await;
                 // Each file may be whole, and one older than the others (D2).
                 if let Err(what) = &started
@@ -97,6 +98,7 @@ impl<M: Machine> Inner<M> {
     pub(super) fn take_part_in_nothing(&self) -> Result<(), String> {
         let era = self.replica.new_era();
         self.replica.restore(era, &SnapshotMeta::default(), &self.pristine)?;
+        self.replica.end_replay();
         self.news.state(State::default());
         Ok(())
     }

@@ -29,7 +29,7 @@ use std::{
     sync::{Arc, PoisonError, RwLock, Weak},
 };
 
-use openraft::Config;
+use openraft::{Config, RaftMetrics};
 use quorate_core::types::NodeId;
 use quorate_volume::Files;
 use tokio::{
@@ -256,11 +256,20 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Hands leadership over to another voter; nothing happens when this node does not lead.
+    /// Hands leadership over to another voter. Nothing happens when this node does not lead, or when the voter stores nothing
+    /// of this leader: its disk may have failed, and an attempt would leave the cluster without a leader.
     pub fn transfer(&self, to: NodeId) {
-        if let Some(running) = self.0.running() {
-            self.0.runtime.spawn(async move { running.raft.trigger().transfer_leader(to.into()).await });
-        }
+        let Some(running) = self.0.running() else { return };
+        let patience = self.0.options.lease * life::SILENCE;
+        self.0.runtime.spawn(async move {
+            let follows = |metrics: &RaftMetrics<crate::raft::Types>| {
+                metrics.replication.as_ref().and_then(|all| all.get(&to.into())).is_some_and(Option::is_some)
+            };
+            if running.raft.wait(Some(patience)).metrics(follows, "the successor follows").await.is_ok() {
+                // A library that has stopped leads no longer.
+                let _ = running.raft.trigger().transfer_leader(to.into()).await;
+            }
+        });
     }
 
     /// A message of another node came in. What is damaged is dropped; who asks for another cluster is told so.

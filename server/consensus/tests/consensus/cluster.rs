@@ -66,6 +66,19 @@ async fn another_node_leads_when_the_leader_is_gone_and_only_when_it_campaigns()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_keeps_the_lead_when_its_successor_does_not_follow() {
+    let mut cluster = Cluster::led(3, options()).await;
+    cluster.propose(1, "before").await.unwrap();
+    cluster.same(1, &[2, 3]).await;
+    cluster.kill(1);
+    cluster.lead(2).await;
+    cluster.nodes[&2].transfer(id(1));
+    for _ in 0..20 {
+        cluster.propose(2, "after").await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_starts_again_need_not_wait_for_its_own_lease() {
     let mut cluster = Cluster::led(3, Options { lease: Duration::from_secs(60), ..options() }).await;
     cluster.propose(1, "before").await.unwrap();
