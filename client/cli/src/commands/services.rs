@@ -61,16 +61,15 @@ async fn apply(mut app: App, args: ApplyArgs) -> Result<(), Failure> {
         return Err(Failure::Usage("the files define no service: there is no table [services.NAME]".to_owned()));
     }
     let request = v1::ApplyServicesRequest { services, prune: args.prune, ..v1::ApplyServicesRequest::default() };
-    let known = if request.services.is_empty() { Vec::new() } else { app.client.services().await?.services };
     let manner = Manner { dry_run: args.dry_run, yes: args.yes, follow: args.follow, up: true };
     for _ in 1..TRIES {
-        match carry_out(&mut app, request.clone(), &known, &manner).await {
+        match carry_out(&mut app, request.clone(), &manner).await {
             // Whoever agrees to any plan agrees to the one that somebody else's change makes necessary; not to remove that.
             Err(Failure::Outdated(_)) if args.yes && !args.prune => {}
             done => return done,
         }
     }
-    carry_out(&mut app, request, &known, &manner).await
+    carry_out(&mut app, request, &manner).await
 }
 
 /// Removes services by applying all others unchanged.
@@ -84,19 +83,17 @@ async fn remove(mut app: App, args: RemoveArgs) -> Result<(), Failure> {
     let request =
         v1::ApplyServicesRequest { services, prune: true, dry_run: false, expected_revision: answer.revision };
     let manner = Manner { dry_run: args.dry_run, yes: args.yes, follow: args.follow, up: false };
-    carry_out(&mut app, request, &answer.services, &manner).await
+    carry_out(&mut app, request, &manner).await
 }
 
 /// Shows the plan, asks, and applies exactly that.
-async fn carry_out(
-    app: &mut App,
-    request: v1::ApplyServicesRequest,
-    known: &[v1::DefinedService],
-    manner: &Manner,
-) -> Result<(), Failure> {
+async fn carry_out(app: &mut App, request: v1::ApplyServicesRequest, manner: &Manner) -> Result<(), Failure> {
     let look = v1::ApplyServicesRequest { dry_run: true, ..request.clone() };
     let plan = app.client.apply_services(look).await.map_err(outdated)?;
-    show_plan(app, &plan, &request.services, known, manner)?;
+    // If these are newer than the plan, the agent refuses it.
+    let has_change = plan.changes.iter().any(|one| one.kind() == ChangeKind::Changed);
+    let known = if has_change { app.client.services().await?.services } else { Vec::new() };
+    show_plan(app, &plan, &request.services, &known, manner)?;
     let mut answer = plan;
     let applied = !manner.dry_run && !answer.changes.is_empty();
     if applied {
