@@ -67,6 +67,12 @@ impl Health {
         }
     }
 
+    /// Adds a cluster of clusters that the caller may not see. That is a problem, because the site may be cut off.
+    pub fn add_hidden_level(&mut self, name: &str) {
+        self.levels.push(Level::new(name, None));
+        self.problems.push(above::hidden(name, &self.best.0));
+    }
+
     /// The nodes on which operators let no service run.
     pub fn drained(&self) -> &[v1::DrainedNode] {
         self.services.as_ref().map_or(&[], |all| &all.defined.drained)

@@ -1,7 +1,8 @@
 //! A call between sites must pass the rules of its site and those of the cluster of clusters.
 
-use quorate::{Client, NameWatchOptions, Reason};
+use quorate::{Client, NameWatchOptions, Reason, v1};
 use quorate_tests::{
+    Cli,
     sites::{LEVEL, Sites},
     wait_until,
 };
@@ -37,4 +38,21 @@ async fn both_levels_decide() {
     assert!(!until(&mut watch, "filtered: true").await.unwrap().contains("global"));
     root(agent).revoke_access_key(&keys[1][3..15]).await.unwrap();
     fails(until(&mut watch, "never").await, Reason::BadKey);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn author_of_services_changes_no_ticket_and_a_hidden_level_fails_the_check() {
+    let sites = Sites::form(&[("berlin", 1), ("paris", 1)]).await;
+    let agent = sites.site("berlin").agent("n1");
+    apply(agent, "accounts.author.may = ['see', 'define:nobody']").await;
+    enforce(&root(agent)).await;
+    let (key, folder) = (key(agent, "author").await, tempfile::tempdir().unwrap());
+    let author = Client::new(options(agent.api()).at(LEVEL).key(&key)).unwrap();
+    denied(author.apply_services(v1::ApplyServicesRequest { prune: true, ..<_>::default() }).await);
+
+    enforce(&Client::new(options(&agent.socket()).at(LEVEL)).unwrap()).await;
+    let file = folder.path().join("key");
+    std::fs::write(&file, key).unwrap();
+    let status = Cli::new([agent.api()]).run(&["--key-file", file.to_str().unwrap(), "status", "--check"]).await;
+    assert!(status.code == 11 && status.stdout.contains("eu: its state is unknown"), "{status:?}");
 }

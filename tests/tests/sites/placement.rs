@@ -91,6 +91,7 @@ async fn site_whose_services_are_disabled_or_whose_nodes_are_drained_is_no_stand
     let (_shop, berlin, paris) = (open(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
     for (change, undo, words) in [
         (&["service", "disable", "db", "--reason=test"][..], &["service", "enable", "db"][..], "disabled there"),
+        (&["service", "stop", "db"], &["service", "start", "db"], "stopped or disabled there"),
         (&["drain", "n1", "--reason=test"], &["undrain", "n1"], "db can run on no node"),
     ] {
         paris.stdout(change).await;
@@ -120,7 +121,7 @@ async fn site_whose_services_are_disabled_gets_no_ticket_and_the_last_site_warns
     says(&berlin, &["status"], "disabled there").await;
     let left = berlin.run(&["--at", LEVEL, "leave", "--yes"]).await;
     assert!(left.stderr.contains("the ticket shop will run nowhere"), "{left:?}");
-    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "paris: its services are disabled there").await;
+    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "paris: its services are stopped or disabled there").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,11 +4,12 @@ use std::fs;
 
 use quorate_tests::{
     Cli,
+    shop::Shop,
     sites::{LEVEL, Sites},
     wait_until,
 };
 
-use crate::support::{THREE, cli, is_healthy, open, says};
+use crate::support::{THREE, TICKET, cli, is_healthy, open, says};
 
 /// Runs the first command that a text suggests after this label, as it is printed.
 async fn follow_hint(cli: &Cli, text: &str, label: &str, more: &[&str]) {
@@ -105,4 +106,57 @@ async fn site_that_has_just_restarted_never_says_that_there_are_no_tickets() {
         output.code == 0
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plan_warns_of_late_fencing_and_of_a_service_that_leaves_its_ticket() {
+    let sites = Sites::form(&THREE).await;
+    let shop = open(&sites, "").await;
+    let file = shop.file("db.toml");
+    for (site, keys, words) in [
+        ("berlin", "ticket = 'shop'\nfencing = 'required'", "`quorate --at eu fence list` shows it"),
+        ("paris", "", "another site still runs it under the ticket shop"),
+    ] {
+        fs::write(&file, format!("[services.db]\ncommand = ['sleep', '600']\n{keys}")).unwrap();
+        says(&cli(&sites, site), &["service", "apply", "--dry-run", file.to_str().unwrap()], words).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn move_that_a_maintenance_interrupts_says_that_the_ticket_runs_nowhere() {
+    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let gate = shop.file("gate");
+    let script =
+        format!("trap 'until [ -e {} ]; do sleep 0.1; done; exit' TERM; {}", gate.display(), shop.script("berlin"));
+    shop.define(&sites, "berlin", &script, "stop_timeout = '60s'\n").await;
+    shop.open(&sites, &["paris"]).await;
+    let berlin = cli(&sites, "berlin");
+    shop.allow(&berlin, TICKET).await;
+    is_healthy(&berlin).await;
+    let interrupt = async {
+        says(&berlin, &["service", "list"], "stopping").await;
+        let release = async {
+            wait_until("the maintenance", async || {
+                sites.client("berlin").services().await.is_ok_and(|answer| !answer.maintenance.is_empty())
+            })
+            .await;
+            fs::write(&gate, "").unwrap();
+        };
+        tokio::join!(berlin.run(&["--at", LEVEL, "maintenance", "on", "--service", "shop", "--reason=test"]), release).0
+    };
+    let (moved, held) =
+        tokio::join!(berlin.run(&["--at", LEVEL, "service", "move", "shop", "paris", "--wait"]), interrupt);
+    assert!(held.stderr.contains("shop runs nowhere"), "{held:?}");
+    assert_eq!(moved.code, 10, "{moved:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plan_refuses_a_program_that_lacks_a_feature_of_the_cluster_of_clusters() {
+    let sites = Sites::form(&THREE).await;
+    let paris = cli(&sites, "paris");
+    is_healthy(&paris).await;
+    paris.stdout(&["--at", LEVEL, "value", "put", "key", "value"]).await;
+    let file = sites.site("paris").agent("n1").spec().data.with_extension("toml");
+    fs::write(&file, format!("disabled_features = ['value-history']\n{}", fs::read_to_string(&file).unwrap())).unwrap();
+    says(&paris, &["upgrade", "--all", "--end-quorum"], "the cluster of clusters uses value-history").await;
 }

@@ -30,6 +30,13 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
     let answer = app.client.maintain(Maintenance { reason, ..message(&scope) }).await?;
     let wait = FollowArgs { wait: Some(Some(LONGEST)) };
     let recovery = follow(&app, wait, Goal::unattended(answer.revision, &scope)).await?;
+    let runs = |one: &v1::ServiceInstance| {
+        one.service == scope.service && (one.unattended || one.state() == v1::InstanceState::Ready)
+    };
+    if !scope.service.is_empty() && recovery.as_ref().is_some_and(|now| !now.instances.iter().any(runs)) {
+        let text = format!("{} runs nowhere, and will not start before `quorate maintenance off`", scope.service);
+        app.out.warn("not_running", &clean(&text));
+    }
     let effect = if app.is_above().await {
         "no ticket starts, stops or moves; a site still checks and restarts the services of its tickets"
     } else {

@@ -120,8 +120,11 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
                 continue;
             }
             (Err(_), None) => {
-                if let Some(missed) = last.as_ref().and_then(|last| goal.missed(last)) {
-                    return Err(Failure::NotRecovered(missed));
+                if let Some(last) = last.as_ref()
+                    && let Some(missed) = goal.missed(last)
+                {
+                    let failure = if goal.misses_a_service(last) { Failure::Unsound } else { Failure::NotRecovered };
+                    return Err(failure(missed));
                 }
                 remind(app, goal, last.as_ref());
                 remind_at = Instant::now() + REMINDER;

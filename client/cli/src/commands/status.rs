@@ -8,7 +8,7 @@ use quorate::{Client, Error, Reason, v1};
 use crate::app::App;
 use crate::args::{Global, StatusArgs};
 use crate::failure::Failure;
-use crate::health::{AgentView, Health, Level, LevelView, Report, short_error};
+use crate::health::{AgentView, Health, LevelView, Report, short_error};
 use crate::standing::Services;
 use crate::{json, text};
 
@@ -61,7 +61,7 @@ pub(super) async fn look_at_all_levels(app: &App, global: &Global) -> Result<Hea
         let above = App::without_warnings(&Global { at: Some(name.clone()), endpoints, ..global.clone() })?;
         match level_view(&above.client).await {
             Ok(view) => health.look_above(name, Ok(&view)),
-            Err(why) if why.reason() == Some(&Reason::AccessDenied) => health.levels.push(Level::new(name, None)),
+            Err(why) if why.reason() == Some(&Reason::AccessDenied) => health.add_hidden_level(name),
             Err(why) => health.look_above(name, Err(&short_error(&why))),
         }
     }

@@ -78,6 +78,13 @@ impl Level {
     }
 }
 
+/// Returns the problem of a cluster of clusters that the caller may not see.
+pub(super) fn hidden(name: &str, endpoint: &str) -> Problem {
+    let text = format!("{name}: its state is unknown, because this account lacks the right see there");
+    let problem = problem(ProblemKind::Above, text, [], "access whoami", endpoint);
+    Problem { command: at_level(&problem.command, name), ..problem }
+}
+
 /// Returns the problems of a cluster of clusters. Their commands name the level.
 pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &str) -> Vec<Problem> {
     let above = |text: String, command: &str| problem(ProblemKind::Above, text, [], command, endpoint);

@@ -48,6 +48,12 @@ const FIRST_FRAME: usize = 64 * 1024;
 /// Most changes that are written at once.
 const CHANGES: usize = 64;
 
+/// Returns the path below which a site stores the seat with this configuration.
+#[must_use]
+pub fn seat_prefix(Config { cluster, rejoin, .. }: &Config) -> String {
+    if *rejoin == 0 { format!("{PREFIX}/{cluster}") } else { format!("{PREFIX}/{cluster}/{AGAIN}{rejoin}") }
+}
+
 /// Has the seat until the reign is over, or `cancel`.
 pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken) -> Result<(), String> {
     let (config, below) = (&above.0.config, &above.0.below);
@@ -63,8 +69,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         entered => entered.map_err(in_words)?,
     };
     let shelf: Arc<dyn Shelf> = Arc::new(ground);
-    let root = format!("{PREFIX}/{}", config.cluster);
-    let prefix = if config.rejoin == 0 { root.clone() } else { format!("{root}/{AGAIN}{}", config.rejoin) };
+    let (root, prefix) = (format!("{PREFIX}/{}", config.cluster), seat_prefix(config));
     let (shelf_too, prefix_too) = (shelf.clone(), prefix.clone());
     // A site that joins again has forgotten its views and votes. Under its former id, the others would take it for an old copy.
     let id =

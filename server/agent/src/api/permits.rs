@@ -9,6 +9,7 @@ use std::{
 use futures_util::future::{BoxFuture, Either};
 use http_body_util::{BodyExt, StreamBody};
 use hyper::{Request, Response, body::Frame};
+use quorate_core::access::{self, Need};
 use quorate_proto::v1::Right;
 use tonic::{Status, body::Body};
 use tower::{Layer, Service};
@@ -89,6 +90,13 @@ where
                 Ok(permit) => permit,
                 Err(why) => return Ok(Status::from(ApiError::from(why)).into_http()),
             };
+            // Only root may define a ticket, and the level above may not enforce that.
+            if goes_up
+                && method.right == Right::Define
+                && let Err(why) = permit.require(Need::Right(access::Right::Root))
+            {
+                return Ok(Status::from(ApiError::from(why)).into_http());
+            }
             if goes_up {
                 head.headers.remove(hyper::header::AUTHORIZATION);
                 head.extensions.insert(permit.passed(&context.about.site));

@@ -50,12 +50,12 @@ impl Description {
     }
 
     /// Why the program could not join a cluster of agents like this one that uses these features.
-    pub(super) fn misfit(&self, used: Features) -> Option<String> {
+    pub(super) fn misfit(&self, cluster: &str, used: Features) -> Option<String> {
         let (version, lacking) = (&self.version, used.without(Features(self.features)));
         if self.min_protocol_version > MAX_VERSION || self.max_protocol_version < MIN_VERSION {
             return Some(format!("{version} and {VERSION} have no common protocol version: go one release at a time"));
         }
-        (!lacking.is_empty()).then(|| format!("the cluster uses {lacking}, which {version} lacks or has disabled"))
+        (!lacking.is_empty()).then(|| format!("{cluster} uses {lacking}, which {version} lacks or has disabled"))
     }
 }
 
@@ -110,7 +110,7 @@ mod tests {
             let text = format!(
                 r#"{{"version": "9.0.0", "min_protocol_version": {least}, "max_protocol_version": 99, "features": 1, "later": 1}}"#
             );
-            serde_json::from_str::<Description>(&text).unwrap().misfit(used).unwrap_or_default()
+            serde_json::from_str::<Description>(&text).unwrap().misfit("the cluster", used).unwrap_or_default()
         };
         assert_eq!(misfit(MAX_VERSION, Features::ACCESS_RULES), "");
         assert!(misfit(MAX_VERSION, Features::known()).contains("uses tickets"));

@@ -8,8 +8,11 @@ use std::{sync::Arc, time::Duration};
 
 pub use children::reap_inherited;
 use prost::Message;
-use quorate_core::types::NodeName;
-use quorate_proto::{store::v1::ProgramRequest, v1::NodeProgram};
+use quorate_core::types::{Features, NodeName, Path};
+use quorate_proto::{
+    store::v1::{ProgramRequest, SeatPromises},
+    v1::NodeProgram,
+};
 use tokio::{sync::Mutex, time::sleep};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -20,6 +23,7 @@ use crate::{
     driver::Questions,
     problems::Subject,
     requests::{Obstacle, RequestError, Response},
+    values::read_blocking,
 };
 
 /// How long a member may take to answer.
@@ -27,16 +31,19 @@ pub const PATIENCE: Duration = Duration::from_secs(4);
 /// Time for the answer to leave before the restart begins.
 const ANSWER_TIME: Duration = Duration::from_millis(100);
 
-/// Answers questions about the program of this agent. Cancels `restart` when the agent is to restart.
+/// Answers questions about the program of this agent. Cancels `restart` when the agent is to restart. `seat` is the path
+/// of the stored seat, if the cluster is a site.
 pub async fn serve(
     context: Arc<Context>,
     setup: Setup,
+    seat: Option<String>,
     mut questions: Questions<ProgramRequest>,
     restart: CancellationToken,
 ) {
     let turn = Arc::new(Mutex::new(()));
     while let Some((ProgramRequest { for_node, restart_boot_id, only_vote }, reply)) = questions.recv().await {
         let (context, setup, restart, turn) = (context.clone(), setup.clone(), restart.clone(), turn.clone());
+        let seat = seat.clone();
         tokio::spawn(async move {
             if let Ok(node) = NodeName::new(&for_node) {
                 let request = ProgramRequest { for_node: String::new(), restart_boot_id, only_vote };
@@ -51,7 +58,7 @@ pub async fn serve(
             }
             // One check runs at a time, however many callers ask.
             let _turn = turn.lock().await;
-            let program = program(&context, &setup).await;
+            let program = program(&context, &setup, seat.as_deref()).await;
             let restarts = program.boot_id == restart_boot_id && program.problem.is_empty();
             // The driver may have stopped.
             let _ = reply.send(Ok(Response::Program(program.encode_to_vec())));
@@ -64,7 +71,7 @@ pub async fn serve(
     }
 }
 
-async fn program(context: &Context, setup: &Setup) -> NodeProgram {
+async fn program(context: &Context, setup: &Setup, seat: Option<&str>) -> NodeProgram {
     let about = &context.about;
     let running = NodeProgram {
         boot_id: Uuid::from_bytes(about.identity.boot.id).to_string(),
@@ -78,11 +85,21 @@ async fn program(context: &Context, setup: &Setup) -> NodeProgram {
     let used = context.handle.look(|access| access.features_used()).await.unwrap_or_default();
     let (installed_version, problem) = match installed::describe(path).await {
         Ok(described) => {
-            let misfit = described.misfit(used).or_else(|| described.setup.as_ref()?.misfit(setup));
+            let above = features_used_above(context, seat).await.unwrap_or_default();
+            let misfit =
+                described.misfit("the cluster", used).or_else(|| described.misfit("the cluster of clusters", above));
+            let misfit = misfit.or_else(|| described.setup.as_ref()?.misfit(setup));
             (described.version, misfit.unwrap_or_default())
         }
         Err(why) => (String::new(), why),
     };
     let (replaced, path) = (installed::is_replaced(path), path.display().to_string());
     NodeProgram { path, installed_version, replaced, problem, ..running }
+}
+
+/// Returns the features that the cluster of clusters uses. Only a voter has them, and only a voter can represent the site.
+async fn features_used_above(context: &Context, seat: Option<&str>) -> Option<Features> {
+    let (path, values) = (Path::new(&format!("{}/promises", seat?)).ok()?, context.handle.own_values()?);
+    let stored = read_blocking(values.store(), move |store| store.view().ok()?.get(&path).ok()?).await?;
+    Some(Features(SeatPromises::decode(&*stored.value).ok()?.features_used))
 }

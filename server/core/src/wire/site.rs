@@ -30,7 +30,7 @@ pub struct SiteTicket {
     pub trouble: Option<(Trouble, String)>,
     /// Whether a service has `fencing = "required"`.
     pub requires_fencing: bool,
-    /// Whether all services are disabled.
+    /// Whether all services are stopped or disabled.
     pub is_disabled: bool,
 }
 
@@ -53,7 +53,7 @@ impl SiteState {
             return Some(String::from("no service there has this ticket"));
         };
         if *is_disabled {
-            return Some(String::from("its services are disabled there"));
+            return Some(String::from("its services are stopped or disabled there"));
         }
         // The next site waits no longer than the ticket says.
         let allowed = ticket.loss_timeout;

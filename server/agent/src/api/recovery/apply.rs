@@ -10,7 +10,7 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, Edit, Fault, MAX_SERVICES},
     },
-    recovery::{OUTDATED_SITE, failover_times},
+    recovery::{OUTDATED_SITE, TICKETS, failover_times},
     types::{
         Duration, Features, ServiceName,
         service::{LossTimes, MAX_LOSS_TIME, Service},
@@ -73,10 +73,15 @@ impl Recoveries {
             response.warnings = doubts(&edits, &mut described).await;
             let fenced = changed.fenced_tickets();
             response.warnings.extend(services.values().filter_map(|one| fencing_warning(&changed, &fenced, one)));
-            response.warnings.extend(services.values().filter_map(|service| ticket_warning(&changed, service)));
-            for warning in
-                [rolling_warning, group_warning, preference_warning, stop_timeout_warning, loss_timeout_warning]
-            {
+            response.warnings.extend(self.late_fencing_warnings(catalog, &fenced).await?);
+            for warning in [
+                ticket_warning,
+                rolling_warning,
+                group_warning,
+                preference_warning,
+                stop_timeout_warning,
+                loss_timeout_warning,
+            ] {
                 response.warnings.extend(services.values().filter_map(|service| warning(catalog, &changed, service)));
             }
             response.warnings.extend(self.check_storage(&changed, &edits).await?);
@@ -127,6 +132,28 @@ impl Recoveries {
             }
         }
         Err(ApiError::Conflict("other clients are changing the services at the same time"))
+    }
+
+    /// Returns warnings for the tickets of this site that get fencing while they run. The site may be cut off already.
+    async fn late_fencing_warnings(
+        &self,
+        before: &Catalog,
+        fenced: &BTreeSet<&ServiceName>,
+    ) -> Result<Vec<String>, ApiError> {
+        let mut new: Vec<String> = fenced.difference(&before.fenced_tickets()).map(ToString::to_string).collect();
+        let Some(above) = self.0.about.levels.get(1).filter(|_| !new.is_empty()) else { return Ok(Vec::new()) };
+        let held = self.0.handle.look(move |access| {
+            new.retain(|ticket| {
+                access.state().is_some_and(|state| state.name(&format!("{TICKETS}{ticket}")).is_some())
+            });
+            new
+        });
+        let warning = |ticket| {
+            format!(
+                "the ticket {ticket} waits for a proof only once the other sites know: check that `quorate --at {above} fence list` shows it"
+            )
+        };
+        Ok(held.await?.iter().map(warning).collect())
     }
 
     /// Refuses new fencing for a service with a ticket while another site would ignore it.

@@ -120,9 +120,16 @@ pub(super) fn fencing_warning(catalog: &Catalog, fenced: &BTreeSet<&ServiceName>
     }
 }
 
-/// Returns a warning if a service follows a member with a ticket, and has none itself.
-pub(super) fn ticket_warning(catalog: &Catalog, service: &Service) -> Option<String> {
-    let (name, ticket) = (&service.name, catalog.ticket_of(service).filter(|_| service.ticket.is_none())?);
+/// Returns a warning if a service leaves its ticket, or follows a member with a ticket and has none itself.
+pub(super) fn ticket_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let (name, ticket) = (&service.name, after.ticket_of(service));
+    let earlier = before.services.get(name).and_then(|old| before.ticket_of(old));
+    if let Some(earlier) = earlier.filter(|earlier| Some(*earlier) != ticket && after.is_wanted(name)) {
+        return Some(format!(
+            "service {name}: it may start here while another site still runs it under the ticket {earlier}; stop it in all sites first"
+        ));
+    }
+    let ticket = ticket.filter(|_| service.ticket.is_none())?;
     Some(format!(
         "service {name}: its group has a ticket, so give it ticket = \"{ticket}\" too; otherwise its token does not rise across sites, and it may outlast the ticket in a site that is cut off"
     ))

@@ -8,7 +8,7 @@ use alloc::{
 
 use super::{Lead, forecast::obstacles_text};
 use crate::{
-    database::{catalog::Intent, fencing::DutyKind},
+    database::fencing::DutyKind,
     recovery::{
         Survey, TicketSurvey,
         placement::{Facts, Obstacle, of_service, place},
@@ -57,7 +57,7 @@ impl Lead {
                 services.slowest = slowest;
             }
             services.is_ready &= self.is_ready_or_stopped(name);
-            services.is_disabled &= matches!(self.catalog.intents.get(name), Some(Intent::Disabled(_)));
+            services.is_disabled &= !self.catalog.is_wanted(name);
             services.failure = services.failure.take().or(failures.remove(name));
             services.obstacle = services.obstacle.take().or(obstacles.remove(name));
             if let Some(node) = unfenced.get(&Slot { service: name.clone(), index: 0 }) {

@@ -31,7 +31,7 @@ pub struct TicketSurvey {
     pub slowest: (ServiceName, Duration),
     /// Whether all of them are ready or stopped.
     pub is_ready: bool,
-    /// Whether all services are disabled.
+    /// Whether all services are stopped or disabled.
     pub is_disabled: bool,
     /// Whether one of them has `fencing = "required"`.
     pub requires_fencing: bool,
