@@ -123,7 +123,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Undrain(args) => recovery::undrain(app, args).await,
         Command::Maintenance(args) => maintenance::run(app, args.action).await,
         Command::Fence(args) => fence::run(app, args.action).await,
-        Command::Shutdown { yes } => shutdown::run(app, yes).await,
+        Command::Shutdown { yes } => shutdown::run(app, yes, cli.global).await,
         Command::Agent(args) => agent::run(app, args).await,
         Command::Leave(args) => change::leave(app, args).await,
         Command::Evict(args) => change::evict(app, args).await,

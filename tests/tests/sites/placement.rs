@@ -149,7 +149,8 @@ async fn manual_ticket_neither_moves_in_a_shutdown_nor_prevents_it() {
     let mut sites = Sites::form(&THREE).await;
     let (shop, berlin) = (open(&sites, "failover = 'manual'\n").await, cli(&sites, "berlin"));
     is_healthy(&berlin).await;
-    berlin.stdout(&["shutdown", "--yes"]).await;
+    let output = berlin.run(&["shutdown", "--yes"]).await;
+    assert!(output.code == 0 && output.stderr.contains("the ticket shop is manual"), "{output:?}");
     sites.site_mut("berlin").agent_mut("n1").exit().await;
     says(&cli(&sites, "paris"), &["--at", LEVEL, "service", "why", "shop"], " free ").await;
     assert_eq!(shop.sites(), ["berlin"]);

@@ -115,6 +115,11 @@ async fn plan_warns_of_late_fencing_and_of_a_service_that_leaves_its_ticket() {
     let file = shop.file("db.toml");
     for (site, keys, words) in [
         ("berlin", "ticket = 'shop'\nfencing = 'required'", "`quorate --at eu fence list` shows it"),
+        (
+            "berlin",
+            "ticket = 'shop'\n[services.ip]\nticket = 'shop'\nocf.agent = 'test:Address'",
+            "another site starts it too",
+        ),
         ("paris", "", "another site still runs it under the ticket shop"),
     ] {
         fs::write(&file, format!("[services.db]\ncommand = ['sleep', '600']\n{keys}")).unwrap();
@@ -159,4 +164,33 @@ async fn plan_refuses_a_program_that_lacks_a_feature_of_the_cluster_of_clusters(
     let file = sites.site("paris").agent("n1").spec().data.with_extension("toml");
     fs::write(&file, format!("disabled_features = ['value-history']\n{}", fs::read_to_string(&file).unwrap())).unwrap();
     says(&paris, &["upgrade", "--all", "--end-quorum"], "the cluster of clusters uses value-history").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shutdown_warns_of_a_maintenance_and_of_the_loss_of_quorum_above() {
+    let mut sites = Sites::form(&THREE).await;
+    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    is_healthy(&berlin).await;
+    berlin.stdout(&["--at", LEVEL, "maintenance", "on", "--service", "shop", "--reason=test"]).await;
+    // Without --yes the command ends after its warnings.
+    let warns = async |words: &str| {
+        wait_until(words, async || berlin.run(&["shutdown"]).await.stderr.contains(words)).await;
+    };
+    warns("maintenance confirm-stopped berlin").await;
+    sites.site_mut("rome").agent_mut("n1").kill_dash_nine();
+    warns("eu will lose quorum").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_never_passes_without_the_tickets() {
+    let mut sites = Sites::form(&THREE).await;
+    let (_shop, rome) = (open(&sites, "").await, cli(&sites, "rome"));
+    is_healthy(&rome).await;
+    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    wait_until("a failed check", async || {
+        let output = rome.run(&["--timeout=1s", "status", "--check"]).await;
+        assert!(output.code != 0 || output.stdout.contains("Ticket"), "{output:?}");
+        output.code != 0
+    })
+    .await;
 }

@@ -1,6 +1,5 @@
 //! `quorate shutdown`.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -9,6 +8,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::recovered::timed;
 use crate::app::App;
+use crate::args::Global;
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::json::Decision;
@@ -23,10 +23,12 @@ const EXIT_TIME: Duration = Duration::from_secs(10);
 /// Time without an answer after which the agents count as gone.
 const ANSWER_TIME: Duration = Duration::from_millis(500);
 
-pub async fn run(mut app: App, yes: bool) -> Result<(), Failure> {
+pub async fn run(mut app: App, yes: bool, global: Global) -> Result<(), Failure> {
     let before = app.client.recovery().await?.recovery.unwrap_or_default();
     let agents = count(before.nodes.len(), "agent");
-    warn_of_tickets(&app, &before).await;
+    for (kind, text) in site_warnings(&app, global).await.unwrap_or_default() {
+        app.out.warn(kind, &clean(&text));
+    }
     confirm(&format!("All services will stop, and then {agents}."), yes)?;
     let answer = app.client.shut_down_cluster().await?;
     let unknown = "the shutdown was requested, but its end was not seen: check the logs of the agents";
@@ -97,16 +99,31 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
     }
 }
 
-/// Warns of the tickets that this site holds.
-async fn warn_of_tickets(app: &App, now: &v1::Recovery) {
-    let services = app.client.services().await.unwrap_or_default().services.into_iter().filter_map(|one| one.service);
-    let runs = |service: &v1::Service| now.instances.iter().any(|one| one.wanted && one.service == service.name);
-    let tickets: BTreeSet<_> =
-        services.filter(|one| !one.ticket.is_empty() && runs(one)).map(|one| one.ticket).collect();
-    for ticket in tickets {
-        let text = format!(
-            "the ticket {ticket} will move to another site, unless it is manual or in maintenance, or no site can take it"
-        );
-        app.out.warn("ticket", &clean(&text));
+/// Returns the effects of the shutdown on the cluster of clusters, each with its kind; none if that is unknown or does not answer.
+async fn site_warnings(app: &App, global: Global) -> Option<Vec<(&'static str, String)>> {
+    let level = app.client.levels().await.ok()?.into_iter().nth(1)?;
+    let above = App::without_warnings(&Global { at: Some(level.clone()), ..global }).ok()?.client;
+    let site = above.agent().await.ok()?.agent?.node_name;
+    let request = v1::ExplainQuorumRequest { failing_nodes: vec![site.clone()], ..<_>::default() };
+    let (quorum, defined, recovery) =
+        tokio::try_join!(above.explain_quorum(request), above.services(), above.recovery()).ok()?;
+    if !quorum.kept {
+        return Some(vec![("quorum", format!("{level} will lose quorum, so tickets stop in all sites"))]);
     }
+    let is_manual = |name: &str| {
+        let mut tickets = defined.services.iter().filter_map(|one| one.service.as_ref());
+        tickets.any(|one| one.name == name && one.failover() == v1::Failover::Manual)
+    };
+    let held = recovery.recovery?.instances.into_iter().filter(|one| one.wanted && one.node_name == site);
+    let warnings = held.map(|one| {
+        let effect = if one.unattended {
+            format!("is in maintenance, but its services stop, and it will wait for `quorate --at {level} maintenance confirm-stopped {site}`")
+        } else if is_manual(&one.service) {
+            "is manual, so it will wait for an operator, also when this site returns".to_owned()
+        } else {
+            "will move if another site can take it: check that with `quorate status` there".to_owned()
+        };
+        ("ticket", format!("the ticket {} {effect}", one.service))
+    });
+    Some(warnings.collect())
 }

@@ -98,6 +98,8 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
             view.sites.iter().filter(|site| site.state() == NodeState::Outsider).map(|site| site.site_name.as_str());
         let missing = view.voters.iter().filter(|voter| !voter.present).map(|voter| voter.node_name.as_str());
         let absent = Vec::from_iter(absent.chain(missing).collect::<std::collections::BTreeSet<_>>());
+        found
+            .extend(view.tickets.is_none().then(|| above("the tickets cannot be read now".to_owned(), "service list")));
         found.extend((!absent.is_empty()).then(|| above(format!("missing sites: {}", names(&absent)), "sites")));
     } else {
         found.push(above(

@@ -51,7 +51,7 @@ async fn a_plan_is_shown_and_exactly_that_is_applied() {
 applied; the definitions are at revision 8
 ";
     assert_eq!(text, expected);
-    let asked = ["ListServices", "ApplyServices api,web true 0", "ApplyServices api,web false 7"];
+    let asked = ["ApplyServices api,web true 0", "ListServices", "ApplyServices api,web false 7"];
     assert_eq!(agent.calls(), asked);
     let applied = agent.applied();
     assert!(!applied[1].prune);

@@ -15,7 +15,7 @@ use quorate_core::{
     },
 };
 
-use quorate_proto::v1::service::Kind;
+use quorate_proto::v1::{self, service::Kind};
 
 use super::{ApiError, Recoveries, TRIES};
 use crate::definition;
@@ -102,6 +102,15 @@ pub(super) fn fencing_warning(catalog: &Catalog, fenced: &BTreeSet<&ServiceName>
         Some(format!(
             "service {name}: its manual failover does not hold {0} back, which starts elsewhere while {name} may still run; give {0} that key too",
             first.name
+        ))
+    } else if catalog.ticket_of(service).is_some_and(|ticket| !fenced.contains(ticket))
+        && service.safeguards.fencing == Fencing::None
+        && let message = definition::message(service)
+        && matches!(message.kind, Some(Kind::Ocf(_)))
+        && message.fencing() == v1::Fencing::Unspecified
+    {
+        Some(format!(
+            "service {name}: if its stop fails in a site that is cut off or cannot write to its disks, another site starts it too: set fencing = \"required\", or \"none\" to accept that"
         ))
     } else if service.safeguards.fencing == Fencing::None {
         None
