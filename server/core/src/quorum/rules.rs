@@ -1,4 +1,4 @@
-//! Cluster-wide rules: applies those of the database, and records evictions and session times there.
+//! Applies the cluster-wide rules from the cluster database, and records evictions and session TTLs in it.
 
 use alloc::vec::Vec;
 
@@ -14,11 +14,11 @@ use crate::{
     wire::Eviction,
 };
 
-/// Most evictions that one entry of the log records.
+/// Maximum number of evictions in one log entry.
 const BATCH: usize = 32;
 
 impl Quorum {
-    /// An applied entry changed the cluster-wide rules.
+    /// Handles a change of the cluster-wide rules by an applied log entry.
     pub(super) fn on_rules(&mut self, rules: Rules, out: Out<'_>) {
         if rules.evictions != self.rules.evictions {
             out.push(Effect::Evictions(rules.evictions.all()));
@@ -44,7 +44,7 @@ impl Quorum {
         if rules.voter_grace != self.rules.voter_grace {
             out.push(Effect::VoterGrace(grace));
         }
-        // A grant whose epoch may have been granted before a restore lasts only until there is a new one.
+        // A grant whose epoch may have been granted before a restore lasts only until a new grant replaces it.
         if let Some(own) = &mut self.own_grant {
             own.outbid |= own.grant.epoch < rules.least_epoch;
         }
@@ -56,7 +56,7 @@ impl Quorum {
         self.rules.least_epoch
     }
 
-    /// Evictions work without quorum. The leader records those that the database lacks.
+    /// Records the evictions that the database lacks, if this node is the leader. Evictions also work without quorum.
     pub fn record_evictions(&mut self, now: Now, evictions: &Evictions, out: Out<'_>) {
         let news = evictions.iter().filter(|entry| self.rules.evictions.lacks(entry));
         let news: Vec<Eviction> = news.take(BATCH).cloned().collect();
@@ -65,7 +65,7 @@ impl Quorum {
         }
     }
 
-    /// The primary records the longest session time.
+    /// Records the longest session TTL, if this node is the primary.
     pub fn record_longest_ttl(&mut self, now: Now, ttl: Duration, out: Out<'_>) {
         if let Some(own) = self.own_grant.as_ref().filter(|_| ttl != self.rules.longest_ttl) {
             let kind = ChangeKind::LongestTtl { ttl, epoch: own.grant.epoch };
@@ -84,7 +84,7 @@ impl Quorum {
         self.recording.is_none() && self.state.leading && self.own_grant.is_some()
     }
 
-    /// The leader proposes changes one at a time.
+    /// Proposes a change if this node is the leader. Only one proposal is in flight at a time.
     fn write_down(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
         if self.can_record() {
             let number = self.next_number();
@@ -95,10 +95,10 @@ impl Quorum {
         }
     }
 
-    /// A request to consensus has ended. Returns whether it was one of these records.
+    /// Handles the end of a consensus request. Returns whether the request was one of these records.
     ///
-    /// The proposal for an earlier view can reach the log after the grant in force. The log then refuses all fencing records of that
-    /// grant, so the primary needs another one.
+    /// The proposal for an earlier view can reach the log after the current grant. The log then refuses all fencing
+    /// records of that grant, so the primary needs a new grant.
     pub(super) fn on_recorded(&mut self, now: Now, number: u64, applied: Option<&Applied>) -> bool {
         let Some((_, epoch)) = self.recording.take_if(|(known, _)| *known == number) else { return false };
         if let (Some(epoch), Some(Applied::Stale { .. })) = (epoch, applied) {

@@ -1,4 +1,4 @@
-//! Whether this node has quorum, and if not, why.
+//! Quorum status of this node: whether it has quorum, and if not, why.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -11,26 +11,26 @@ use crate::types::{
     VoterPolicy,
 };
 
-/// Why a node has no quorum.
+/// Reason why a node has no quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Lack {
     /// The node leaves the cluster.
     Leaving,
     /// The cluster was never formed.
     Unformed {
-        /// How many nodes that may vote must be in one view; 0 where the node was not told.
+        /// Number of nodes that may vote and must be in one view; 0 if it is not configured on this node.
         expected: u32,
     },
-    /// No view is in force: the members are agreeing on one.
+    /// No view is in force: the members are agreeing on the next view.
     Transition,
     /// Too few of the voters are in the view.
     Minority {
-        /// Voters that are not, in order of their names.
+        /// Voters that are not in the view, sorted by name.
         missing: Vec<NodeName>,
-        /// Whether so many of them have returned with new data folders that the others can never be a majority.
+        /// Whether so many voters have returned with new data folders that the others can never be a majority.
         for_good: bool,
     },
-    /// A grant is on its way.
+    /// A grant is pending.
     Pending,
     /// The last grant has just ended in favour of the next one.
     Renewing,
@@ -39,26 +39,26 @@ pub enum Lack {
 /// The status of quorum at a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuorumStatus {
-    /// Under which epoch this node has quorum, for which view, and for how long surely.
+    /// The epoch and view for which this node has quorum, and the guaranteed remaining time.
     pub granted: Option<(Epoch, ViewId, Duration)>,
-    /// Why not.
+    /// Reason why this node has no quorum.
     pub lack: Option<Lack>,
     /// The newest grant known here.
     pub grant: Option<Grant>,
-    /// Which cluster.
+    /// Id of the cluster.
     pub cluster: Option<ClusterUid>,
     /// The leader of the log.
     pub leader: Option<NodeName>,
     /// The voters, as far as known.
     pub voters: Vec<Voter>,
-    /// How voters are chosen.
+    /// Policy for choosing voters.
     pub policy: VoterPolicy,
     /// Nodes that have a copy of the database without a vote, as far as known.
     pub copies: Vec<NodeName>,
 }
 
 impl Quorum {
-    /// Under which epoch, and for which view, this node has quorum now.
+    /// Returns the epoch and view for which this node has quorum, and the remaining time.
     pub fn granted(&self, now: Now) -> Option<(Epoch, &ViewId, Duration)> {
         if let Some((grant, until)) = self.right.held(now.at) {
             return Some((grant.epoch, &grant.view, until.since(now.at)));
@@ -74,13 +74,13 @@ impl Quorum {
         self.right.known().map(|grant| &grant.primary)
     }
 
-    /// The voters on whose majorities the right of this node rests: two sets while they change.
+    /// Returns the voter sets whose majorities this node's lease depends on: two sets while the voters change.
     pub fn rests_on(&self) -> Option<&Configs> {
         let epoch = self.right.known()?.epoch;
         self.votes.voter_sets(epoch).map(|known| &known.sets)
     }
 
-    /// Which cluster this node has become part of.
+    /// Returns the id of the cluster that this node has joined.
     pub fn cluster(&self) -> Option<ClusterUid> {
         self.cluster
     }
@@ -95,7 +95,7 @@ impl Quorum {
         (self.known_voters.index, &self.known_voters.list)
     }
 
-    /// Whether leases rest on two sets of voters.
+    /// Whether leases depend on two voter sets.
     pub fn voters_change(&self) -> bool {
         self.rests_on().is_some_and(|sets| sets.len() > 1)
     }
@@ -105,7 +105,7 @@ impl Quorum {
         self.suffrage != Suffrage::NonVoter
     }
 
-    /// Whether this node votes.
+    /// Returns the voting role of this node.
     pub fn suffrage(&self) -> Suffrage {
         self.suffrage
     }

@@ -23,21 +23,21 @@ use crate::{
     wire::Word,
 };
 
-/// How much longer a span of another's clock may last by this node's, which may be the faster one.
+/// Returns the longest time that a span on another node's clock can last on the local clock, which may run faster.
 fn at_most(span: Duration) -> Duration {
     span + span / 49
 }
 
-/// The way to a grant that is about to begin, or has begun.
+/// State of the switch to a grant that is about to begin, or has begun.
 #[derive(Clone, Hash, Debug)]
 pub struct Switch {
     grant: Grant,
     view: Arc<ViewRecord>,
     voter_sets: Arc<VoterSets>,
-    /// Members that stopped acting under earlier grants, and until when others may act on their leases and votes: nodes
-    /// outside the view, and members.
+    /// Members that stopped acting under earlier grants. The two times say until when others may act on a member's
+    /// leases and votes: first nodes outside the view, then members.
     ready: BTreeMap<NodeName, (Instant, Instant)>,
-    /// The primary has heard of all.
+    /// Whether the primary has reported the switch as complete.
     complete: bool,
     /// No node acts under an earlier grant any more.
     begun: bool,
@@ -49,7 +49,7 @@ impl Switch {
         self.grant.epoch
     }
 
-    /// When the grant begins, as far as that is known.
+    /// Returns when the grant begins, if that is known.
     fn begins(&self, now: Instant) -> Option<Instant> {
         if self.complete {
             return Some(now);
@@ -66,14 +66,14 @@ impl Switch {
         over_at(&self.voter_sets.sets, end)
     }
 
-    /// When it continues without an event.
+    /// Returns when the switch continues without an event.
     pub fn due(&self, now: Instant) -> Option<Instant> {
         if self.begun { None } else { self.begins(now) }
     }
 }
 
 impl Quorum {
-    /// Gives way to the next grant, and says so.
+    /// Stops acting under earlier grants in favour of the next grant, and notifies the other members.
     pub(super) fn give_way(
         &mut self,
         now: Now,
@@ -82,8 +82,8 @@ impl Quorum {
         voter_sets: Arc<VoterSets>,
         out: Out<'_>,
     ) {
-        // Others may wait until the longest vote is over, by their clocks; the votes for the next grant come at once
-        // then.
+        // Other nodes may wait, by their own clocks, until the longest vote has expired. The votes for the next grant
+        // then come at once.
         let patience = at_most(at_most(self.longest_vote)) + self.heartbeat;
         self.right.give_way(now.at, grant.epoch, patience);
         self.own_grant = self.own_grant.take().filter(|own| own.grant.epoch >= grant.epoch);
@@ -97,8 +97,8 @@ impl Quorum {
         }
     }
 
-    /// The members that must know that this node has switched: all; in larger clusters the voters and the primary,
-    /// which tells the others.
+    /// Returns the members to notify that this node has switched: all members, or in larger clusters only the voters
+    /// and the primary. The primary notifies the others.
     fn listeners<'a>(&'a self, switch: &'a Switch) -> impl Iterator<Item = &'a Identity> {
         let all = switch.view.members.len() <= DIRECT || switch.grant.primary == self.me;
         let votes = |identity: &Identity| switch.voter_sets.sets.iter().any(|set| set.contains(&identity.id));
@@ -119,7 +119,7 @@ impl Quorum {
         out.push(say(peer, Word::Next { grant, voter_sets, outside, within, over }));
     }
 
-    /// A link is up. Earlier messages may be lost.
+    /// Repeats `Next` to a peer whose link has come up, since earlier messages may be lost.
     pub(super) fn repeat_next(&self, now: Now, peer: &Identity, out: Out<'_>) {
         if self.switch.as_ref().is_some_and(|switch| switch.view.contains(peer)) {
             self.say_next(now, &peer.name, out);
@@ -135,7 +135,7 @@ impl Quorum {
         }
     }
 
-    /// A member has permanently stopped acting under grants before this one, and asks this node to do the same.
+    /// Handles `Next`: a member has permanently stopped acting under earlier grants, and asks this node to do the same.
     pub(super) fn on_next(
         &mut self,
         now: Now,
@@ -163,7 +163,7 @@ impl Quorum {
         self.note_ready(now, from, given);
     }
 
-    /// The primary of the next grant has heard of all.
+    /// Handles `Complete`: the primary of the next grant reports that the switch is complete.
     pub(super) fn on_complete(&mut self, from: &Identity, epoch: Epoch) {
         if let Some(switch) = &mut self.switch
             && switch.grant.epoch == epoch

@@ -1,27 +1,27 @@
-//! Majorities of voters, also while the voters change.
+//! Majority calculations over voter sets, including the two sets of a voter change.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use crate::types::NodeId;
 
-/// Sets of voters of which each must agree by a majority: one as a rule, two while the voters change.
+/// Voter sets that must each agree by a majority: normally one set, and two while the voters change.
 pub type Configs = Vec<BTreeSet<NodeId>>;
 
-/// How many of a set are a majority.
+/// Returns the size of a majority of `voters`.
 #[must_use]
 pub const fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// Whether these are a majority of each set.
+/// Whether the voters for which `has` is true are a majority of each set.
 #[must_use]
 pub fn is_backed(configs: &Configs, has: impl Fn(&NodeId) -> bool) -> bool {
     let most = |set: &BTreeSet<NodeId>| set.iter().filter(|id| has(id)).count() >= majority(set.len());
     !configs.is_empty() && configs.iter().all(most)
 }
 
-/// Until when a majority of each set is bound, each voter for as long as `until` says; or up to where a majority of
-/// each has a log.
+/// Returns the highest value that a majority of each set reaches. `until` gives each voter's value: the time until
+/// which the voter is bound, or the end of its log.
 #[must_use]
 pub fn backed_until<T: Ord + Copy + Default>(configs: &Configs, until: impl Fn(&NodeId) -> T) -> T {
     let of_set = |set: &BTreeSet<NodeId>| {
@@ -32,8 +32,8 @@ pub fn backed_until<T: Ord + Copy + Default>(configs: &Configs, until: impl Fn(&
     configs.iter().map(of_set).min().unwrap_or_default()
 }
 
-/// When the leases and votes of a majority of each set have expired. `end` returns the time for each voter; none while
-/// too few have reported.
+/// Returns when the leases and votes of a majority of each set have expired, or none while too few voters have
+/// reported. `end` gives the time for each voter.
 #[must_use]
 pub fn over_at<T: Ord + Copy>(configs: &Configs, end: impl Fn(&NodeId) -> Option<T>) -> Option<T> {
     let of_set = |set: &BTreeSet<NodeId>| {

@@ -27,7 +27,7 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// A voter supports a grant until then.
+    /// Records that a voter supports a grant until `until`.
     pub fn on_vote(&mut self, now: Instant, voter: NodeId, epoch: Epoch, until: Instant, voter_sets: &Arc<VoterSets>) {
         self.rest_on(epoch, voter_sets);
         self.heard.retain(|_, vote| vote.until > now);
@@ -45,7 +45,7 @@ impl Votes {
         }
     }
 
-    /// Leases of this grant rest on these voters, unless something newer is known.
+    /// Sets the voter sets on which the leases of this grant depend, unless newer sets are known.
     pub fn rest_on(&mut self, epoch: Epoch, voter_sets: &Arc<VoterSets>) {
         let order = |(epoch, voter_sets): &(Epoch, Arc<VoterSets>)| (*epoch, voter_sets.number);
         if self.voter_sets.as_ref().is_none_or(|known| order(known) < (epoch, voter_sets.number)) {
@@ -53,25 +53,26 @@ impl Votes {
         }
     }
 
-    /// The voters on which leases of this grant rest.
+    /// Returns the voter sets on which the leases of this grant depend.
     pub fn voter_sets(&self, epoch: Epoch) -> Option<&Arc<VoterSets>> {
         self.voter_sets.as_ref().filter(|(known, _)| *known == epoch).map(|(_, voter_sets)| voter_sets)
     }
 
-    /// Until when a majority supports this grant; `me` does so for as long as it says.
+    /// Returns until when a majority supports this grant. `me`, if given, supports it without a time limit.
     pub fn last_until(&self, epoch: Epoch, me: Option<NodeId>) -> Instant {
         let Some(voter_sets) = self.voter_sets(epoch) else { return Instant::ZERO };
         backed_until(&voter_sets.sets, |id| self.until(id, epoch, me))
     }
 
-    /// Until when others support this grant by a majority, as far as they are known to go by its newest voters.
+    /// Returns until when a majority of other voters supports this grant. Only voters known to use its newest voter
+    /// sets count.
     pub fn others_until(&self, epoch: Epoch) -> Instant {
         let Some(voter_sets) = self.voter_sets(epoch) else { return Instant::ZERO };
         let knows = |id: &NodeId| self.knows(id, epoch, voter_sets.number);
         backed_until(&voter_sets.sets, |id| if knows(id) { self.until(id, epoch, None) } else { Instant::ZERO })
     }
 
-    /// Until when a voter supports this grant.
+    /// Returns until when a voter supports this grant.
     pub fn until(&self, voter: &NodeId, epoch: Epoch, me: Option<NodeId>) -> Instant {
         if me == Some(*voter) {
             return Instant::from_nanos(u64::MAX);

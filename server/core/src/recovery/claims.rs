@@ -8,9 +8,9 @@
 //!
 //! The session belongs to this start of the agent, and ends when a grant begins whose view does not contain it.
 //!
-//! All seats of a site are one start of one node. So the next seat continues with the session of the one before, and with its
-//! names. It knows them by the log that the site has stored. That counts under the grant which this log follows; before names
-//! count under a later grant the primary must confirm them.
+//! All seats of a site count as one start of one node. So the next seat continues with the session and the names of the
+//! previous seat, which it reads from the log that the site has stored. These names are valid under the grant that this
+//! log follows. Under a later grant, the primary must confirm them first.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +26,7 @@ use crate::{
     wire::{Act, Answer, Claim, Denial, Done, Mode, NameKind, Opening, Request},
 };
 
-/// Where the names of instances are; clients take none there.
+/// Path prefix of the names of instances. Clients acquire no names below it.
 const PREFIX: &str = "_quorate/services";
 
 /// The names of this node's instances.
@@ -34,14 +34,14 @@ const PREFIX: &str = "_quorate/services";
 pub struct Claims {
     me: Identity,
     secret: Secret,
-    /// How long the holder of such a name may run on after all names were lost.
+    /// Time for which the holder of such a name may keep running after all names were lost.
     ttl: Duration,
     session: Option<SessionId>,
     next: u64,
     /// Open requests by ticket. No request is made twice at once.
     asked: BTreeMap<u64, Asked>,
     tickets: BTreeMap<Asked, u64>,
-    /// Claims among them without any reply.
+    /// Tickets of the open claims that have had no reply yet.
     unheard: BTreeSet<u64>,
     /// The wanted names, and how long each stays reserved when this node is gone.
     wanted: BTreeMap<Slot, Duration>,
@@ -53,17 +53,18 @@ pub struct Claims {
     claimed: BTreeSet<Slot>,
     /// Released names that may not be free yet.
     releasing: BTreeSet<Slot>,
-    /// Names that an earlier seat has left to this one, with the tokens of those it held, until an instance needs them.
+    /// Names inherited from an earlier seat, with the tokens of the names that it held. Each stays until an instance
+    /// needs it.
     left: BTreeMap<Slot, Option<Token>>,
     /// Names of instances that an earlier seat has started, until the primary confirms them.
     unconfirmed: BTreeSet<Slot>,
-    /// The grant under which they count before that.
+    /// The grant under which the unconfirmed names are valid.
     resumed: Epoch,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 enum Asked {
-    /// For the session, and to be told of its end.
+    /// Opens the session, and waits for its end.
     Open,
     Acquire(Slot),
     Release(Slot),
@@ -72,16 +73,16 @@ enum Asked {
 /// The result of a reply.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// This instance may run, by this token.
+    /// This instance may run, with this fencing token.
     Held(Slot, Token),
     /// These instances must stop.
     Lost(Vec<Slot>),
-    /// Nothing that matters here.
+    /// The reply needs no action.
     Nothing,
 }
 
 impl Claims {
-    /// Of a node that has just started.
+    /// Returns the state of a node that has just started.
     pub fn new(me: Identity, secret: Secret, ttl: Duration) -> Self {
         Self {
             me,
@@ -103,13 +104,13 @@ impl Claims {
         }
     }
 
-    /// This seat continues with what an earlier one had, by the log of this grant.
+    /// Resumes the session and the names of an earlier seat, from the log of this grant.
     pub fn resume(&mut self, epoch: Epoch, holdings: &Holdings) {
         (self.session, self.resumed) = (Some(holdings.session), epoch);
         self.on_holdings(holdings);
     }
 
-    /// The session has these names. Those that this seat did not claim were on their way to an earlier one.
+    /// Handles the list of the session's names. Names that this seat did not claim were requested by an earlier seat.
     pub fn on_holdings(&mut self, holdings: &Holdings) {
         if self.session != Some(holdings.session) {
             return;
@@ -122,7 +123,8 @@ impl Claims {
         }
     }
 
-    /// An instance runs here that an earlier seat has started. If that held its name, this one does.
+    /// Takes over a running instance that an earlier seat has started. If that seat held the name, this seat holds it
+    /// too.
     pub fn take_over(&mut self, slot: &Slot, delay: Duration, out: Out<'_>) {
         let Some(token) = self.left.get(slot).copied().flatten() else { return };
         self.left.remove(slot);
@@ -142,18 +144,19 @@ impl Claims {
         self.held.get(slot).copied()
     }
 
-    /// The request that frees the name of an instance at once, for when both the instance and this agent have ended.
+    /// Returns the request that frees the name of an instance at once, for use after both the instance and this agent
+    /// have ended.
     pub fn ended(&self, slot: &Slot) -> Option<Request> {
         let (session, token, path) = (self.session?, self.token(slot)?, path(slot)?);
         Some(request((session, self.secret), Act::HolderEnded { path, token }))
     }
 
-    /// Whether it is known of all names whether they are held under this grant.
+    /// Whether this node knows for each name if it is held under this grant.
     pub fn is_sure(&self, epoch: Epoch) -> bool {
         self.doubtful.is_empty() && (self.unconfirmed.is_empty() || epoch == self.resumed)
     }
 
-    /// An instance is to run here.
+    /// Claims the name of an instance that is to run on this node.
     pub fn claim(&mut self, slot: &Slot, delay: Duration, out: Out<'_>) {
         self.left.remove(slot);
         if self.wanted.insert(slot.clone(), delay).is_none() {
@@ -161,7 +164,7 @@ impl Claims {
         }
     }
 
-    /// An instance is not to run here, and nothing of it is left.
+    /// Releases the name of an instance that is not to run on this node and has no process left.
     pub fn release(&mut self, slot: &Slot, out: Out<'_>) {
         self.wanted.remove(slot);
         self.held.remove(slot);
@@ -174,7 +177,7 @@ impl Claims {
         }
     }
 
-    /// Asks for whatever is wanted and not asked for.
+    /// Sends all requests that are needed and not open yet.
     pub fn ask(&mut self, out: Out<'_>) {
         if let Some(session) = self.session.filter(|_| !self.tickets.contains_key(&Asked::Open)) {
             self.send(Asked::Open, request((session, self.secret), Act::Renew), true, out);
@@ -210,8 +213,8 @@ impl Claims {
         self.send(asked, request((session, self.secret), act), true, out);
     }
 
-    /// A release waits until something is known of the claim, which it may overtake when another grant begins
-    /// meanwhile.
+    /// Requests the release of a name, but only after the claim has had a reply. Otherwise the release could overtake
+    /// the claim when another grant begins.
     fn ask_release(&mut self, slot: &Slot, out: Out<'_>) {
         let claim = self.tickets.get(&Asked::Acquire(slot.clone()));
         if claim.is_some_and(|ticket| self.unheard.contains(ticket)) {
@@ -250,7 +253,7 @@ impl Claims {
         }
     }
 
-    /// A reply arrived. Refused requests are repeated with the next [`ask`](Self::ask).
+    /// Handles a reply. Refused requests are repeated with the next [`ask`](Self::ask).
     pub fn on_reply(&mut self, ticket: u64, reply: Reply, last: bool, out: Out<'_>) -> Outcome {
         let Some(asked) = self.asked.get(&ticket).cloned() else { return Outcome::Nothing };
         self.unheard.remove(&ticket);
@@ -311,7 +314,7 @@ impl Claims {
         }
     }
 
-    /// The session has ended, and with it all names. Late replies to its requests mean nothing for the next session.
+    /// Drops all names after the session has ended. Late replies to its requests do not affect the next session.
     fn lose_all(&mut self) -> Outcome {
         self.session = None;
         self.asked.clear();

@@ -1,4 +1,4 @@
-//! Directives: what operators ask of the primary.
+//! Directives: operator requests to the primary, such as restart, move and shutdown.
 
 use alloc::string::String;
 
@@ -8,22 +8,22 @@ use crate::types::{NodeName, ServiceName, Slot};
 /// A request of an operator to the primary.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Directive {
-    /// End the instances of a service and start them again; its failures are forgotten.
+    /// Stop the instances of a service and start them again. This clears the failures of the service.
     Restart(ServiceName),
-    /// Restart one instance. A service on every member needs the node.
+    /// Restart one instance. The node must be given for a service that runs on every member.
     RestartInstance(Slot, Option<NodeName>),
     /// Check all fence devices now.
     CheckDevices,
     /// Stop all services in order, and then all agents.
     ShutDown,
-    /// Have an instance run on a node.
+    /// Move an instance to a node.
     Move(Slot, NodeName),
 }
 
-/// Why a directive is not followed.
+/// Reason why a directive is refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NotDirected {
-    /// This node does not lead.
+    /// This node is not the primary.
     NotLeader,
     /// There is no such service or instance.
     Unknown,
@@ -35,10 +35,10 @@ pub enum NotDirected {
     Unfenced(NodeName),
     /// The instance would stop, and start nowhere for this reason.
     NoStart(String),
-    /// The instance cannot run there.
+    /// The instance cannot run on the target node.
     Obstacle(Obstacle),
-    /// It would go back at once, for it does not stay where it is and suits another node better.
+    /// The instance would move back at once, because it is not sticky and prefers another node.
     WouldReturn,
-    /// It stays with this first member of its group.
+    /// The instance stays with the first member of its group, which is this service.
     Follows(ServiceName),
 }

@@ -10,27 +10,27 @@ use crate::{
 /// An effect of recovery.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
-    /// Say this to a peer.
+    /// Send a message to a peer.
     Say {
         /// The peer.
         peer: NodeName,
         /// The message.
         talk: RecoveryTalk,
     },
-    /// Ask coordination for something on this node's own behalf.
+    /// Send a request of this node itself to the coordination layer.
     Ask {
-        /// Comes back with each reply.
+        /// Request id, returned with each reply.
         ticket: u64,
         /// The request.
         request: Request,
-        /// Whether the end of what the request acquires must be reported, too.
+        /// Whether to also report the end of the session or name that the request acquires.
         to_the_end: bool,
     },
-    /// Deal with a process.
+    /// Execute an order for the processes of an instance.
     Order(ProcessOrder),
-    /// Tell a program that takes part.
+    /// Send an order to a participant.
     Tell {
-        /// The program.
+        /// The participant.
         id: u64,
         /// The order.
         call: Call,
@@ -42,32 +42,32 @@ pub enum Effect {
 /// An order for an instance's processes. Each start of an instance is a run, and orders for earlier runs are void.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ProcessOrder {
-    /// Start it. It may run for as long as [`Recovery::rights`](super::Recovery::rights) says.
+    /// Start the instance. It may run for as long as [`Recovery::rights`](super::Recovery::rights) says.
     Launch {
         /// The instance.
         slot: Slot,
         /// The run.
         run: u64,
-        /// The service, with how it is run.
+        /// The service definition, which says how to run it.
         service: Arc<Service>,
-        /// Which restart that an operator asked for.
+        /// Counter of the restarts that operators have requested.
         generation: u64,
-        /// Its level.
+        /// The level of the service.
         level: u32,
-        /// The token by which it may run, if it needs one.
+        /// The fencing token of the instance, if it needs a token.
         token: Option<Token>,
         /// The grant.
         epoch: Epoch,
-        /// Whether it requires fencing, by its own definition or by its group.
+        /// Whether the service requires fencing, by its own definition or by its group.
         requires_fencing: bool,
     },
-    /// Look whether the resource of a service runs on this node. The answer names instance 0.
+    /// Check whether the resource of a service runs on this node. The result names instance 0.
     Probe {
         /// The service.
         service: Arc<Service>,
-        /// Whether the last probe had no result, so that this one begins after a pause.
+        /// Whether the last probe had no result, so that this probe begins after a pause.
         is_retry: bool,
-        /// Whether it requires fencing.
+        /// Whether the service requires fencing.
         requires_fencing: bool,
     },
     /// Stop a resource that a probe has found.
@@ -78,10 +78,10 @@ pub enum ProcessOrder {
         run: u64,
         /// The service.
         service: Arc<Service>,
-        /// Whether it requires fencing.
+        /// Whether the service requires fencing.
         requires_fencing: bool,
     },
-    /// Judge the stop of a resource by the rules of fencing, even if it has started without them.
+    /// Apply the rules of fencing to the stop of a resource, even if the resource has started without them.
     RequireFencing {
         /// The instance.
         slot: Slot,
@@ -110,26 +110,26 @@ pub enum ProcessOrder {
         slot: Slot,
         /// The run.
         run: u64,
-        /// How long it has.
+        /// Time limit for the stop.
         within: Duration,
     },
-    /// Stop it by a signal, so that it can go on later.
+    /// Pause the instance with a signal, so that it can continue later.
     Freeze {
         /// The instance.
         slot: Slot,
         /// The run.
         run: u64,
     },
-    /// In maintenance it runs on without the right to run and without its agent, and is not looked at; or that is over.
+    /// Begin or end maintenance, in which the instance keeps running without the right to run, its agent or checks.
     Keep {
         /// The instance.
         slot: Slot,
         /// The run.
         run: u64,
-        /// Whether it does.
+        /// Whether the instance is in maintenance.
         keep: bool,
     },
-    /// Let it go on.
+    /// Resume a frozen instance.
     Thaw {
         /// The instance.
         slot: Slot,
@@ -145,7 +145,7 @@ pub enum ProcessOrder {
         /// The service.
         service: Arc<Service>,
     },
-    /// Send it the signal that tells of a transition.
+    /// Send the instance the signal that announces a transition.
     Signal {
         /// The instance.
         slot: Slot,
@@ -157,7 +157,7 @@ pub enum ProcessOrder {
 /// An event of an instance's processes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ProcessFact {
-    /// Which instance.
+    /// The instance.
     pub slot: Slot,
     /// The run.
     pub run: u64,
@@ -170,67 +170,68 @@ pub struct ProcessFact {
 pub enum ProbeResult {
     /// The resource is on this node.
     Present,
-    /// It is not there.
+    /// The resource is not on this node.
     Absent,
-    /// It is not there, and the node lacks a program that it needs.
+    /// The resource is not on this node, and the node lacks a program that the resource needs.
     NotInstalled,
 }
 
 /// The kind of the event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ProcessFactKind {
-    /// It is ready.
+    /// The instance is ready.
     Ready,
     /// A check says that the instance is not ready yet; the reason as text.
     Unready(String),
-    /// The services of a ticket do not work in this site; the reason as text. `Ready` ends that.
+    /// The services of a ticket do not work in this site; the reason as text. `Ready` ends this state.
     Degraded(String),
     /// The instance asks for this much more time to become ready.
     Extended(Duration),
-    /// It does not do well, and shall be started again.
+    /// The instance is unhealthy and must be restarted.
     Unwell(String),
     /// All processes of the instance have ended; the reason as text.
     Gone(String),
     /// The instance was not started and cannot run on this node; the reason as text.
     Unfit(String),
-    /// Nothing of it is left, or it was not started, for its right to run was over, or its orders were void: it has not
-    /// failed.
+    /// The instance has ended or was not started, because its right to run had expired or its orders were void. This is
+    /// not a failure.
     Lapsed,
-    /// The main process has not ended in its time to stop, and was killed. Its end follows.
+    /// The main process did not end within its stop timeout, and was killed. The end of the instance follows.
     Killed,
-    /// Its stop has failed, and an operator has confirmed that nothing is left. Its end follows.
+    /// The stop has failed, and an operator has confirmed that nothing is left. The end of the instance follows.
     Confirmed,
     /// The instance cannot be killed; the reason as text.
     Stuck(String),
-    /// Its runner has the last [`ProcessOrder::Keep`]: whether it runs on without its agent.
+    /// The runner has received the last [`ProcessOrder::Keep`]: whether the instance keeps running without its agent.
     Kept(bool),
-    /// Whether its health check has yet to pass for the first time. A rolling change waits for that.
+    /// Whether the health check has yet to pass for the first time. A rolling change waits for the first pass.
     HealthPending(bool),
     /// A probe has ended with a result.
     Probe(ProbeResult),
     /// A probe has ended without a result, for this reason.
     ProbeFailed(String),
-    /// The node has lost something that its last probe had, so the next one may fail.
+    /// The node has lost something that its last probe relied on, so the next probe may fail.
     ProbeOutdated,
-    /// An earlier start of the agent has left it, and it is being stopped.
+    /// The instance is left over from an earlier start of the agent, and is being stopped.
     Leftover {
         /// The service as it was started.
         service: Arc<Service>,
-        /// Its level then.
+        /// The level of the service at that start.
         level: u32,
     },
-    /// It has been running since before the agent started. A seat is told so directly after its start: it then runs on with
-    /// the name that the earlier seat had for it, and with the right that it had, until this seat has its own.
+    /// The instance has been running since before the agent started. A seat receives this event directly after its
+    /// start. The instance then keeps the name and the right that it had under the earlier seat, until this seat has
+    /// its own.
     Adopted {
         /// The service as it was started.
         service: Arc<Service>,
-        /// Which restart that an operator asked for.
+        /// Counter of the restarts that operators have requested.
         generation: u64,
-        /// Its level then.
+        /// The level of the service at that start.
         level: u32,
-        /// Whether it is ready.
+        /// Whether the instance is ready.
         ready: bool,
-        /// Whether it runs on in maintenance.
+        /// Whether the instance keeps running in maintenance.
         kept: bool,
     },
 }
@@ -244,7 +245,7 @@ pub struct About {
     pub level: u32,
     /// Services that must be ready before it recovers.
     pub requires: Vec<ServiceName>,
-    /// How long it has for each phase.
+    /// Time limit for each phase.
     pub deadline: Duration,
     /// Whether the cluster continues without the participant after this time, or waits.
     pub isolate: bool,
@@ -253,7 +254,7 @@ pub struct About {
 /// An order for a participant.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Call {
-    /// To do this, and to say when it is done.
+    /// Execute a phase, and report when it is done.
     Phase {
         /// The epoch of the grant; for a first `Prepare` the epoch before.
         epoch: Epoch,
@@ -262,7 +263,7 @@ pub enum Call {
     },
     /// The participant exceeded its time limit. The cluster continues without it.
     Isolated {
-        /// In this.
+        /// The phase that took too long.
         phase: Phase,
     },
 }
@@ -270,13 +271,13 @@ pub enum Call {
 /// The kind of a failure of an instance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FailureKind {
-    /// Its start or its run has failed.
+    /// The instance has failed to start, or while running.
     Run,
-    /// Its stop has failed.
+    /// The stop has failed.
     Stop,
-    /// Its stop has failed, and counts as a success since an operator has confirmed the end.
+    /// The stop has failed, but counts as a success since an operator has confirmed the end.
     ConfirmedStop,
-    /// Its stop took too long, and it was killed.
+    /// The stop took too long, and the instance was killed.
     Kill,
     /// A probe has found a copy that must not run, and that copy is stopped.
     Stray,
@@ -291,9 +292,9 @@ pub enum News {
     Failure(FailureKind, UnitReport),
     /// An instance of this node is gone.
     Over(Slot),
-    /// Recovery has come to another stage, as this node was told.
+    /// Recovery has reached another stage, as reported to this node.
     Stage {
-        /// Of this grant.
+        /// The epoch of the grant.
         epoch: Epoch,
         /// The stage.
         stage: Stage,
@@ -302,7 +303,7 @@ pub enum News {
 
 pub(super) type Out<'a> = &'a mut Vec<Effect>;
 
-/// A request on behalf of a session of this node's own.
+/// Builds a request for one of this node's own sessions.
 pub(super) fn request(session: (crate::types::SessionId, crate::types::Secret), act: Act) -> Request {
     Request { session: Some(session), id: None, act, permission: None }
 }

@@ -1,4 +1,4 @@
-//! The use of fence devices by the primary of one grant: attempts to switch nodes off and on, and periodic checks.
+//! Drives the fence devices for the primary of one grant: attempts to switch nodes off and on, and periodic checks.
 //!
 //! ```text
 //!   level: off, each device --> status, each device --all off--> proof --recorded--> on, each device
@@ -22,15 +22,15 @@ use crate::{
     wire::{FenceAction, FenceJob, FenceResult},
 };
 
-/// Members that try each level, and that check each device.
+/// Number of members that try each level, and that check each device.
 const EXECUTORS: usize = 2;
-/// Pause after all levels have failed: the first, and the longest.
+/// Initial and maximum pause after all levels have failed.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
-/// Rounds in which members try to switch a node on. A controller may be busy directly after `off`.
+/// Number of rounds in which members try to switch a node on. A controller may be busy directly after `off`.
 const POWER_ON_ROUNDS: usize = 3;
 /// Time beyond the timeout of a device after which its executor counts as silent.
 const SLACK: Duration = Duration::from_secs(5);
-/// Most changes that wait for the cluster database (L1).
+/// Maximum number of changes that wait for the cluster database (L1).
 const MAX_CHANGES: usize = 256;
 
 /// The state of all attempts and checks.
@@ -45,7 +45,7 @@ pub struct Fencer {
     pub changes: Vec<FenceChange>,
 }
 
-/// The facts for one step.
+/// The input of one step.
 pub struct Input<'a> {
     pub now: Instant,
     pub state: &'a FenceState,
@@ -149,7 +149,7 @@ impl Fencer {
         self.jobs.open.values().filter(|(executor, ..)| executor == node).map(|(_, job, _)| job.clone()).collect()
     }
 
-    /// Takes the report of a member. Only the executor of an open job can answer it (F3).
+    /// Handles the job results of a member. Only the executor of an open job can answer it (F3).
     pub fn on_report(&mut self, now: Instant, from: &NodeName, results: &BTreeMap<u64, FenceResult>) {
         for (id, result) in results {
             if self.jobs.open.get(id).is_some_and(|(executor, ..)| executor == from) {
@@ -238,7 +238,7 @@ impl Fencer {
             && !input.state.outlets.contains(&(device.clone(), node.clone()))
         {
             self.record(FenceChange::Outlet(device.clone(), node.clone(), true));
-            // A test may switch this primary off. The next one must know of the call.
+            // A test may switch this primary off. The next primary must know of the call.
             if input.state.has_test(node) {
                 return;
             }
@@ -296,7 +296,7 @@ fn power_ons(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (boo
         _ => None,
     });
     let goal = |(node, level): (&NodeName, Level)| {
-        // `power_on` is about a fenced node. A running one gets back what an attempt without a proof has taken.
+        // `power_on` applies only to a fenced node. For a running node, an attempt without a proof is undone.
         let is_fenced = state.proofs.get(node).is_some_and(|record| matches!(record.proof, Proof::Devices(_)));
         let may = |name: &DeviceName| {
             state.config.devices.get(name).is_some_and(|one| (one.power_on || !is_fenced) && one.nodes.contains(node))

@@ -11,8 +11,8 @@
 //!
 //! The stage applies to participants, to status queries, and to services with a level of their own. Every other service
 //! is admitted, once in each grant, when all its dependencies are finished, so only its dependencies can keep it down
-//! (U1). Later starts keep that order (`starts`), but a failed service waits only for what it requires (U2). It counts as
-//! finished, or its dependents would wait for ever.
+//! (U1). Later starts keep that order (`starts`), but a failed service waits only for the services that it requires
+//! (U2). A failed service counts as finished, or its dependents would wait for ever.
 //!
 //! The primary keeps no plan: after each change it evaluates everything that it knows, and orders what must run *now*.
 //! So failures, moves, new definitions and new members are one case, and a new primary needs only the members' reports.
@@ -69,10 +69,10 @@ use crate::{
     wire::{NodeSafety, Orders, ParticipantReport, RecoveryTalk, Stage, StatusReport, UnitReport, UnitState},
 };
 
-/// Most rounds of placement before the members receive orders. Two or three are usually enough.
+/// Maximum number of placement rounds before the members receive orders. Two or three are usually enough.
 const MOST_DECISIONS: usize = 8;
 
-/// The part of recovery that the primary has.
+/// Recovery state of the primary.
 #[derive(Clone, Hash, Debug)]
 pub struct Lead {
     pub(super) epoch: Epoch,
@@ -85,29 +85,31 @@ pub struct Lead {
     pub(super) posts: BTreeMap<NodeName, Post>,
     pub(super) generations: BTreeMap<ServiceName, u64>,
     pub(super) moves: BTreeMap<Slot, NodeName>,
-    /// The tickets that this cluster has, if that is known.
+    /// The tickets that this cluster holds, if known.
     tickets: Option<Tickets>,
-    /// The tickets that the cluster gave up while an order to start was on its way, each with the time.
+    /// The tickets that the cluster gave up while an order to start was in flight, each with the time.
     unconfirmed_starts: BTreeMap<ServiceName, Instant>,
     pub(super) goal: Goal,
     /// The instances that return to a preferred node, and are not ready there yet.
     failbacks: Units,
     /// The facts from which the goal was computed, with the present catalog.
     found_by: Option<Facts>,
-    /// Where services have failed too often.
+    /// The last failure of each service on each node.
     failures: BTreeMap<(ServiceName, NodeName), Failure>,
     /// Whether all participants have stopped using shared resources in this grant.
     prepared: bool,
-    /// Services that may start, as they are defined now: all that comes first has, in this grant.
+    /// Services that may start with their current definition, because all their predecessors have finished in this
+    /// grant.
     admitted: BTreeMap<ServiceName, (u64, u64)>,
-    /// Services that cannot run, for these which they require do not.
+    /// Services that cannot run, each with a required service that does not run.
     pub(super) blocked: BTreeMap<ServiceName, ServiceName>,
     pub(super) stage: Stage,
     /// When recovery was complete for the first time in this grant.
     pub(super) recovered: Option<Instant>,
     /// Rises with each published change.
     pub(super) revision: u64,
-    /// This node is a seat. It may continue as the primary of its grant before it has read the whole catalog again.
+    /// Whether this node is a seat. A seat may continue as the primary of its grant before it has read the whole
+    /// catalog again.
     is_seat: bool,
     /// The first epoch under which instances may start.
     pub(super) least_epoch: Epoch,
@@ -118,33 +120,34 @@ pub struct Lead {
     usage_index: UsageIndex,
     /// Lost holders of duties, each with a time since which it has had no right to act.
     lost_since: BTreeMap<Identity, Instant>,
-    /// Lost holders of duties that were connected again, each with the first time of that.
+    /// Lost holders of duties that have reconnected, each with the time of its first reconnection.
     connected_since: BTreeMap<NodeName, Instant>,
     /// The holders and serial numbers of the duties that were lost in the last grant of this primary.
     earlier_losses: BTreeSet<(Identity, u64)>,
-    /// The same of the duties that runners have ended in this grant.
+    /// The holders and serial numbers of the duties that runners have ended in this grant.
     runner_releases: BTreeSet<(Identity, u64)>,
-    /// The members that have not reported since a member was due to be switched off. Quorum may need that member without them (F4).
+    /// The members that have not reported since a member was due to be switched off. If they are gone, quorum may need
+    /// that member (F4).
     unconfirmed_members: Option<BTreeSet<NodeName>>,
     outages: Outages,
     probes: Probes,
     /// Resources that are new or whose maintenance has ended, until all members have probed them.
     rechecks: BTreeSet<ServiceName>,
-    /// The services that are still starting, or wait for one that is.
+    /// The services that are still starting, or wait for a starting service.
     unsettled: BTreeSet<ServiceName>,
     /// The instances that are leaving their nodes.
     misplaced: Units,
     pub(super) rollouts: Rollouts,
     /// Single instances that an operator restarts, until they stop.
     restarts: Units,
-    /// The members that have an instance to stop, unless that has failed.
+    /// The members that have an instance to stop. Failed stops do not count.
     busy: BTreeSet<NodeName>,
     /// Whether the whole cluster shuts down.
     pub(super) shuts_down: bool,
     ticket_handover: TicketHandover,
 }
 
-/// A member, as the primary knows it.
+/// The primary's record of a member.
 #[derive(Clone, Hash, Debug)]
 pub struct Post {
     pub(super) site: Site,
@@ -153,20 +156,20 @@ pub struct Post {
     pub(super) units: BTreeMap<Slot, UnitReport>,
     pub(super) participants: Vec<ParticipantReport>,
     safety: Option<Box<NodeSafety>>,
-    /// The time for which each of its services waits for dependents.
+    /// The time for which each of the member's services waits for dependents.
     stop_delays: BTreeMap<ServiceName, Duration>,
-    /// Whether it is leaving, and nothing waits for it.
+    /// Whether the member is leaving, and nothing waits for it.
     may_go: bool,
-    /// The last orders.
+    /// The last orders sent to the member.
     sent: Option<Orders>,
-    /// The definitions that it has, by revision.
+    /// The revision of each definition that the member has.
     known: BTreeMap<ServiceName, u64>,
 }
 
 /// Messages to members.
 pub type Say = Vec<(NodeName, RecoveryTalk)>;
 
-/// All services, each after its dependencies.
+/// Returns all services, each after its dependencies.
 fn in_order(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>) -> Arc<[Arc<Service>]> {
     let mut order: Vec<Arc<Service>> = catalog.services.values().cloned().collect();
     order.sort_by_cached_key(|service| levels.get(&service.name).copied().unwrap_or_default());
@@ -174,7 +177,7 @@ fn in_order(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>) -> Arc<[Arc<
 }
 
 impl Lead {
-    /// The state of a new primary.
+    /// Returns the state of a new primary.
     pub fn new(now: Instant, grant: &Grant, catalog: Arc<Catalog>, sites: Vec<Site>, is_seat: bool) -> Self {
         let post = |site: Site| {
             let name = site.name.clone();
@@ -241,14 +244,14 @@ impl Lead {
         }
     }
 
-    /// Status requests to all members that have not reported yet.
+    /// Returns status requests for all members that have not reported yet.
     pub fn request_status(&self) -> Say {
         let silent = self.posts.iter().filter(|(_, post)| !post.reported);
         let request = || RecoveryTalk::StatusRequest { epoch: self.epoch, view: self.view.clone() };
         silent.map(|(name, _)| (name.clone(), request())).collect()
     }
 
-    /// A link to a member is up. Earlier messages may be lost.
+    /// Handles a link to a member that has come up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, peer: &NodeName) -> Say {
         let Some(post) = self.posts.get_mut(peer) else { return Say::new() };
         (post.sent, post.reported) = (None, false);
@@ -256,7 +259,7 @@ impl Lead {
         self.request_status()
     }
 
-    /// The catalog is another one.
+    /// Handles a change of the catalog.
     pub fn on_catalog(&mut self, now: Instant, catalog: Arc<Catalog>) -> Say {
         self.note_runner_releases(&catalog);
         self.set_catalog(catalog);
@@ -275,7 +278,7 @@ impl Lead {
         self.found_by = None;
     }
 
-    /// A member reports its status.
+    /// Handles the status report of a member.
     pub fn on_status_report(&mut self, now: Instant, from: &NodeName, report: StatusReport) -> Say {
         let Some(post) = self.posts.get_mut(from).filter(|_| report.epoch == self.epoch) else { return Say::new() };
         post.reported = true;
@@ -305,13 +308,13 @@ impl Lead {
         self.review(now)
     }
 
-    /// An operator restarts the instances of a service. Its earlier failures do not count any more.
+    /// Restarts the instances of a service for an operator. Earlier failures of the service no longer count.
     pub fn restart(&mut self, now: Instant, service: &ServiceName) -> Say {
         *self.generations.entry(service.clone()).or_default() += 1;
         self.review(now)
     }
 
-    /// Restarts one instance, whether or not it is its turn.
+    /// Restarts one instance, without waiting for its turn.
     pub fn restart_instance(&mut self, now: Instant, slot: &Slot, node: Option<&NodeName>) -> Result<Say, NotDirected> {
         let posts = self
             .posts
@@ -325,7 +328,8 @@ impl Lead {
         Ok(self.review(now))
     }
 
-    /// An operator wants an instance on a node. That clears its failures there, and those of the later members of its group.
+    /// Moves an instance to a node for an operator. Clears the failures on that node of the instance and of the later
+    /// members of its group.
     pub fn relocate(&mut self, now: Instant, slot: Slot, node: NodeName) -> Say {
         let units = self.posts.get(&node).into_iter().flat_map(|post| post.units.values());
         let failed = units
@@ -362,7 +366,7 @@ impl Lead {
         self.admit();
         if self.stage == Stage::Recovered {
             self.recovered.get_or_insert(now);
-            // Moved instances are on their nodes, or cannot get there.
+            // The moved instances have reached their nodes, or cannot reach them.
             self.moves.clear();
         }
         let ending = self.ending_units();
@@ -375,7 +379,7 @@ impl Lead {
         orders.into_iter().flat_map(|(name, orders)| self.send(&name, orders)).collect()
     }
 
-    /// Decides where instances run. A moved instance may make room for others, so this repeats at once. Otherwise
+    /// Decides where instances run. A moved instance may make room for others, so placement repeats at once. Otherwise
     /// participants would be told to continue in between.
     fn decide(&mut self) {
         for _ in 0..MOST_DECISIONS {
@@ -413,7 +417,7 @@ impl Lead {
         self.posts.get(node)?.units.get(slot)
     }
 
-    /// Whether an instance is ready, as it is defined now, or has done its work.
+    /// Whether an instance is ready with its current definition, or is a finished task.
     pub(super) fn is_finished(&self, slot: &Slot, node: &NodeName) -> bool {
         self.is_ready(slot, node) || self.catalog.is_finished(slot, node)
     }
@@ -423,8 +427,8 @@ impl Lead {
             && !self.restarts.contains(&(slot.clone(), node.clone()))
     }
 
-    /// Whether a service that is required is ready, and stays so, where it matters to a node: there, if an instance is
-    /// to run there, otherwise anywhere.
+    /// Whether the required service `on` is ready for a dependent on `node`, and stays ready. If `on` is placed on that
+    /// node, only the instance there counts; otherwise any instance counts.
     fn serves(&self, on: &ServiceName, node: &NodeName, ending: &Units) -> bool {
         let ready = |(slot, at): &(Slot, NodeName)| {
             self.catalog.is_finished(slot, at)
@@ -442,7 +446,7 @@ impl Lead {
         of_service(&self.catalog.kept, service).next().is_some()
     }
 
-    /// Whether any instance of a service is there.
+    /// Whether any instance of a service is live.
     fn is_live(&self, service: &ServiceName) -> bool {
         let mut units = self.posts.values().flat_map(|post| post.units.values());
         units.any(|unit| unit.slot.service == *service && unit.state.is_live())

@@ -40,21 +40,21 @@ use crate::{
     },
 };
 
-/// Most definitions on a member (L1): those of the last orders and of the next ones.
+/// Maximum number of definitions on a member (L1). It covers the last orders and the next ones.
 const MAX_DEFINITIONS: usize = 3 * MAX_SERVICES;
-/// Most instances at one node (L1).
+/// Maximum number of instances on one node (L1).
 const MAX_UNITS: usize = 2 * MAX_SERVICES;
 
 /// Pause between two reports to the primary, for each instance beyond the first few. Each report contains all
 /// instances.
 const PAUSE: Duration = Duration::from_micros(200);
-/// Instances that need no pause.
+/// Number of instances that need no pause.
 const FEW: usize = 32;
 
-/// What an instance waits for after the loss of its node, with manual failover.
+/// Reason that an instance with manual failover reports while it waits after the loss of its node.
 pub(super) const AWAITED: &str = "its node was lost, and an operator must confirm that it has ended there";
 
-/// The part of recovery that each member has.
+/// Recovery state of a member.
 #[derive(Clone, Hash, Debug)]
 pub struct Member {
     /// Details for the primary.
@@ -69,37 +69,37 @@ pub struct Member {
     serials: u64,
     /// In a shutdown of the cluster: the last time at which services were still stopping.
     shutdown: Option<Instant>,
-    /// The view of this node; none from when it leaves one until it has the next.
+    /// The view of this node; none between two views.
     view: Option<ViewId>,
     /// The current grant and its primary; none in a transition.
     led: Option<(Epoch, NodeName)>,
-    /// Orders of this grant or an earlier one are void.
+    /// Orders with this epoch or an earlier epoch are void.
     barred: Epoch,
     stage: Stage,
     definitions: BTreeMap<ServiceName, Arc<Service>>,
     units: BTreeMap<Slot, Unit>,
-    /// Tickets that the cluster has lost without a time to stop.
+    /// Tickets that the cluster has lost, with no time for an orderly stop.
     lost: Vec<ServiceName>,
     leases: Leases,
     pub(super) participants: Participants,
     claims: Claims,
-    /// How much longer names stay reserved than their instances may run on.
+    /// Time by which the reservation of a name outlasts the time for which its instance may keep running.
     margin: Duration,
-    /// The right to act lasts until then.
+    /// End of the right to act.
     right: Instant,
-    /// The same under grants for which this node knows which names are held. A grant that began without this node may
-    /// have ended its names.
+    /// End of the right to act, counting only grants for which this node knows which names are held. A grant that began
+    /// without this node may have ended its names.
     named_right: Instant,
-    /// All is known of names here up to the beginning of this grant.
+    /// This node knows the state of all names up to the beginning of this grant.
     named: Epoch,
     runs: u64,
-    /// Runs of this seat are numbered from here on, those of earlier ones were lower.
+    /// First run number of this seat. Earlier seats used lower numbers.
     first_run: u64,
-    /// This node represents a site, which has run its services before this node continued.
+    /// Whether this node is the seat of a site, whose services ran before this node took over.
     is_seat: bool,
     /// This node is about to leave.
     leaving: bool,
-    /// The state of its networks.
+    /// The state of this node's networks.
     networks: Networks,
     /// Instances with unpublished changes.
     dirty: BTreeSet<Slot>,
@@ -109,7 +109,7 @@ pub struct Member {
 }
 
 impl Member {
-    /// Of a node that has just started.
+    /// Returns the state of a node that has just started.
     pub fn new(settings: &Settings) -> Self {
         let me = &settings.identity;
         let LossTimes { margin, ttl, .. } = settings.loss_times();
@@ -158,7 +158,7 @@ impl Member {
         }
     }
 
-    /// The grant whose orders count, or counted last.
+    /// Returns the epoch whose orders are valid, or were valid last.
     pub fn epoch(&self) -> Epoch {
         self.led.as_ref().map_or(self.barred, |(epoch, _)| *epoch)
     }
@@ -180,8 +180,8 @@ impl Member {
         reports
     }
 
-    /// Until when each run may continue without an extension. Paused instances are left out, instances that stop because
-    /// they lost their name, and those that have the right which an earlier seat gave them.
+    /// Returns until when each run may continue without an extension. Leaves out paused instances, instances that stop
+    /// because they lost their name, and instances that still use the right from an earlier seat.
     pub fn rights(&self) -> impl Iterator<Item = (&Slot, u64, Option<Instant>)> {
         let ends = |slot: &Slot, unit: &Unit| {
             let named = !unit.service.is_exclusive() || self.claims.token(slot).is_some();
@@ -191,15 +191,15 @@ impl Member {
         on.map(|(slot, unit)| (slot, unit.run, unit.needs_right().then(|| self.deadline(unit))))
     }
 
-    /// The request that frees the name of an instance at once, for when both the instance and this agent have ended. None
-    /// where somebody else decides on that: an operator, or the next seat.
+    /// Returns the request that frees the name of an instance at once, for use after both the instance and this agent
+    /// have ended. Returns none if an operator or the next seat decides when the name is free.
     pub fn ended(&self, slot: &Slot) -> Option<Request> {
         let is_free = self.units.get(slot).is_some_and(|unit| unit.service.failover == Failover::Auto);
         if is_free && !self.is_seat { self.claims.ended(slot) } else { None }
     }
 
-    /// Says which instances wait for an operator to free their names. `is_reserved` tells whether a name is reserved for a
-    /// former holder.
+    /// Marks the instances that wait for an operator to free their names. `is_reserved` returns whether a name is
+    /// reserved for a former holder.
     pub fn note_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
         let waits = |unit: &Unit| unit.state == State::Claiming && unit.service.failover == Failover::Manual;
         for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| waits(unit)) {
@@ -212,19 +212,19 @@ impl Member {
         }
     }
 
-    /// This node has a view.
+    /// Handles a new view of this node.
     pub fn on_view(&mut self, view: &ViewId) {
         self.view = Some(view.clone());
     }
 
-    /// The members leave the old view.
+    /// Handles the start of a transition, in which the members leave the old view.
     pub fn on_transition(&mut self, now: Instant, out: Out<'_>) {
         self.view = None;
         self.halt(now, out);
     }
 
-    /// The old view was left, or a new grant began: cancels all orders, and tells participants to stop using shared
-    /// resources.
+    /// Cancels all orders, and tells participants to stop using shared resources. Called when the old view was left, or
+    /// a new grant began.
     fn halt(&mut self, now: Instant, out: Out<'_>) {
         self.bar();
         self.participants.prepare(now, self.barred, out);
@@ -262,8 +262,8 @@ impl Member {
         self.unsaid = true;
     }
 
-    /// A primary asks for the status of this node. Its grant begins when all members have the view, so the grant does
-    /// not concern this node if its view differs.
+    /// Handles the status request of a primary. Its grant begins when all members have the view, so the grant does not
+    /// concern this node if this node's view differs.
     pub fn on_status_request(&mut self, now: Instant, from: &NodeName, epoch: Epoch, view: &ViewId, out: Out<'_>) {
         if self.view.as_ref() != Some(view) {
             return;
@@ -277,8 +277,8 @@ impl Member {
                 self.halt(now, out);
             }
             self.led = Some((epoch, from.clone()));
-            // All instances have their full time again, except those that keep failing or fail to stop, also while they
-            // are tried again.
+            // All instances get their full time again, except instances that keep failing or fail to stop, even during
+            // a retry.
             for unit in self.units.values_mut() {
                 unit.late &= matches!(unit.state, State::Failed(_))
                     || unit.tries > unit.service.restart.tries
@@ -287,13 +287,13 @@ impl Member {
             }
             // Run numbers restart with this node's agent, but never within one grant.
             self.runs = self.runs.max(self.first_run + (epoch.0 << 20));
-            // The new primary is not to build on what its runner has ended by now.
+            // The new primary must not rely on instances that their runners have already ended.
             self.check_rights(now, out);
         }
         self.unsaid = true;
     }
 
-    /// Services that orders will name.
+    /// Stores the service definitions that later orders refer to.
     pub fn on_definitions(&mut self, from: &NodeName, epoch: Epoch, services: Vec<Arc<Service>>) {
         if self.led == Some((epoch, from.clone())) {
             for service in services {
@@ -304,7 +304,7 @@ impl Member {
         }
     }
 
-    /// Orders came.
+    /// Handles the orders of the primary.
     pub fn on_orders(&mut self, now: Instant, from: &NodeName, orders: Orders, out: Out<'_>) {
         let Orders { epoch, stage, units, forget, participants, lost, node } = orders;
         if self.led != Some((epoch, from.clone())) {
@@ -359,7 +359,7 @@ impl Member {
     fn on_node_orders(&mut self, now: Instant, orders: NodeOrders, out: Out<'_>) {
         let is_new =
             |name: &ServiceName| orders.fenced_resources.contains(name) && !self.orders.fenced_resources.contains(name);
-        // A probe without fencing has taken a doubt for "not there".
+        // A probe without fencing has treated an uncertain result as "not there".
         self.safety.probes.retain(|name, _| !is_new(name));
         for (slot, _) in self.units.iter().filter(|(slot, unit)| unit.is_live() && is_new(&slot.service)) {
             out.push(Effect::Order(ProcessOrder::RequireFencing { slot: slot.clone() }));
@@ -429,14 +429,14 @@ impl Member {
             (known, Some(service)) => {
                 let live = known.is_some() && self.units.get(&slot).is_some_and(Unit::is_live);
                 if live {
-                    // The primary first has the earlier instance stopped.
+                    // The primary first orders the earlier instance to stop.
                     if let Some(unit) = self.units.get_mut(&slot) {
                         unit.want = Want::Stop;
                     }
                     return;
                 }
                 if known.is_some_and(|(known, _)| known != version) {
-                    // The name was claimed for how long the earlier version may run on.
+                    // The name was claimed with the time for which the earlier version may keep running.
                     self.claims.release(&slot, out);
                 }
                 let mut unit = Unit::new(service, generation, level);
@@ -448,7 +448,7 @@ impl Member {
         }
     }
 
-    /// A reply from coordination.
+    /// Handles a reply from coordination.
     pub fn on_reply(&mut self, now: Instant, ticket: u64, reply: Reply, last: bool, out: Out<'_>) {
         match self.claims.on_reply(ticket, reply, last, out) {
             Outcome::Held(slot, _) => {
@@ -470,7 +470,7 @@ impl Member {
         }
     }
 
-    /// The right to act lasts until then, by this grant; none says that there is none now.
+    /// Updates the right to act with its grant and its end; none means that this node has no right now.
     pub fn on_right(&mut self, right: Option<(Epoch, Instant)>) {
         if let Some((epoch, until)) = right {
             self.right = until;
@@ -484,24 +484,24 @@ impl Member {
         }
     }
 
-    /// This seat continues with the session and the names of an earlier one, by the log of this grant.
+    /// Resumes the session and the names of an earlier seat, from the log of this grant.
     pub fn resume(&mut self, epoch: Epoch, holdings: &Holdings) {
         self.claims.resume(epoch, holdings);
     }
 
-    /// The session of this node has these names.
+    /// Handles the list of names that this node's session has.
     pub fn on_holdings(&mut self, holdings: &Holdings) {
         self.claims.on_holdings(holdings);
     }
 
-    /// All is known of names here up to the beginning of a grant.
+    /// Notes that this node knows the state of all names up to the beginning of a grant.
     pub fn on_named(&mut self, now: Instant, epoch: Epoch, right: Option<(Epoch, Instant)>, out: Out<'_>) {
         self.named = epoch;
         self.on_right(right);
         self.advance_all(now, out);
     }
 
-    /// Comes once a heartbeat.
+    /// Does the periodic work of one heartbeat.
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
         self.claims.ask(out);
         self.release_left(out);
@@ -552,30 +552,30 @@ impl Member {
         Some((leader, RecoveryTalk::StatusReport(report)))
     }
 
-    /// The link to a peer is up. Earlier messages may be lost.
+    /// Handles a link to a peer that has come up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, peer: &NodeName) {
         self.unsaid |= self.led.as_ref().is_some_and(|(_, leader)| leader == peer);
     }
 
-    /// A program takes part.
+    /// Adds a participant.
     pub fn join(&mut self, now: Instant, id: u64, about: super::About, out: Out<'_>) -> bool {
         self.unsaid = true;
         let epoch = self.epoch();
         self.participants.join(now, id, epoch, about, out)
     }
 
-    /// A participant has completed its order, or has left.
+    /// Handles a participant that has completed its order, or has left.
     pub fn on_participant(&mut self, news: bool) {
         self.unsaid |= news;
     }
 
-    /// This node is about to leave. Its services must move to other nodes.
+    /// Marks this node as leaving. Its services must move to other nodes.
     pub fn on_leave(&mut self) {
         self.leaving = true;
         self.unsaid = true;
     }
 
-    /// The state of this node's networks. Returns whether it has changed.
+    /// Updates the state of this node's networks. Returns whether it has changed.
     pub fn on_networks(&mut self, networks: Networks) -> bool {
         let news = self.networks != networks;
         self.networks = networks;

@@ -1,4 +1,4 @@
-//! Periodic checks of fence devices. They also find a device that calls a running node off.
+//! Periodic checks of fence devices. They also detect a device that reports a running node as off.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +14,7 @@ use crate::{
 
 /// Time between two checks of a device by one member.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// Most jobs beside which a check starts.
+/// A check starts only while fewer than this many jobs are open.
 const AT_ONCE: usize = 8;
 /// A report that comes this long after a device said "off" was sent by a running node.
 const IN_FLIGHT: Duration = Duration::from_secs(2);
@@ -37,7 +37,7 @@ pub struct DeviceCheck {
 pub(super) struct Checks {
     first: Instant,
     by_target: BTreeMap<NodeName, Vec<DeviceCheck>>,
-    /// Members that a device has called off, and when.
+    /// Members that a device has reported as off, and when.
     suspects: BTreeMap<(DeviceName, NodeName), Instant>,
     /// Members that a power-off test may have switched off by mistake, and when.
     unconfirmed: BTreeMap<NodeName, Instant>,
@@ -56,7 +56,8 @@ impl Checks {
             .collect()
     }
 
-    /// Notes that a device calls a node off. A member may just have failed, so only its next report convicts the device.
+    /// Notes that a device reports a node as off. A member may just have failed, so only its next report proves the
+    /// device wrong.
     pub fn suspect(&mut self, input: &Input<'_>, device: &DeviceName, node: &NodeName) {
         if input.members.contains(&node) {
             self.suspects.entry((device.clone(), node.clone())).or_insert(input.now);
@@ -81,7 +82,8 @@ impl Fencer {
         }
     }
 
-    /// Returns the checks of a node's devices. A false "off" shows only when the distrust is on record, which a restart cannot undo.
+    /// Returns the checks of a node's devices. A false "off" appears only after the distrust is recorded, so that a
+    /// restart cannot undo it.
     pub fn checks_of(&self, target: &NodeName, state: &FenceState) -> Vec<DeviceCheck> {
         let mut checks = self.checks.by_target.get(target).cloned().unwrap_or_default();
         for check in &mut checks {

@@ -28,13 +28,13 @@ impl Lead {
         self.admitted.extend(new);
     }
 
-    /// A service with its present version and its number of requested restarts.
+    /// Returns the name of a service, with its current version and its number of requested restarts.
     pub(super) fn present(&self, service: &Service) -> (ServiceName, (u64, u64)) {
         let generation = self.generations.get(&service.name).copied().unwrap_or_default();
         (service.name.clone(), (service.version, generation))
     }
 
-    /// The services that delay nothing, together with their dependencies: each instance is ready, runs in maintenance,
+    /// Returns the services that, like their dependencies, delay no start: each instance is ready, runs in maintenance,
     /// has failed, or cannot start because a requirement has failed.
     pub(in crate::recovery) fn settled(&self) -> BTreeSet<&ServiceName> {
         let mut settled = BTreeSet::new();
@@ -65,7 +65,7 @@ impl Lead {
         requires.iter().any(|on| is_given_up(on) && !self.serves(on, node, &Units::new()))
     }
 
-    /// The lowest stage at which not everything is done.
+    /// Returns the lowest stage that is not complete.
     fn find_stage(&self, settled: &BTreeSet<&ServiceName>) -> Stage {
         let all = self.posts.iter().flat_map(|(node, post)| post.participants.iter().map(move |one| (node, one)));
         let programs: Vec<_> = all.filter(|(_, program)| !program.isolated).collect();
@@ -92,7 +92,7 @@ impl Lead {
         self.levels.get(service).copied().unwrap_or_default()
     }
 
-    /// The level of a program: its own, and above all that it requires.
+    /// Returns the level of a participant: at least its own level, and above all services that it requires.
     pub(in crate::recovery) fn program_level(&self, program: &ParticipantReport) -> u32 {
         let required = program.requires.iter().filter_map(|on| self.levels.get(on)).map(|level| level + 1);
         required.max().unwrap_or_default().max(program.level)

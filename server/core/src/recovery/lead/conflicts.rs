@@ -1,7 +1,7 @@
 //! Conflicts between a start and the duties of *other* instances, which may have the same storage open (F8).
 //!
-//! A definition names its storage only for some resource agents. So three rules apply: a group is on one node, named storage is on one
-//! node, and a new resource waits for all that lost their service before it was defined.
+//! A definition names its storage only for some resource agents. So three rules apply: a group is on one node, named
+//! storage is on one node, and a new resource waits for all resources that lost their service before it was defined.
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 
@@ -21,7 +21,7 @@ use crate::{
 /// An instance with its node.
 type Unit = (Slot, NodeName);
 
-/// The duties by the resources that they use.
+/// Index of the duties by the resources that they use.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct UsageIndex {
     members: BTreeMap<ServiceName, Vec<Unit>>,
@@ -58,7 +58,7 @@ impl UsageIndex {
 }
 
 impl Lead {
-    /// Returns the instances that must end before this one starts on a node.
+    /// Returns the instances that must end before this instance starts on a node.
     pub(super) fn conflicts<'a>(
         &'a self,
         service: &'a Service,
@@ -80,7 +80,8 @@ impl Lead {
         removals.filter(|old| self.may_succeed(service, old)).chain(users)
     }
 
-    /// Returns whether a service may have got a resource that an instance with an outdated definition still has.
+    /// Returns whether a service may have taken over a resource that an instance with an outdated definition still
+    /// holds.
     fn may_succeed(&self, service: &Service, Conflict { slot, duty }: &Conflict<'_>) -> bool {
         let (catalog, removal) = (&self.catalog, duty.removal.unwrap_or(u64::MAX));
         let is_removed = !catalog.services.contains_key(&slot.service);
@@ -94,7 +95,7 @@ impl Lead {
             || is_removed && self.may_be_new_name(service, duty, removal)
     }
 
-    /// Returns whether a service may be a removed one under a new name. This also holds without fencing.
+    /// Returns whether a service may be a removed service under a new name. This also applies without fencing.
     fn may_be_new_name(&self, service: &Service, duty: &Duty, removal: u64) -> bool {
         let previous = self.catalog.previous.get(&service.name).map(|old| old.version).filter(|version| *version != 0);
         let first_version = previous.map_or(service.version, |version| version.min(service.version));
@@ -104,7 +105,7 @@ impl Lead {
         removal <= first_version && (self.required_duty(service).is_some() || may_be_same && is_open)
     }
 
-    /// Returns the reason that a conflict gives for a wait.
+    /// Returns the text that explains a wait for a conflict.
     pub(super) fn conflict_text(&self, Conflict { slot, duty }: &Conflict<'_>) -> String {
         let node = &duty.holder.name;
         if !self.catalog.services.contains_key(&slot.service) {

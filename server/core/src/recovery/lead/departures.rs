@@ -14,7 +14,7 @@ use crate::{
 /// Longest time for which a site that shuts down waits for its tickets to move, after its services have stopped.
 const TICKET_HANDOVER: Duration = Duration::from_secs(5);
 
-/// The wait of a site that shuts down for the move of its tickets.
+/// State of the wait for tickets to move while a site shuts down.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum TicketHandover {
     None,
@@ -78,7 +78,7 @@ impl Lead {
     pub(super) fn busy_members(&self, ending: &Units) -> BTreeSet<NodeName> {
         let stops =
             ending.iter().filter(|(slot, node)| self.unit(slot, node).is_some_and(|unit| !unit.safety.is_stuck));
-        // Maintenance takes no order to stop back.
+        // Maintenance does not revoke an order to stop.
         let is_stopping = |unit: &UnitReport| unit.state == UnitState::Stopping && !unit.safety.is_stuck && !unit.late;
         let others = self.posts.iter().filter(|(_, post)| post.units.values().any(is_stopping));
         stops
@@ -89,7 +89,7 @@ impl Lead {
             .collect()
     }
 
-    /// Lets leaving members go for which nothing waits. Returns whether that has changed for any of them.
+    /// Allows leaving members to go when nothing waits for them. Returns whether this has changed for any member.
     pub(super) fn clear_departures(&mut self) -> bool {
         let ends_quorum = self.conditions.quorum_ends || self.shuts_down;
         // A node that left with the duty of an ended instance would be fenced (F5).
@@ -99,7 +99,7 @@ impl Lead {
         let mut has_changed = false;
         for (node, post) in &mut self.posts {
             let has_duty = |slot| self.catalog.fencing.duties.get(slot).is_some_and(|duty| duty.holder.name == *node);
-            // The duty of a failed stop is on record, so the node may take it along.
+            // The duty of a failed stop is recorded, so the node may leave while it holds that duty.
             let stays = |unit: &UnitReport| {
                 unit.kept || is_unmanaged(&self.catalog, unit, node) || unit.safety.is_stuck && unit.late
             };

@@ -1,4 +1,5 @@
-//! Duties at the primary: which instances need one, and when a member's own word ends it.
+//! Duties (records that an instance may run on a node) at the primary: which instances need a duty, and when a member's
+//! own report ends it.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -37,7 +38,8 @@ pub fn stop_delays<'a>(services: impl Iterator<Item = &'a Service>) -> BTreeMap<
     delays
 }
 
-/// Returns the end of a duty, after the runner of a killed agent has reported the end of the instance with this name and token (F5).
+/// Returns the change that ends a duty, after the runner of a killed agent has reported the end of the instance with
+/// this name and token (F5).
 pub fn runner_releases(
     state: &FenceState,
     path: &Path,
@@ -57,7 +59,8 @@ pub fn is_unmanaged(catalog: &Catalog, unit: &UnitReport, node: &NodeName) -> bo
 }
 
 impl Lead {
-    /// Returns the member that can speak for the holder of a duty: the same data folder, which knows what it has left running.
+    /// Returns the member that can report for the holder of a duty. It has the same data folder, so it knows what the
+    /// holder has left running.
     pub(super) fn heir(&self, duty: &Duty) -> Option<&Post> {
         let is_heir = |post: &&Post| post.safety.as_ref().is_none_or(|safety| safety.succeeds(&duty.holder));
         self.posts.get(&duty.holder.name).filter(is_heir)
@@ -81,7 +84,7 @@ impl Lead {
         self.catalog.fencing.duties.iter().filter(|(_, duty)| self.heir(duty).is_none())
     }
 
-    /// Returns the instances that get no place, so that recovery does not wait for their proof.
+    /// Returns the instances that are left unplaced, so that recovery does not wait for their proof.
     pub(super) fn unfenced(&self) -> BTreeMap<Slot, NodeName> {
         let lasts = |duty: &Duty| match duty.kind {
             DutyKind::Timed => duty.loss_time > LossTimes::LOCAL.ttl * 2,
@@ -171,7 +174,7 @@ impl Lead {
         self.duty_changes = changes;
     }
 
-    /// Returns whether time would end a duty, although its service has come to require fencing (F1).
+    /// Returns whether a duty would end by time alone, although its service has since been set to require fencing (F1).
     pub(super) fn is_outdated(&self, slot: &Slot, duty: &Duty) -> bool {
         let service = self.catalog.services.get(&slot.service).filter(|_| duty.kind == DutyKind::Timed);
         service.and_then(|service| self.required_duty(service)) == Some(DutyKind::Fencing)
@@ -203,7 +206,7 @@ impl Lead {
         let delay = post.stop_delays.get(&unit.slot.service).copied().unwrap_or_default();
         let service =
             self.catalog.definition(&unit.slot.service, unit.version).filter(|one| one.version == unit.version);
-        // An instance that must end is still what it was, whatever the definitions say now.
+        // An instance that must end keeps its recorded properties, regardless of the current definitions.
         let is_up_to_date = self.is_current(unit)
             && unit.state != UnitState::Stopping
             && !ending.contains(&(unit.slot.clone(), post.site.name.clone()))
@@ -219,7 +222,7 @@ impl Lead {
             kind => kind,
         };
         let kind = match required {
-            // No device switches a node off that has left in order (F5).
+            // No device switches off a node that has left cleanly (F5).
             Some(DutyKind::Fencing)
                 if post.site.leaving && (unit.kept || is_unmanaged(&self.catalog, unit, &post.site.name)) =>
             {
@@ -236,7 +239,7 @@ impl Lead {
             serial: unit.safety.serial,
             token: unit.token,
             kind,
-            // The runner may still have the longer time.
+            // The runner may still use the longer time.
             loss_time: (unit.safety.loss_time + delay).max(known.map_or(Duration::ZERO, |duty| duty.loss_time)),
             watchdog: unit.safety.watchdog.filter(|_| kind == DutyKind::Fencing && !unit.kept),
             usage: if kind == DutyKind::Timed { Usage::default() } else { self.usage_of(unit, past) },

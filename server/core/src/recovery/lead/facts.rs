@@ -1,4 +1,4 @@
-//! The facts for placement: what runs, has failed or is to move, according to the reports.
+//! Builds the input of placement from the members' reports: which instances run, have failed or must move.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -15,23 +15,25 @@ use crate::{
     wire::{UnitReport, UnitState},
 };
 
-/// Pause before a group returns to a node where a later member has failed: at first, and at most. It doubles with each failure there.
+/// Initial and maximum pause before a group returns to a node where a later member has failed. It doubles with each
+/// failure there.
 const RETURN_PAUSE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
 
 /// The last failure of a service on a node.
 #[derive(Clone, Copy, Hash, Debug, Default)]
 pub(super) struct Failure {
-    /// The failed attempts there.
+    /// Number of failed attempts on the node.
     tries: u32,
-    /// Its place among all failures.
+    /// Sequence number among all failures.
     number: u64,
-    /// The end of the pause before its group returns there; none when that is over.
+    /// End of the pause before the service's group returns to the node; none after the pause.
     pause_end: Option<Instant>,
 }
 
 impl Lead {
-    /// The node of the latest failure is tried last. If several instances of a service failed on a node one after the
-    /// other, all their attempts count, and none while another attempt is under way or succeeds there.
+    /// Records the failures in the report of a node. The node of the latest failure is tried last. If several instances
+    /// of a service failed on a node in sequence, all their attempts count. No attempt counts while another is under
+    /// way or succeeds there.
     pub(super) fn note_failures(&mut self, now: Instant, node: &NodeName) {
         let Some(post) = self.posts.get(node) else { return };
         let mut all: BTreeMap<&ServiceName, u32> = BTreeMap::new();
@@ -59,7 +61,8 @@ impl Lead {
         }
     }
 
-    /// All that runs, has failed or is to be moved. Where an instance runs it stays, rather than where it did before.
+    /// Returns the facts for placement: the instances that run, have failed or must move. The node where an instance
+    /// runs takes precedence over a node where it ran before.
     pub(in crate::recovery) fn facts(&self) -> Facts {
         let mut facts = Facts {
             moves: self.moves.clone(),
@@ -94,7 +97,7 @@ impl Lead {
                     let known = self.failures.get(&at).filter(|_| self.is_current(unit) && !is_cleared);
                     let allowed =
                         self.catalog.services.get(&unit.slot.service).map_or(0, |service| service.restart.tries);
-                    // Counted no further: the reason may be gone where it has failed most (U3).
+                    // Further failures are not counted: the cause may be gone on the node with the most failures (U3).
                     let often = |tries: u32| tries > allowed + 1;
                     facts.recent_failures.extend(known.and_then(|failure| failure.pause_end).map(|_| at.clone()));
                     facts.failed.extend(known.map(|failure| (at, (often(failure.tries), failure.number))));

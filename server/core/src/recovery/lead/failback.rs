@@ -1,4 +1,4 @@
-//! Failbacks: moves of working instances for a mere preference. Such a move gets one attempt (U9).
+//! Failbacks: moves of working instances only to reach a preferred node. Such a move gets one attempt (U9).
 
 use alloc::collections::BTreeSet;
 

@@ -22,7 +22,7 @@ use crate::{
     wire::{FenceResult, Watchdog},
 };
 
-/// The fencing of one node.
+/// Fencing status of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeFencing {
     /// The node.
@@ -33,19 +33,19 @@ pub struct NodeFencing {
     pub reason: String,
     /// The instances that wait for a proof, or would if the node were lost.
     pub slots: Vec<Slot>,
-    /// Its levels.
+    /// The fencing levels of the node.
     pub levels: Vec<Level>,
-    /// The member that calls its devices first.
+    /// The member that calls the node's devices first.
     pub executor: Option<NodeName>,
-    /// The time between its loss and that call.
+    /// Time between the loss of the node and that call.
     pub delay: Duration,
-    /// The checks of its devices.
+    /// The checks of the node's devices.
     pub checks: Vec<DeviceCheck>,
-    /// Its watchdog, with the state if it is armed.
+    /// The node's watchdog, with its state if it is armed.
     pub watchdog: Option<(DeviceName, Option<Watchdog>)>,
-    /// Reasons why its fencing may not work.
+    /// Reasons why fencing of the node may not work.
     pub problems: Vec<String>,
-    /// Its last proof, unless its lost instances lack another one.
+    /// The last proof for the node, unless its lost instances still need another proof.
     pub proof: Option<ProofRecord>,
 }
 
@@ -54,7 +54,7 @@ pub struct NodeFencing {
 pub enum FenceStage {
     /// The node is a member, and needs no proof.
     Member,
-    /// The node is away, and nothing waits for it.
+    /// The node is absent, and nothing waits for it.
     Absent,
     /// A proof is expected without an operator.
     Pending,
@@ -86,7 +86,7 @@ pub fn freeze_warning(catalog: &Catalog, service: &Service) -> Option<String> {
 }
 
 impl Lead {
-    /// Returns the status of all nodes that have a device, a proof, or instances that need one.
+    /// Returns the status of all nodes that have a device, a proof, or instances that need a proof.
     pub(in crate::recovery) fn fence_status(&self) -> Vec<NodeFencing> {
         let state = &self.catalog.fencing;
         let members = self
@@ -164,7 +164,8 @@ impl Lead {
             }
             stage => stage,
         };
-        // An earlier proof, or that of another instance, would read as the one that the node still lacks.
+        // An earlier proof, or the proof of another instance, could be mistaken for the proof that the node still
+        // lacks.
         let misleads = |record: &ProofRecord| {
             let mut lost = duties.iter().filter(|(_, duty)| self.heir(duty).is_none());
             lost.any(|(_, duty)| record.proof == Proof::Node || duty.holder != record.holder)

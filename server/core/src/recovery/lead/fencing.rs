@@ -15,11 +15,11 @@ use crate::{
     wire::{RecoveryTalk, UnitReport, UnitState},
 };
 
-/// Least time for a node that the primary has never met: after a power failure it may still be booting.
+/// Minimum fence delay for a node that the primary has never met: after a power failure it may still be booting.
 const STARTUP_DELAY: Duration = Duration::from_secs(30);
-/// Longest extra time for a node that is connected again, and waits for the end of its flap damping.
+/// Maximum extra delay for a node that has reconnected, and waits for the end of its flap damping.
 pub const RETURN_TIME: Duration = Duration::from_secs(35);
-/// Most changes in one entry of the log.
+/// Maximum number of changes in one log entry.
 const BATCH: usize = 256;
 
 /// The ability of a cluster to record duties.
@@ -28,7 +28,7 @@ pub enum DutySupport {
     /// Some node may lack the feature.
     #[default]
     None,
-    /// The feature can start. Only manual failover and a failed stop are worth that, since it prevents a downgrade.
+    /// The feature can be enabled. That prevents a downgrade, so only manual failover or a failed stop enables it.
     OnDemand,
     /// The cluster uses the feature.
     InUse,
@@ -39,7 +39,7 @@ pub enum DutySupport {
 pub struct Conditions {
     /// Whether the primary has the right to act under its grant (F2).
     pub has_quorum: bool,
-    /// The voters that are no members. They are determined only while a new resource waits for its probes.
+    /// The voters that are not members. They are determined only while a new resource waits for its probes.
     pub absent_voters: Option<BTreeSet<NodeName>>,
     /// Whether duties can be recorded.
     pub duties: DutySupport,
@@ -49,7 +49,7 @@ pub struct Conditions {
     pub expendable: BTreeSet<NodeName>,
     /// Lost holders of duties that this agent has never met.
     pub strangers: BTreeSet<NodeName>,
-    /// Lost holders of duties that are connected again, and about to join.
+    /// Lost holders of duties that have reconnected, and are about to join.
     pub joiners: BTreeSet<NodeName>,
 }
 
@@ -64,7 +64,8 @@ pub struct Absences {
     pub lost: BTreeSet<NodeName>,
 }
 
-/// Returns the time that another machine waits for a time to pass, with a margin for clocks and for killing.
+/// Returns how long another machine must wait for `time` to pass, with a margin for clock drift and for killing
+/// processes.
 pub fn with_margin(time: Duration) -> Duration {
     time + time / 32 + LossTimes::LOCAL.margin
 }
@@ -94,7 +95,7 @@ impl Lead {
     fn asks_for_fencing(&self, post: &Post) -> bool {
         post.units.values().any(|unit| {
             let service = self.catalog.services.get(&unit.slot.service);
-            // A wrong parameter makes the probe fail on all nodes, and would switch one after the other off.
+            // A wrong parameter makes the probe fail on all nodes, which would switch them off one after the other.
             unit.safety.is_stuck
                 && !unit.safety.is_from_probe
                 && self.catalog.fencing.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == post.site.name)
@@ -127,7 +128,7 @@ impl Lead {
         let state = &self.catalog.fencing;
         let awaits_test =
             state.has_test(node) && self.posts.contains_key(node) && !state.config.levels_of(node).is_empty();
-        // A node of a cluster that was given up by mistake may still be at work.
+        // A node of a cluster that was abandoned by mistake may still be working.
         !state.former_nodes.contains(node)
             && !self.is_in_maintenance(node)
             && (awaits_test || !state.usable_levels(node).is_empty())
@@ -142,12 +143,12 @@ impl Lead {
         self.maintenance_spares(node, self.posts.contains_key(node))
     }
 
-    /// Returns whether a maintenance keeps devices from a node, as a member or as a lost node.
+    /// Returns whether maintenance exempts a node from fencing by devices, as a member or as a lost node.
     pub(super) fn maintenance_spares(&self, node: &NodeName, is_member: bool) -> bool {
-        // A base with several instances is in maintenance everywhere, although the operator works on one node.
+        // A base service with several instances is in maintenance everywhere, although the operator works on one node.
         let is_meant = |name: &ServiceName| {
             let service = self.catalog.services.get(name);
-            // The maintenance of any small service must not hold up the failover of storage.
+            // The maintenance of a minor service must not delay the failover of storage.
             (is_member || service.is_some_and(|one| self.catalog.requires_fencing(one)))
                 && (self.catalog.maintained.contains_key(&Scope::Service(name.clone()))
                     || service.is_some_and(|service| service.is_single()))
@@ -188,8 +189,8 @@ impl Lead {
         }
     }
 
-    /// Returns whether a device was told to switch a lost node off, which has a service with `fence_on_stop_failure`. The grant of that
-    /// call may end before its proof.
+    /// Returns whether a device was ordered to switch off a lost node that has a service with `fence_on_stop_failure`.
+    /// The grant of that call may end before its proof.
     fn was_called_for_a_stop(&self, node: &NodeName) -> bool {
         let state = &self.catalog.fencing;
         let asks = |slot: &Slot| {
@@ -217,7 +218,8 @@ impl Lead {
         Some(with_margin(duty.loss_time + reset_time))
     }
 
-    /// Returns the nodes whose devices may be swapped: a test, which begins with all nodes, has left its target and taken others.
+    /// Returns the nodes whose devices may be swapped. A test begins with all nodes present; here its target is still a
+    /// member, and other nodes are lost.
     fn miswired_nodes(&self) -> Vec<&NodeName> {
         let state = &self.catalog.fencing;
         let Some(target) = state.tests.iter().find(|target| self.posts.contains_key(&target.name)) else {
@@ -236,7 +238,7 @@ impl Lead {
         }
         let lost = self.lost_duties().filter(|(_, duty)| duty.kind == DutyKind::Fencing);
         let lost: BTreeSet<_> = lost.map(|(_, duty)| (&duty.holder.name, self.absence(now, duty))).collect();
-        // The device may have been out of reach for as long as the node.
+        // The device may have been unreachable for as long as the node.
         let has_just_returned = |node: &NodeName| {
             self.conditions.joiners.contains(node)
                 && self.connected_since.get(node).is_some_and(|since| now.since(*since) < RETURN_TIME)
@@ -258,7 +260,7 @@ impl Lead {
         absent.chain(members).cloned().collect()
     }
 
-    /// Leaves the members out of the targets until all members have shown that they still run.
+    /// Removes members from the targets until all members have confirmed that they still run.
     fn confirm_targets(&mut self, mut targets: BTreeSet<NodeName>) -> BTreeSet<NodeName> {
         if targets.iter().all(|node| !self.posts.contains_key(node)) {
             self.unconfirmed_members = None;
@@ -268,7 +270,7 @@ impl Lead {
         targets
     }
 
-    /// Does the work of one heartbeat. `can_record` says that no earlier record is on its way to the log.
+    /// Does the periodic work of one heartbeat. `can_record` says that no earlier record is in flight to the log.
     pub fn on_timer(&mut self, now: Instant, conditions: Conditions, can_record: bool) -> Say {
         let mut say = Say::new();
         if self.review_outages(now) || self.conditions != conditions {
@@ -319,7 +321,7 @@ impl Lead {
         let mut changes = core::mem::take(&mut self.fencer.changes);
         let state = &self.catalog.fencing;
         let holders: BTreeSet<&Identity> = self.lost_since.keys().chain(&state.tests).collect();
-        // A member that is off leaves the view. Until then the word of a device proves nothing.
+        // A member that is off leaves the view. Until then the response of a device proves nothing.
         for holder in holders.into_iter().filter(|holder| !self.posts.contains_key(&holder.name)) {
             let Some(proof) = self.fencer.proof(&holder.name) else { continue };
             if let Proof::Devices(level) = &proof
@@ -361,7 +363,8 @@ impl Lead {
         !self.fencer.awaits_reports() && (is_spared || !self.may_fence(name) || self.fencer.has_failed(name))
     }
 
-    /// Returns the distrust of devices that may be swapped, or that called a node off whose agent has returned without a restart.
+    /// Returns the changes that mark devices as untrusted: devices that may be swapped, or that reported a node as off
+    /// whose agent has returned without a restart.
     fn false_proofs(&self) -> Vec<FenceChange> {
         let mut changes = Vec::new();
         let state = &self.catalog.fencing;
@@ -381,8 +384,8 @@ impl Lead {
         changes
     }
 
-    /// Takes over what this primary knew of lost nodes and of moves under an earlier grant. A node has had no right since, unless it
-    /// was a member of a grant in between (F7).
+    /// Carries over this primary's knowledge of lost nodes and moves from an earlier grant. A lost node has had no
+    /// right to act since then, unless it was a member of a grant in between (F7).
     pub fn succeed(&mut self, before: &Self, recorded: &RecordedGrants) {
         self.earlier_losses = before.lost_duties().map(|(_, duty)| (duty.holder.clone(), duty.serial)).collect();
         if let Some(members) = recorded.members_between(before.epoch, self.epoch) {

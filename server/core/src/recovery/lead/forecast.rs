@@ -23,10 +23,11 @@ use crate::{
     },
 };
 
-/// Nodes of which a sentence says why something does not run there.
+/// Maximum number of nodes that an explanation names when it says why an instance does not run on them.
 const NAMED: usize = 16;
 
-/// Returns the longest time from the first grant without a lost node to the start of each single instance elsewhere, if time decides that.
+/// Returns the longest time from the first grant without a lost node to the start of each single instance elsewhere, if
+/// only a timeout decides that start.
 #[must_use]
 pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = in_order(catalog, &catalog.levels());
@@ -112,7 +113,7 @@ impl Lead {
             }
         }
         let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { self.rollouts.clone() };
-        // A version that fails soon after each start halts its change only between its starts.
+        // A version that fails soon after each start halts its rolling change only between its starts.
         let is_halted = |name: &ServiceName| rollouts.halted.contains_key(name) || rollouts.failures.contains_key(name);
         for shift in shifts.iter_mut().filter(|one| is_halted(&one.slot.service)) {
             let stays = |node: &NodeName| {
@@ -142,12 +143,13 @@ impl Lead {
         }
     }
 
-    /// Returns whether the instances of a service stop one at a time, and so run on without a place.
+    /// Returns whether the instances of a service stop one at a time, and so keep running while they are unplaced.
     fn rolls(&self, name: &ServiceName) -> bool {
         self.catalog.services.get(name).is_some_and(|service| service.rolls())
     }
 
-    /// Returns the instance whose end a start would wait for, unless an orderly stop brings that end.
+    /// Returns a text that names the instance whose end a start would wait for, unless an orderly stop ends that
+    /// instance.
     fn start_condition(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let service = self.catalog.services.get(&slot.service)?;
         let is_in_group = |other: &Slot| {
@@ -278,7 +280,7 @@ impl Lead {
     }
 }
 
-/// The differences between two goals.
+/// Returns the differences between two goals.
 fn shifts(now: &Goal, then: &Goal, catalog: &Catalog) -> Vec<Shift> {
     let mut shifts = Vec::new();
     let mut came: BTreeSet<&(Slot, NodeName)> = then.units.difference(&now.units).collect();
@@ -313,7 +315,7 @@ fn shifts(now: &Goal, then: &Goal, catalog: &Catalog) -> Vec<Shift> {
 }
 
 pub(super) fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
-    // A ticket is the same everywhere.
+    // A missing ticket is the same obstacle on every node.
     if let [(_, ticket @ Obstacle::Ticket(_)), others @ ..] = obstacles
         && others.iter().all(|(_, other)| other == ticket)
     {

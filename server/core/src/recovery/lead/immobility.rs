@@ -1,4 +1,4 @@
-//! Running services that could not start again until an operator acts. Nothing stops them for a move (U9).
+//! Finds running services that could not start again until an operator acts. They are never stopped for a move (U9).
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -66,7 +66,7 @@ impl Lead {
         self.restart_obstacle(&self.catalog.first_member(self.catalog.services.get(name)?)?.name)
     }
 
-    /// Returns all members of the groups with such a resource, with their nodes.
+    /// Returns all members of the groups that have a resource which could start nowhere, with their nodes.
     pub(super) fn immobile_services(&self) -> BTreeMap<ServiceName, NodeName> {
         let first = |name: &ServiceName| Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name);
         let groups: BTreeMap<_, _> =

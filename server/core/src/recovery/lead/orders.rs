@@ -1,4 +1,4 @@
-//! The orders of the primary: what each member must run, start and stop now.
+//! Computes the orders of the primary: which instances each member must run, start and stop now.
 
 use alloc::{
     boxed::Box,
@@ -18,28 +18,29 @@ use crate::{
     wire::{NodeOrders, Orders, ParticipantReport, Phase, RecoveryTalk, Stage, UnitOrder, UnitReport, UnitState},
 };
 
-/// Most bytes of definitions in one message.
+/// Maximum size of the definitions in one message, in bytes.
 const BATCH: usize = 128 * 1024;
-/// Time for which a site that leaves waits for the end of a ticket's record.
+/// Time for which a leaving site waits for the end of a ticket's record.
 const RECORD_TIME: Duration = Duration::from_secs(5);
 
 /// The instances that must stop now, and the levels that decide their order.
 pub(super) struct Ending<'a> {
     pub(super) units: Units,
-    /// For each service that any of them depends on, directly or indirectly: the highest level of its dependents among
-    /// them.
+    /// For each service that a stopping instance depends on, directly or indirectly: the highest level of its stopping
+    /// dependents.
     above: BTreeMap<&'a ServiceName, u32>,
     /// The services that stay on a node, because a later member of their group fails to stop there.
     pins: BTreeSet<(&'a ServiceName, &'a NodeName)>,
-    /// The highest level of all of them.
+    /// The highest level of all stopping instances.
     highest: Option<u32>,
-    /// The highest level among those that stop before all lower levels: their services have a `level`, or were deleted.
+    /// The highest level among the instances that stop before all lower levels: their services have a `level`, or were
+    /// deleted.
     barrier: Option<u32>,
 }
 
 impl Lead {
-    /// The live instances that must stop: they are on the wrong node, have an old definition, or require something that
-    /// is not ready any more.
+    /// Returns the live instances that must stop: they are on the wrong node, have an old definition, or require a
+    /// service that is no longer ready.
     pub(super) fn ending_units(&self) -> Units {
         let mut live: Vec<(&UnitReport, &NodeName)> = Vec::new();
         for (name, post) in &self.posts {
@@ -87,7 +88,8 @@ impl Lead {
         ending
     }
 
-    /// Returns whether a requirement is ready on another node, while one of its instances is only arriving on this one.
+    /// Returns whether a requirement is ready on another node, while one of its instances is still starting on this
+    /// node.
     fn serves_from_afar(&self, on: &ServiceName, dependent: &Service, node: &NodeName, ending: &Units) -> bool {
         let mut goal = of_service(&self.goal.units, on);
         let arrives = |(slot, at): &(Slot, NodeName)| {
@@ -108,8 +110,8 @@ impl Lead {
         let (pins, mut barrier, mut highest) = (self.pins(), None, None);
         let mut above: BTreeMap<&ServiceName, u32> = BTreeMap::new();
         let mut own: BTreeMap<&ServiceName, u32> = BTreeMap::new();
-        // Instances that exceed their time to stop delay only their group.
-        // Neither do those that stay until their node is fenced.
+        // Instances that exceed their stop timeout delay only their group. The same holds for instances that stay until
+        // their node is fenced.
         let stops = units.iter().filter(|(slot, node)| {
             !self.conditions.expendable.contains(node) || !pins.contains(&(&slot.service, node))
         });
@@ -124,7 +126,7 @@ impl Lead {
                 Some(service) => {
                     let level = own.entry(&service.name).or_default();
                     *level = unit.level.max(*level);
-                    // Beside a failed stop, the instance itself may wait for ever.
+                    // While another stop has failed, the instance itself may wait for ever.
                     if service.level > 0 && pins.is_empty() {
                         barrier = barrier.max(Some(unit.level));
                     }
@@ -160,13 +162,14 @@ impl Lead {
             .filter(|name| **name != slot.service)
     }
 
-    /// Returns the earlier members of groups with a failed stop. A node that is about to leave stops all that it can.
+    /// Returns the earlier members of groups with a failed stop. A node that is about to leave stops everything that it
+    /// can.
     pub(super) fn pins(&self) -> BTreeSet<(&ServiceName, &NodeName)> {
         let mut pins = BTreeSet::new();
         let stays = |post: &Post| !post.site.leaving && !self.shuts_down && !self.conditions.quorum_ends;
         for (node, post) in self.posts.iter().filter(|(_, post)| stays(post)) {
             let stuck = post.units.values().filter(|unit| unit.state == UnitState::Stopping && unit.late);
-            // Only the member knows the group of a removed service, and only the part that runs. Levels cover the rest.
+            // Only the node knows the group of a removed service, and only the part that runs. Levels cover the rest.
             let is_removed = |unit: &&UnitReport| !self.catalog.services.contains_key(&unit.slot.service);
             let level = stuck.clone().filter(is_removed).map(|unit| unit.level).max();
             let may_be_below = |unit: &&UnitReport| {
@@ -180,7 +183,7 @@ impl Lead {
                 let service = self.catalog.definition(&unit.slot.service, unit.version);
                 let members =
                     service.into_iter().flat_map(|service| self.catalog.group_chain(service)).map(|one| &one.name);
-                // Another site does not wait for longer than the ticket says.
+                // Another site waits only as long as the ticket specifies.
                 let stays = |name: &&ServiceName| **name != unit.slot.service && !self.lacks_ticket(name);
                 pins.extend(
                     members.chain(self.recorded_members(&unit.slot, node)).filter(stays).map(|name| (name, node)),
@@ -211,7 +214,7 @@ impl Lead {
             && self.epoch >= self.least_epoch
     }
 
-    /// The present orders for a member.
+    /// Returns the current orders for a member.
     pub(super) fn orders_for(&self, node: &NodeName, ending: &Ending<'_>, stop_time: Duration) -> Orders {
         let post = &self.posts[node];
         let mut units = Vec::new();
@@ -226,7 +229,7 @@ impl Lead {
                 let start = start && (!unit.safety.is_stray || self.goal.units.contains(&(slot.clone(), node.clone())));
                 let revision = service.map_or(version, |service| service.revision);
                 let is_maintained = self.catalog.is_maintained(&slot.service, node);
-                // An instance that runs on with new dependencies stops in their order.
+                // An instance that keeps running with new dependencies stops in their order.
                 let runs_on =
                     service.is_some() && !is_maintained && !ending.units.contains(&(slot.clone(), node.clone()));
                 let level = if runs_on { self.level_of(&slot.service) } else { level };
@@ -321,8 +324,8 @@ impl Lead {
         Orders { epoch: self.epoch, stage: self.stage, units, forget, participants, lost, node }
     }
 
-    /// The present phase of a participant. `told` is its last order. It may not have arrived yet, so an acknowledgement
-    /// counts only for this phase.
+    /// Returns the current phase of a participant. `told` is its last order. That order may not have arrived yet, so an
+    /// acknowledgement counts only for this phase.
     fn phase_for(&self, program: &ParticipantReport, told: Phase, node: &NodeName, ending: &Units) -> Phase {
         let served = program.requires.iter().all(|on| self.serves(on, node, ending));
         let reached = self.stage.reaches(program.level);
@@ -338,7 +341,7 @@ impl Lead {
         }
     }
 
-    /// Says that to a member, if it was not told.
+    /// Returns the messages that send orders to a member, unless the same orders were already sent.
     pub(super) fn send(&mut self, node: &NodeName, orders: Orders) -> Say {
         let Some(post) = self.posts.get_mut(node) else { return Say::new() };
         // Orders name a probe without its version.

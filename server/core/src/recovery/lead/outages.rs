@@ -1,5 +1,5 @@
-//! Outages of networks. A running instance outlasts one within its `grace`, as it does a loss of quorum.
-//! Only the time above the default counts, so other instances leave a failed network at once.
+//! Network outages. A running instance stays through an outage for its `grace`, as it does through a loss of quorum.
+//! Only the time above the default `grace` counts, so other instances leave a failed network at once.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -9,9 +9,9 @@ use crate::types::{Instant, Network, NodeName, Reach, ServiceName, service::DEFA
 /// The networks that are down or cut off.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct Outages {
-    /// The time of the first report of each.
+    /// The time at which each outage was first reported.
     since: BTreeMap<(NodeName, Network), Instant>,
-    /// The services that stay on their nodes meanwhile.
+    /// The services that stay on their nodes during an outage.
     pub in_grace: BTreeSet<(ServiceName, NodeName)>,
 }
 

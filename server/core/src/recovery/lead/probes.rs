@@ -1,4 +1,5 @@
-//! Probes at the primary: a resource starts only when all members have looked for it, and no stray copy is left.
+//! Probes at the primary: a resource starts only when all members have checked whether it already runs, and no stray
+//! copy is left.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +27,7 @@ use crate::{
 pub(super) struct Probes {
     /// The services that each member probes.
     pub orders: BTreeMap<NodeName, Vec<ServiceName>>,
-    /// For each service that is not probed everywhere, a member that is missing.
+    /// For each service that is not probed everywhere, a member whose result is missing.
     missing: BTreeMap<ServiceName, NodeName>,
     /// For the first member of a group with fencing, a member of that group whose probe is under way.
     groups: BTreeMap<ServiceName, ServiceName>,
@@ -34,7 +35,7 @@ pub(super) struct Probes {
     busy: BTreeSet<NodeName>,
     /// The stray copies of single instances.
     strays: Units,
-    /// The resources that a probe has found on a member, or must look for after maintenance.
+    /// The resources that a probe has found on a member, or must check for after maintenance.
     suspects: BTreeSet<(ServiceName, NodeName)>,
     /// The recorded suspects whose probe is done.
     clean: BTreeSet<(ServiceName, NodeName)>,
@@ -75,14 +76,14 @@ impl Lead {
         self.rechecks.retain(|name| self.probes.missing.contains_key(name));
     }
 
-    /// Returns the records that absent voters have not probed the new resources.
+    /// Returns the changes that record absent voters as suspects, since they have not probed the new resources.
     pub(super) fn first_suspects(&self) -> impl Iterator<Item = FenceChange> {
         self.conditions.absent_voters.iter().flatten().flat_map(|node| {
             self.catalog.fencing.unprobed.iter().map(|name| FenceChange::Suspect((name.clone(), node.clone()), true))
         })
     }
 
-    /// Records the doubts of the probes, so that these outlast the loss of the node (F1).
+    /// Records the suspects of the probes, so that they outlast the loss of the node (F1).
     pub(super) fn review_suspects(&mut self) {
         let (Probes { suspects, clean, .. }, catalog) = (&self.probes, &self.catalog);
         let new = suspects.difference(&catalog.fencing.suspects).filter(|(name, _)| catalog.needs_all_probes(name));
@@ -102,14 +103,14 @@ impl Lead {
         matches!(service.placement.count, Count::Exactly(count) if kept.count() >= count as usize)
     }
 
-    /// Returns whether storage has no place. Operators mount it by hand then, so it is probed anew when it has one again.
+    /// Returns whether storage is unplaced. Operators then mount it by hand, so it is probed again when it is placed.
     fn is_down(&self, name: &ServiceName) -> bool {
         of_service(&self.goal.units, name).next().is_none()
             && self.catalog.needs_all_probes(name)
             && !self.is_live(name)
     }
 
-    /// Returns the services that a member probes. A new one also probes the storage that is not to run.
+    /// Returns the services that a member probes. A new member also probes the storage that is not to run.
     fn services_to_probe(&self, is_new: bool) -> Vec<&Service> {
         let doubts: BTreeSet<_> = self
             .catalog
@@ -131,7 +132,8 @@ impl Lead {
         self.order.iter().map(AsRef::as_ref).filter(|service| service.safeguards.probe && may_run(service)).collect()
     }
 
-    /// Returns whether a node in maintenance skips a probe. It probes only what is about to start on another node.
+    /// Returns whether a node in maintenance skips a probe. It probes only the services that are about to start on
+    /// another node.
     fn is_exempt(&self, name: &ServiceName, node: &NodeName) -> bool {
         self.catalog.is_maintained(name, node)
             && (self.posts.keys().all(|other| self.catalog.is_maintained(name, other))
@@ -193,7 +195,7 @@ impl Lead {
         let outdated: Vec<_> = post.units.values().filter(|unit| self.has_lost_resource(unit)).collect();
         for service in services.iter().filter(|service| !self.is_exempt(&service.name, node)) {
             let (name, pair) = (&service.name, (service.name.clone(), node.clone()));
-            // The probe would take the resource of another service for its own, and stop it.
+            // The probe would mistake the resource of another service for its own, and stop it.
             if service.resource.probe_target.and_then(|target| owners.get(&target)).is_some_and(|owner| *owner != name)
             {
                 probes.clean.insert(pair);
@@ -230,7 +232,8 @@ impl Lead {
                 .is_none_or(|service| is_changed(service) && !unit.safety.is_stray)
     }
 
-    /// Returns whether a probe must wait, since it may find a resource that has yet to stop in order under its old service.
+    /// Returns whether a probe must wait, since it may find a resource that has yet to stop cleanly under its old
+    /// service.
     fn awaits_old_instance(&self, service: &Service, node: &NodeName, outdated: &[&UnitReport]) -> bool {
         // The failover of storage must not wait for the failed stop of another group.
         let stays =
@@ -240,7 +243,7 @@ impl Lead {
             || self.conflicts(service, &slot, node).any(|old| old.duty.holder.name == *node)
     }
 
-    /// Returns the member that stands for the group of a service with fencing.
+    /// Returns the first member of the group of a service with fencing, which represents the group.
     fn first_fenced_member(&self, name: &ServiceName) -> Option<&ServiceName> {
         let service = self.catalog.services.get(name).filter(|service| self.catalog.requires_fencing(service))?;
         Some(&self.catalog.first_member(service)?.name)
@@ -251,7 +254,8 @@ impl Lead {
         self.posts.get(node).and_then(|post| post.safety.as_ref()).into_iter().flat_map(|safety| &safety.failed_probes)
     }
 
-    /// Returns whether the last probe of a service on a member missed a program. The program may be on the storage of its group.
+    /// Returns whether the last probe of a service on a member found a program missing. The program may be on the
+    /// storage of its group.
     pub(super) fn lacks_programs(&self, name: &ServiceName, node: &NodeName) -> bool {
         self.posts
             .get(node)

@@ -1,4 +1,5 @@
-//! Records that follow from the reports: finished tasks, instances that run in maintenance, and tickets that need a proof.
+//! Derives records for the cluster database from the members' reports: finished tasks, instances that run in
+//! maintenance, and tickets that need a proof.
 
 use super::{Lead, Post};
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
 };
 
 impl Lead {
-    /// The next change of services that the cluster database must record.
+    /// Returns the next change of services that the cluster database must record.
     pub fn unrecorded(&self) -> Option<ChangeKind> {
         let kept = || {
             let (unit, kept) = self.unkept().or_else(|| Some((self.unrecorded_ticket()?, true)))?;
@@ -20,7 +21,7 @@ impl Lead {
         self.unfinished().map(|(finished, version)| ChangeKind::Finished { finished, version }).or_else(kept)
     }
 
-    /// An instance that runs in maintenance without a record of it, or a record without such an instance.
+    /// Returns an instance that runs in maintenance without a record, or a record without such an instance.
     fn unkept(&self) -> Option<((Slot, NodeName), bool)> {
         if self.catalog.maintained.is_empty() && self.catalog.kept.is_empty() {
             return None;
@@ -34,7 +35,8 @@ impl Lead {
         let mut running =
             units.filter(|(slot, node)| runs_on(slot, node)).map(|(slot, node)| (slot.clone(), node.clone()));
         let begun = running.find(|unit| !self.catalog.kept.contains(unit));
-        // An earlier report may have crossed the order to run on. The member would then outlast its right and its watchdog (F7).
+        // An earlier report may have crossed the order to keep running. The member would then outlast its right and its
+        // watchdog (F7).
         let knows_catalog = |post: &Post| {
             post.reported
                 && post.safety.as_ref().is_none_or(|safety| safety.maintenance_revision == self.catalog.revision)
@@ -62,7 +64,7 @@ impl Lead {
         begun.map(|unit| (unit, true)).or_else(over)
     }
 
-    /// A task that has done its work, of which the cluster database does not know that yet, and its version.
+    /// Returns a finished task that the cluster database has not recorded yet, and its version.
     fn unfinished(&self) -> Option<(Finished, u64)> {
         let task = |(slot, node): &&(Slot, NodeName)| {
             let is_task = self.catalog.services.get(&slot.service).is_some_and(|service| service.task);

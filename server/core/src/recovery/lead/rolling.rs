@@ -18,21 +18,23 @@ use crate::{
 /// The state of all rolling changes.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Rollouts {
-    /// Ready instances that run on until it is their turn.
+    /// Ready instances that keep running until their turn.
     pub queued: Units,
-    /// Services whose change does not go on, with the instance that has failed or has no place.
+    /// Services whose change has halted, with the instance that has failed or is unplaced.
     pub halted: BTreeMap<ServiceName, Slot>,
-    /// The numbers of the changes that have failed. Old instances remember them, for the node of the failure may go.
+    /// The numbers of the changes that have failed. Old instances remember them, since the node of the failure may
+    /// leave.
     pub failures: BTreeMap<ServiceName, u64>,
     /// The instances whose turn it is.
     turns: Units,
 }
 
-/// Instances below a queued dependent, by service and node, with the instance at which the dependent's change has halted.
+/// Instances that a queued dependent requires, by service and node, with the instance at which the dependent's change
+/// has halted.
 type Holds<'a> = BTreeMap<(&'a ServiceName, NodeName), Option<Slot>>;
 
 impl Rollouts {
-    /// Returns whether an instance of the goal waits for a queued one.
+    /// Returns whether an instance of the goal waits for a queued instance.
     pub fn delays(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
         match service.is_exclusive() {
             true => {
@@ -42,7 +44,7 @@ impl Rollouts {
         }
     }
 
-    /// Returns the services whose change goes on.
+    /// Returns the services whose change is in progress.
     pub fn active(&self) -> impl Iterator<Item = &ServiceName> {
         self.queued.iter().map(|(slot, _)| &slot.service).filter(|name| !self.halted.contains_key(*name))
     }
@@ -96,7 +98,8 @@ impl Lead {
         rollouts
     }
 
-    /// Returns whether an instance of a service is between its stop and the proof that it works. That ends without another turn.
+    /// Returns whether an instance of a service is between its stop and the evidence that it works. This state ends
+    /// without another turn.
     fn is_restarting(&self, service: &Service, units: &[(&UnitReport, &NodeName)]) -> bool {
         let is_changing = |(unit, _): &(&UnitReport, &NodeName)| match unit.state {
             UnitState::Starting | UnitState::Stopping => !unit.late && !unit.safety.is_stuck,
@@ -112,8 +115,8 @@ impl Lead {
         units.iter().any(is_changing) || of_service(&self.goal.units, &service.name).any(is_about_to_start)
     }
 
-    /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of turn,
-    /// or any instance during the turn of another.
+    /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of
+    /// turn. Also keeps it from restarting any instance during the turn of another instance.
     fn hold_requirements<'a>(
         &'a self,
         service: &'a Service,
@@ -153,7 +156,7 @@ impl Lead {
         }
     }
 
-    /// Returns the number of the present change, if it has failed and no instance runs well with it.
+    /// Returns the number of the current change, if it has failed and no instance is healthy with it.
     fn failed_change(&self, service: &Service, units: &[(&UnitReport, &NodeName)]) -> Option<u64> {
         let change = service.version + self.generations.get(&service.name).copied().unwrap_or_default();
         let (mut has_failed, mut works) = (false, false);
@@ -164,7 +167,8 @@ impl Lead {
         (has_failed && !works).then_some(change)
     }
 
-    /// Returns a dependent that fails beside a changed instance, while it works beside one that is due.
+    /// Returns a dependent that fails on the node of a changed instance, while it works on the node of an instance that
+    /// is due.
     fn failed_dependent(&self, service: &Service, due: &[(Slot, NodeName)]) -> Option<&Slot> {
         let is_old = |node: &NodeName| {
             due.iter().any(|(slot, at)| at == node && self.unit(slot, at).is_some_and(|unit| !self.is_current(unit)))
@@ -183,7 +187,7 @@ impl Lead {
         })
     }
 
-    /// Returns whether an instance leaves a node that suits it, for a mere preference.
+    /// Returns whether an instance leaves a suitable node only because it prefers another node.
     fn leaves_for_failback(&self, service: &Service, at @ (slot, node): &(Slot, NodeName)) -> bool {
         let Placement { keep, network, apart, .. } = &service.placement;
         !keep
@@ -210,7 +214,7 @@ impl Lead {
         let mut due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
         // Instances without a new place go last, so that they serve while the others move.
         due.sort_by_key(|(slot, _)| self.goal.unplaced.contains_key(slot));
-        // Instances in maintenance are not due, and must remember the failure all the same.
+        // Instances in maintenance are not due, but must still remember the failure.
         let failed_change = self.failed_change(service, units);
         if !due.is_empty() || units.iter().any(|(unit, _)| unit.state == UnitState::Ready && !self.is_current(unit)) {
             rollouts.failures.extend(failed_change.map(|change| (service.name.clone(), change)));
@@ -255,7 +259,7 @@ impl Lead {
         let hold = |(_, node): &(Slot, NodeName)| holds.get(&(&service.name, node.clone()));
         let next = due.iter().find(|unit| !must_wait && hold(unit).is_none());
         let failure = if must_wait { failure } else { hold(first).cloned().flatten() };
-        // An order to stop may be on its way, so a turn is never taken back.
+        // An order to stop may be in flight, so a turn is never revoked.
         match due.iter().find(|unit| self.rollouts.turns.contains(*unit)).or(next) {
             Some(turn) => {
                 rollouts.queued.remove(turn);
@@ -274,7 +278,7 @@ impl Lead {
             && placement.network.iter().all(|name| site.networks.contains_key(name));
         if unit.state != UnitState::Ready
             || self.is_current(unit) && !is_drained && suits && !self.leaves_for_failback(service, &at)
-            // An instance from maintenance may not have its name yet.
+            // An instance that comes out of maintenance may not hold its name yet.
             || unit.token.is_some() != service.is_exclusive() && !unit.kept
             || self.is_vacated(&self.posts[node])
             || self.restarts.contains(&at)

@@ -13,7 +13,8 @@ use crate::{
 };
 
 impl Lead {
-    /// Returns whether a new instance waits for services that are starting. One that has failed waits only for its group (U2).
+    /// Returns whether a new instance waits for services that are starting. A failed instance waits only for its group
+    /// (U2).
     pub(super) fn awaits_earlier_starts(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
         if self.unit(slot, node).is_some_and(|unit| unit.state.is_live() || unit.tries > 0) {
             return false;
@@ -30,7 +31,7 @@ impl Lead {
         self.catalog.storage_of(service).any(|storage| !self.serves(storage, node, ending))
     }
 
-    /// Returns the instances that must leave their nodes, and those on lost nodes that need a proof.
+    /// Returns the instances that must leave their nodes, and the instances on lost nodes that need a proof.
     pub(super) fn find_misplaced(&self) -> Units {
         let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
         let live = units.filter(|(unit, _)| unit.state.is_live()).map(|(unit, node)| (unit.slot.clone(), node.clone()));
@@ -55,7 +56,7 @@ impl Lead {
                     self.catalog.share_a_node(service, other) && self.catalog.requires_fencing(other)
                 })
         };
-        // An instance from the time of `every_member` holds no name.
+        // An instance that started while its service was `every_member` holds no name.
         let is_nameless = |(slot, at): &&(Slot, NodeName)| {
             let is_old =
                 |unit: &UnitReport| unit.token.is_none() && !unit.safety.is_stray && unit.version != service.version;

@@ -77,7 +77,7 @@ impl Lead {
         survey.in_use.extend(starts.map(|(ticket, _)| ticket.clone()));
         for post in self.posts.values() {
             for unit in post.units.values().filter(|unit| unit.state != UnitState::Failed) {
-                // The definitions may give it another ticket now, or that of its group.
+                // The current definitions may give the instance another ticket, or the ticket of its group.
                 let present = self.present_ticket(&unit.slot);
                 for ticket in self.ticket_of(unit).into_iter().chain(present.filter(|_| unit.state.is_live())) {
                     survey.in_use.insert(ticket.clone());
@@ -114,7 +114,7 @@ impl Lead {
         !self.catalog.is_wanted(name) || units.peek().is_some() && units.all(is_ready)
     }
 
-    /// Returns the services that keep failing, or require one that does. Placement tries all other nodes first.
+    /// Returns the services that keep failing, or require a service that does. Placement tries all other nodes first.
     fn service_failures(&self, ready: &BTreeSet<ServiceName>) -> Reasons<'_> {
         let mut failures = Reasons::new();
         for service in self.order.iter().filter(|one| !ready.contains(&one.name) && self.catalog.is_wanted(&one.name)) {
@@ -131,8 +131,8 @@ impl Lead {
         failures
     }
 
-    /// Returns the services that would have no node if the site had these tickets. A service that waits for an operator or
-    /// for fencing is not among them: another site must not take over for that.
+    /// Returns the services that would have no node if the site had these tickets. Services that wait for an operator
+    /// or for fencing are left out: another site must not take over because of them.
     fn service_obstacles(&self, tickets: BTreeSet<ServiceName>) -> Reasons<'_> {
         let goal = place(&self.catalog, &self.levels, &Facts { tickets: Some(tickets), ..self.facts() });
         let (mut reasons, mut waiting) = (Reasons::new(), BTreeSet::new());

@@ -1,7 +1,8 @@
-//! Records of tickets that no timeout frees: those with a failed stop, with required fencing, or with manual failover (H3, H10).
+//! Records of the tickets that no timeout frees: tickets with a failed stop, with required fencing, or with manual
+//! failover (H3, H10).
 //!
-//! A cluster of clusters has no duties, and keeps these records in `Catalog::kept`. A ticket starts in no other site while it has one.
-//! The word of the site or of an operator ends it.
+//! A cluster of clusters has no duties, and keeps these records in `Catalog::kept`. While a ticket has a record, it
+//! starts in no other site. A report of the site or a confirmation by an operator ends the record.
 
 use alloc::{format, string::String};
 
@@ -60,7 +61,7 @@ impl Lead {
         self.found_by.is_some() && self.posts.values().all(|post| post.reported)
     }
 
-    /// Returns a ticket that lacks its record. A ticket has one at most, or two sites would wait for each other.
+    /// Returns a ticket that lacks its record. A ticket has at most one record, or two sites would wait for each other.
     pub(super) fn unrecorded_ticket(&self) -> Option<(Slot, NodeName)> {
         if !self.is_seat || !self.knows_places() {
             return None;
@@ -115,7 +116,8 @@ impl Lead {
             return None;
         }
         let mut records = of_service(&self.catalog.kept, &slot.service);
-        // A site that cannot tell yet holds nothing up here: a record or the end of its lease covers it.
+        // A site that does not know its tickets in use yet delays nothing here: a record or the end of its lease covers
+        // it.
         let is_in_use = |other: &&NodeName| {
             let used = self.site_state(other).and_then(|state| state.in_use.as_ref());
             *other != site
@@ -133,7 +135,8 @@ impl Lead {
         }
     }
 
-    /// Returns the record of an earlier ticket whose services this ticket may have got: no site has them under the earlier name now.
+    /// Returns the record of an earlier ticket whose services this ticket may have taken over: no site has them under
+    /// the earlier name any more.
     fn find_predecessor(&self, slot: &Slot) -> Option<&(Slot, NodeName)> {
         let version = self.catalog.services.get(&slot.service)?.version;
         let has_services = |name: &ServiceName| {
@@ -165,7 +168,8 @@ impl Lead {
         }
     }
 
-    /// Returns whether a site that leaves must wait for the end of a record. An operator would have to end it later.
+    /// Returns whether a leaving site must wait for the end of a record. Otherwise an operator would have to end the
+    /// record later.
     pub(super) fn awaits_end_of_record(&self, site: &NodeName) -> bool {
         let mut records = self.catalog.kept.iter().filter(|record| record.1 == *site && self.is_ticket_record(record));
         records.any(|record| !self.has_failed_stop(&record.0, site) && !self.is_rebuilt(record))

@@ -1,4 +1,5 @@
-//! Tickets at the primary. The primary of a site follows the tickets that it has, and the one above places them.
+//! Tickets at the primary. The primary of a site acts on the tickets that the site holds; the primary of the cluster
+//! above places them.
 
 use alloc::{collections::BTreeSet, format};
 
@@ -12,14 +13,14 @@ use crate::{
 /// The tickets of a cluster in the cluster above.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Tickets {
-    /// Those that it has.
+    /// Tickets that the cluster holds.
     pub held: BTreeSet<ServiceName>,
-    /// Those that it gives back when all that needs them has stopped.
+    /// Tickets that the cluster returns once all services that need them have stopped.
     pub ending: BTreeSet<ServiceName>,
 }
 
 impl Lead {
-    /// The cluster has these tickets now.
+    /// Handles an update of the cluster's tickets.
     pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets) -> Say {
         let has_changed = self.update_ticket_handover(now, *tickets != Tickets::default());
         if self.tickets.as_ref() == Some(tickets) && !has_changed {
@@ -36,7 +37,7 @@ impl Lead {
         self.review(now)
     }
 
-    /// Gives the services of a ticket all their attempts again.
+    /// Resets the failed attempts of the services of a ticket.
     fn forget_failures(&mut self, ticket: &ServiceName) {
         let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
         let failed = units.filter(|(unit, _)| unit.state == UnitState::Failed && self.ticket_of(unit) == Some(ticket));
@@ -61,7 +62,7 @@ impl Lead {
         self.tickets.as_ref().is_some_and(|tickets| tickets.held.contains(ticket))
     }
 
-    /// Whether the cluster has lost a ticket without a time to stop.
+    /// Whether the cluster has lost a ticket, with no time for an orderly stop.
     pub(super) fn has_lost(&self, ticket: &ServiceName) -> bool {
         let has = |tickets: &Tickets| tickets.held.contains(ticket) || tickets.ending.contains(ticket);
         self.tickets.as_ref().is_some_and(|tickets| !has(tickets))
@@ -72,7 +73,7 @@ impl Lead {
         unit.ticket.as_ref().or_else(|| self.catalog.services.get(&unit.slot.service)?.ticket.as_ref())
     }
 
-    /// Adds what seats report about their sites. A site keeps its ticket whatever becomes of the ticket's `needs`.
+    /// Adds the seats' reports about their sites. A site keeps its ticket regardless of the ticket's `needs`.
     pub(super) fn add_site_facts(&self, facts: &mut Facts) {
         for (node, post) in &self.posts {
             let Some(site) = self.site_state(node) else { continue };
@@ -90,7 +91,7 @@ impl Lead {
         }
     }
 
-    /// Takes the target from each forecast move of a ticket to a site where its services would not work.
+    /// Removes the target from each forecast move of a ticket to a site where its services would not work.
     pub(super) fn drop_troubled_sites(&self, shifts: &mut [Shift]) {
         for shift in shifts {
             let trouble = |site: &NodeName| {

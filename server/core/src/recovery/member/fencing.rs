@@ -24,7 +24,7 @@ pub struct FenceWork {
     pub deadlines: Vec<(Slot, u64, Instant)>,
 }
 
-/// A result of that work.
+/// A result of fencing work.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FenceFact {
     /// The job with this grant and id has ended.
@@ -34,7 +34,8 @@ pub enum FenceFact {
 }
 
 impl Member {
-    /// Gives a serial number to a single instance that runs or is about to, and takes it from one that does neither (F5).
+    /// Gives a serial number to a single instance that runs or is about to, and removes the number from any other
+    /// single instance (F5).
     pub(super) fn update_serial(&mut self, slot: &Slot) {
         let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.service.is_exclusive()) else { return };
         let may_run =
@@ -46,7 +47,7 @@ impl Member {
         }
     }
 
-    /// Returns the work that the agent must be doing now.
+    /// Returns the fencing work that the agent must be doing now.
     pub fn fence_work(&self, now: Instant) -> FenceWork {
         let is_open = |job: &&FenceJob| self.right > now && !self.safety.results.contains_key(&job.id);
         let deadline = |(slot, unit): (&Slot, &Unit)| {
@@ -63,7 +64,7 @@ impl Member {
         }
     }
 
-    /// Takes a result of that work.
+    /// Handles a result of fencing work.
     pub fn on_fence_fact(&mut self, fact: FenceFact) {
         self.unsaid = true;
         match fact {
