@@ -1,4 +1,4 @@
-//! A node whose database is in a volume: it goes on wherever the pages are reached.
+//! Tests of a node whose database is in a volume. The node can continue wherever the pages are reachable.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,7 +16,7 @@ async fn open(shelf: &Memory, options: &Options) -> Result<(Node, mpsc::Receiver
     Consensus::open(Volume::new(Arc::new(shelf.clone()), "seat"), voter(1), Diary::default(), options.clone()).await
 }
 
-/// A single voter that leads, founded when there is nothing yet.
+/// Opens a single voter and makes it the leader. Founds the log if there is none yet.
 async fn led(shelf: &Memory, options: &Options) -> (Node, JoinHandle<()>) {
     let (node, mut events) = open(shelf, options).await.unwrap();
     let listening = tokio::spawn(async move { while events.recv().await.is_some() {} });
@@ -50,7 +50,7 @@ async fn what_was_acknowledged_is_found_by_the_next_one() {
         let (node, listening) = led(&shelf, if round == 0 { &options } else { &demanding }).await;
         assert_eq!(changes(&node), round * 20);
         for number in 0..20 {
-            // Some are too large for the journal.
+            // Some entries are too large for the journal.
             let size = if number == 7 { 900_000 } else { number * 100 };
             node.propose(vec![number as u8; size]).await.unwrap();
         }
@@ -117,7 +117,7 @@ async fn whoever_was_fenced_off_changes_nothing_any_more() {
     let known = taken.values();
     let late = old.propose(b"late".to_vec()).await.unwrap_err();
     assert!(matches!(late, ProposeError::Stopped | ProposeError::Unknown), "{late}");
-    // It tries to go on.
+    // The old node tries to continue.
     sleep(Duration::from_secs(30)).await;
     assert_eq!(taken.values(), known);
     let (new, _listening) = led(&taken, &on_a_volume()).await;

@@ -1,4 +1,4 @@
-//! The decision: which account a caller has, and what it lacks.
+//! Access decisions: finds the account of a caller, and the rights that the caller lacks.
 
 use alloc::{collections::BTreeSet, format, sync::Arc, vec::Vec};
 use core::hash::Hasher;
@@ -16,20 +16,20 @@ use crate::types::{Secret, WallTime};
 /// Bytes of a session's secret that stay random.
 const RANDOM: usize = 12;
 
-/// What a caller has proved to an agent.
+/// Credentials that a caller has proved to an agent.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Credentials {
-    /// Its credentials. The first one that has an account counts.
+    /// The credentials. The first credential that has an account counts.
     pub shows: Vec<Arc<str>>,
-    /// Where it called from.
+    /// Address of the caller.
     pub address: Arc<str>,
-    /// Whether it is root or the agent's own user, on the agent's machine.
+    /// Whether the caller is root or the agent's own user, on the agent's machine.
     pub owner: bool,
-    /// Whether it used a Unix socket.
+    /// Whether the caller used a Unix socket.
     pub socket: bool,
-    /// Whether it showed a certificate or an access key.
+    /// Whether the caller showed a certificate or an access key.
     pub proven: bool,
-    /// Whether its site knew it only by the user of a TCP connection.
+    /// Whether the caller's site identified it only by the user of a TCP connection.
     pub weak: bool,
     /// Whether the rules decide in every mode.
     pub strict: bool,
@@ -46,14 +46,14 @@ impl Credentials {
 /// A caller under one revision of the rules.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Subject {
-    /// Its account.
+    /// The caller's account.
     pub account: Arc<str>,
-    /// The credential that identified it; for an anonymous caller its first one, if any.
+    /// The credential that identified the caller. For an anonymous caller, its first credential, if any.
     pub credential: Arc<str>,
     /// See [`Credentials::is_superuser`].
     pub superuser: bool,
-    /// Whether only the user of a TCP connection identified it. A local proxy lends that user to its clients, so it
-    /// is not enough for `root`.
+    /// Whether only the user of a TCP connection identified the caller. The clients of a local proxy appear as the
+    /// proxy's user, so this is not enough for `root`.
     pub weak: bool,
 }
 
@@ -72,22 +72,22 @@ impl Subject {
     }
 }
 
-/// Why an access key does not count.
+/// Reason why an access key is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum KeyError {
     /// The rules have no such key.
     #[error("the access key is unknown or was revoked")]
     Unknown,
-    /// Its time is over.
+    /// The key has expired.
     #[error("the access key has expired")]
     Expired,
-    /// Others may have read it.
+    /// The key came without TLS, so others may have read it.
     #[error("the access key came from another machine without TLS: revoke it, and use TLS")]
     PlainText,
-    /// A certificate is no access key, where the cluster's own CA serves the API.
+    /// The cluster's own CA serves the API, and the certificate is not an access key.
     #[error("this agent accepts only client certificates that its cluster has issued")]
     ForeignCertificate,
-    /// The caller is no service, and speaks plain text to an API with TLS.
+    /// The caller is not a service, and uses plain text on an API with TLS.
     #[error("this port speaks TLS: only the services of this node may call it in plain text, with their keys")]
     NoService,
 }
@@ -107,7 +107,7 @@ impl AccessState {
     /// Finds the account of a caller.
     ///
     /// # Errors
-    /// [`KeyError`] when it shows a key that was revoked or has expired.
+    /// [`KeyError`] when the caller shows a key that was revoked or has expired.
     pub fn identify(&self, credentials: &Credentials, now: WallTime) -> Result<Subject, KeyError> {
         let superuser = credentials.is_superuser();
         for credential in &credentials.shows {
@@ -126,12 +126,12 @@ impl AccessState {
         Ok(Subject { account: if superuser { ROOT } else { ANONYMOUS }.into(), credential, superuser, weak: false })
     }
 
-    /// Returns whether a call is refused that lacks something, at an agent in this mode.
+    /// Returns whether an agent in this mode refuses a call that lacks `lack`.
     #[must_use]
     pub fn refuses(&self, mode: AccessMode, credentials: &Credentials, subject: &Subject, lack: &Need) -> bool {
         // Once there are accounts, the removal of one must not make its certificate stronger.
         let is_trusted = credentials.owner || credentials.proven && self.rules.accounts().is_empty();
-        // The token of a proxy is no wrong key until the rules are enforced.
+        // The token of a proxy does not count as a wrong key until the rules are enforced.
         let mode = if *lack == Need::Key { mode } else { subject.mode(mode, credentials) };
         credentials.strict
             || match mode {
@@ -141,12 +141,13 @@ impl AccessState {
             }
     }
 
-    /// What a caller lacks of a need; none if it has everything. A missing path is named by its space.
+    /// Returns the part of a need that a caller lacks; none if the caller has everything. A missing path is named by
+    /// its space.
     #[must_use]
     pub fn lacks(&self, subject: &Subject, need: &Need) -> Option<Need> {
         let has = match need {
             Need::Key => false,
-            // Sessions from before their client had an account go on working.
+            // A session keeps working if its client got an account after opening it.
             Need::Session(secret) => {
                 [&*subject.account, ANONYMOUS].iter().any(|name| bind_secret(*secret, name) == *secret)
             }
@@ -178,8 +179,8 @@ impl AccessState {
         (!has).then(|| need.clone())
     }
 
-    /// Whether the account of a session is certain to be refused. The agents' own sessions have no account, and one of
-    /// `anonymous` may belong to a client that has an account by now.
+    /// Whether the account of a session is certain to be refused. The agents' own sessions have no account, and a
+    /// session of `anonymous` may belong to a client that has got an account since.
     #[must_use]
     pub fn refuses_account(&self, account: &Arc<str>, need: &Need) -> bool {
         let subject = Subject { account: account.clone(), ..Subject::default() };
@@ -238,7 +239,7 @@ impl AccessState {
         if is_member || *space.owner == *subject.account { Reach::Use } else { space.others }
     }
 
-    /// Whether a caller without `root` has everything that a service has.
+    /// Whether a caller without `root` has all the access that a service has.
     fn covers(&self, subject: &Subject, service: &str) -> bool {
         let credential = format!("{SERVICE}{service}");
         let account = self.rules.account_of(&credential).cloned().unwrap_or_else(|| credential.into());

@@ -1,4 +1,4 @@
-//! Who may do what: accounts, rights, spaces, and the decision about a call.
+//! Access control: accounts, rights, spaces, and the decision whether to allow a call.
 //!
 //! ```text
 //!   Credentials --identify--> Subject --+

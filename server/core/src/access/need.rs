@@ -1,4 +1,4 @@
-//! What accounts have, and what calls need.
+//! Rights of accounts, and the permissions that calls require.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
@@ -56,7 +56,7 @@ impl fmt::Display for Right {
     }
 }
 
-/// What an account may do in a space.
+/// Access level of an account in a space.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Reach {
     /// Neither read nor write.
@@ -78,7 +78,7 @@ impl fmt::Display for Reach {
     }
 }
 
-/// Something that a call needs.
+/// A permission that a call requires.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Need {
     /// This right.
@@ -87,27 +87,27 @@ pub enum Need {
     AnyOperate,
     /// The right to define services of at least one user.
     AnyDefine,
-    /// So much access to the space of a path.
+    /// This level of access to the space of a path.
     Path(Path, Reach),
     /// Read access to at least some of the paths that begin with this text.
     Prefix(String),
-    /// To change every path with this prefix.
+    /// Write access to every path with this prefix.
     UseAll(String),
-    /// To own the space that encloses this path.
+    /// Ownership of the space that encloses this path.
     Enclosing(Path),
     /// Everything that the account of this service has. The author of a service can act as that service (A13).
     Service(String),
-    /// To own the session with this secret.
+    /// Ownership of the session with this secret.
     Session(Secret),
     /// An access key instead of the token that the caller showed. Nobody has this.
     Key,
 }
 
-/// How the text of [`Need::Right`] begins.
+/// Prefix of the text of [`Need::Right`].
 const RIGHT: &str = "the right ";
 
 impl Need {
-    /// What an action needs of its path. To renew or release needs nothing (A7).
+    /// Returns the access to its path that an action requires. A renewal or release requires none (A7).
     #[must_use]
     pub fn of_act(act: &Act) -> Option<Self> {
         let path = match act {
@@ -128,7 +128,7 @@ impl Need {
         text.strip_prefix(RIGHT)?.parse().ok()
     }
 
-    /// Whether the mode `guarded` checks it for a caller without an account.
+    /// Whether the mode `guarded` checks this need for a caller without an account.
     #[must_use]
     pub fn is_guarded(&self) -> bool {
         matches!(

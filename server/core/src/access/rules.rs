@@ -1,4 +1,4 @@
-//! The document that operators write: accounts and spaces.
+//! The access rules that operators write: accounts and spaces.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -16,15 +16,15 @@ use crate::types::{Path, ServiceName};
 pub const ANONYMOUS: &str = "anonymous";
 /// The account of root and of the agent's own user on a Unix socket, unless the rules name another one.
 pub(super) const ROOT: &str = "root";
-/// How credentials and accounts of services begin.
+/// Prefix of the credentials and accounts of services.
 pub(super) const SERVICE: &str = "service:";
-/// Most accounts, most spaces, and most keys.
+/// Maximum number of accounts, of spaces, and of keys.
 pub const MAX_ENTRIES: usize = 2000;
-/// Most bytes of a name.
+/// Maximum length of a name, in bytes.
 const MAX_NAME: usize = 64;
-/// Most bytes of a credential.
+/// Maximum length of a credential, in bytes.
 const MAX_CREDENTIAL: usize = 512;
-/// What a name consists of.
+/// Error text that describes a valid name.
 const NAME: &str = "use 1 to 64 letters, digits, '.', '_', '-' or '@'";
 
 /// A person or a program.
@@ -40,14 +40,14 @@ pub struct Account {
     pub limits: AccountLimits,
 }
 
-/// How much an account may use. Zero means no limit.
+/// Resource limits of an account. Zero means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct AccountLimits {
     /// Sessions in the cluster.
     pub sessions: u32,
     /// Names, places in queues, and barriers in the cluster.
     pub names: u32,
-    /// Durable values that it wrote last.
+    /// Durable values whose last writer is the account.
     pub values: u32,
     /// Bytes of these values and their paths.
     pub value_bytes: u64,
@@ -71,11 +71,11 @@ impl AccountLimits {
 /// Protects a path and all paths below it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Space {
-    /// The account that may use it, and create spaces inside it.
+    /// The account that may use the space, and create spaces inside it.
     pub owner: String,
-    /// The group that may use it; empty for none.
+    /// The group that may use the space; empty for none.
     pub group: String,
-    /// What other accounts may do.
+    /// Access level of other accounts.
     pub others: Reach,
 }
 
@@ -90,7 +90,7 @@ pub struct AccessRules {
 }
 
 impl Space {
-    /// This space without any access that the space around it does not give.
+    /// Returns this space, limited to the access that the enclosing space gives.
     pub(super) fn within(&self, around: &Self) -> Self {
         if around.others == Reach::Use {
             return self.clone();
@@ -161,7 +161,7 @@ impl AccessRules {
         longest_match(&self.spaces, path)
     }
 
-    /// Everything that is wrong with the rules.
+    /// Validates the rules, and returns all errors.
     #[must_use]
     pub fn faults(&self) -> Vec<String> {
         if self.accounts.len().max(self.spaces.len()) > MAX_ENTRIES {
@@ -196,7 +196,7 @@ impl AccessRules {
         })
     }
 
-    /// What is wrong with a space under these rules.
+    /// Validates a space under these rules, and returns the error, if any.
     #[must_use]
     pub fn space_fault(&self, path: &Path, Space { owner, group, .. }: &Space) -> Option<String> {
         let is_account = self.accounts.contains_key(owner.as_str()) || is_service(owner) || owner == ROOT;

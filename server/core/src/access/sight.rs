@@ -1,4 +1,4 @@
-//! Which paths a caller may see. Lists and watches pass each item through this (A2).
+//! Filter for the paths that a caller may see. Lists and watches pass each item through this filter (A2).
 
 use alloc::{collections::BTreeMap, sync::Arc};
 use core::{
@@ -19,7 +19,7 @@ pub struct Sight {
 }
 
 impl Sight {
-    /// From all spaces in the order of their paths, and whether each is visible.
+    /// Builds the filter from all spaces in the order of their paths, each with whether it is visible.
     pub(super) fn of<'a>(spaces: impl Iterator<Item = (&'a Path, bool)>) -> Self {
         let mut borders = BTreeMap::new();
         for (path, visible) in spaces {
@@ -54,7 +54,7 @@ impl Sight {
         !self.has_border_in(prefix) && self.hides_around(prefix)
     }
 
-    /// A number that is equal on all agents for equal values, for cursors.
+    /// Returns a hash for cursors. Equal filters have the same hash on all agents.
     #[must_use]
     pub fn fingerprint(&self) -> u32 {
         let mut hasher = SipHasher13::new();

@@ -1,4 +1,4 @@
-//! What the cluster database keeps about access.
+//! Access control state in the cluster database: mode, rules and keys.
 
 use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
 use core::fmt::{self, Display};
@@ -21,7 +21,7 @@ pub enum AccessMode {
 /// Enforcement that ends unless an operator confirms it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Trial {
-    /// The mode that returns.
+    /// The mode to revert to.
     pub before: AccessMode,
     /// The end, by the clock of the agent that started the trial.
     pub end: WallTime,
@@ -32,13 +32,13 @@ pub struct Trial {
 /// An access key without its secret.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct AccessKey {
-    /// The account that it identifies.
+    /// The account that the key identifies.
     pub account: Arc<str>,
-    /// SHA-256 of its text, or of the public key of its certificate.
+    /// SHA-256 of the key's text, or of the public key of its certificate.
     pub hash: [u8; 32],
     /// When it expires.
     pub expires: WallTime,
-    /// The time for which it was made; none for a key of an earlier release.
+    /// The lifetime that the key was created with; none for a key of an earlier release.
     pub lifetime: Option<Duration>,
 }
 
@@ -49,7 +49,7 @@ pub struct Author {
     pub account: Arc<str>,
     /// The credential that identified it.
     pub credential: Arc<str>,
-    /// Where it called from.
+    /// Address of the caller.
     pub address: Arc<str>,
     /// The agent that it called.
     pub node: Arc<str>,
@@ -86,8 +86,8 @@ impl AccessState {
         }
     }
 
-    /// Adds what a backup has and this state lacks. Nobody loses an account by it (A5), and restored values are in
-    /// their spaces (A8). A backup of this cluster (`own`) adds only spaces, so that revoked access stays revoked.
+    /// Adds the entries that a backup has and this state lacks. Nobody loses an account (A5), and restored values are
+    /// in their spaces (A8). A backup of this cluster (`own`) adds only spaces, so that revoked access stays revoked.
     pub fn restore(&mut self, backup: &Self, own: bool) {
         let before = self.clone();
         for (path, space) in &backup.rules.spaces {

@@ -1,4 +1,4 @@
-//! Time spans of other clocks.
+//! Corrects time spans that another node measured for clock drift.
 
 use crate::types::Duration;
 

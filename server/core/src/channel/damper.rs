@@ -1,20 +1,19 @@
-//! Flap damping: a channel that keeps failing must stay good for longer and longer before it counts again (V6).
+//! Flap damping: a channel that keeps failing must stay good for longer and longer before it is trusted again (V6).
 //!
-//! Damping protects a working cluster from a peer that comes and goes. A node that has been without quorum for a while
-//! has nothing to protect and needs its peers: it is *urgent* (Q5). Until that ends, a channel counts after 300 ms
-//! at most, and no failures count against any peer, since a single peer is not to blame when most peers are lost at
-//! once.
+//! Damping protects a working cluster from a flapping peer. A node that has been without quorum for a while has nothing
+//! to protect and needs its peers: it is *urgent* (Q5). An urgent node trusts a channel after 300 ms at most. It counts
+//! no failures against any peer, since a single peer is not to blame when most peers are lost at once.
 //!
-//! The rule otherwise, for one peer on one network:
+//! Otherwise these rules set the *hold*, the time that a channel must stay good, for one peer on one network:
 //!
-//! - after silence, the channel must stay good for half as long again as it was away (at least `damping_min`, at most
-//!   30 s or `damping_min`), so a path that fails and heals in turn never counts in between;
-//! - after a reset or a new start the first time costs nothing, since a crashed or restarted agent is back at once;
-//!   from the second on it costs a second;
-//! - each further failure doubles it, up to `damping_max`;
+//! - after silence, the hold is 1.5 times the outage (at least `damping_min`, at most 30 s or `damping_min`), so a path
+//!   that fails and recovers in turn is never trusted in between;
+//! - after the first reset or restart there is no hold, since a crashed or restarted agent is back at once; after the
+//!   second, the hold is one second;
+//! - each further failure doubles the hold, up to `damping_max`;
 //! - good means that no answer is overdue; an overdue answer restarts the hold;
 //! - a machine that was replaced, or lost its disk, starts afresh;
-//! - a channel that has stayed up for ten times as long as was asked, and at least ten minutes, starts afresh.
+//! - a channel that has stayed up for ten times its hold, and at least ten minutes, starts afresh.
 
 use alloc::collections::BTreeMap;
 
@@ -25,11 +24,11 @@ const OUTAGE_CAP: Duration = Duration::from_secs(30);
 /// The first hold after a repeated reset or restart.
 const RESET_STEP: Duration = Duration::from_secs(1);
 /// Longest hold after failures that do not count against the peer. All returning peers are connected before the first
-/// of them counts, so nodes that share a view join together (V6).
+/// is trusted, so nodes that share a view join together (V6).
 pub const BRIEF: Duration = Duration::from_millis(300);
-/// Least good time after which failures are forgotten.
+/// Minimum time that a channel must stay good before its failures are forgotten.
 const FORGET: Duration = Duration::from_secs(600);
-/// Most remembered pairs of peer and network. The one with the oldest failure is dropped first.
+/// Maximum number of remembered pairs of peer and network. The pair with the oldest failure is dropped first.
 const LIMIT: usize = 16_384;
 
 /// Failures of all channels.
@@ -44,11 +43,11 @@ pub struct Damper {
 /// Failures of one channel.
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// How often it has failed lately, as far as that counts against the peer.
+    /// Number of recent failures that count against the peer.
     pub failures: u32,
-    /// How it failed last.
+    /// Cause of the last failure.
     pub loss: Loss,
-    /// When it failed last.
+    /// Time of the last failure.
     pub failed: Instant,
     hold: Duration,
 }
@@ -59,8 +58,8 @@ impl Damper {
         Self { min, max, urgent: false, records: BTreeMap::new() }
     }
 
-    /// Whether peers are needed urgently. If so, no failure up to now counts against anybody. Returns whether that is
-    /// news.
+    /// Sets whether peers are needed urgently. If so, earlier failures count against no peer. Returns whether the
+    /// setting changed.
     pub fn set_urgent(&mut self, urgent: bool) -> bool {
         if urgent && !self.urgent {
             self.records.values_mut().for_each(|record| record.failures = 0);
@@ -73,8 +72,8 @@ impl Damper {
         OUTAGE_CAP.max(self.min)
     }
 
-    /// The channel failed, having been up since `up`; of several on one network, the last one. Returns how long it
-    /// would have to stay good if it were back now.
+    /// Records the failure of a channel that was up since `up`. Of several channels on one network, only the last
+    /// counts. Returns the hold that would apply if the channel came back now.
     pub fn on_down(&mut self, now: Instant, peer: &NodeName, network: &Network, loss: Loss, up: Instant) -> Duration {
         let key = (peer.clone(), network.clone());
         let before = self.records.get(&key);
@@ -96,7 +95,7 @@ impl Damper {
         hold
     }
 
-    /// The channel is up again. Returns for how long it must stay so before it counts.
+    /// Handles a channel that is up again. Returns how long the channel must stay up before it is trusted.
     pub fn on_up(&mut self, now: Instant, peer: &NodeName, network: &Network, restarted: bool) -> Duration {
         let key = (peer.clone(), network.clone());
         let Some(record) = self.records.get(&key) else { return Duration::ZERO };
@@ -121,7 +120,7 @@ impl Damper {
         if record.failures == 0 { hold.min(BRIEF) } else { hold.min(self.max) }
     }
 
-    /// Another machine has taken the name. Failures of its predecessor do not count against it.
+    /// Forgets the failures of a peer, because another machine has taken its name.
     pub fn forget(&mut self, peer: &NodeName) {
         self.records.retain(|(name, _), _| name != peer);
     }
@@ -139,7 +138,7 @@ mod tests {
 
     const S: Duration = Duration::from_secs(1);
 
-    /// A channel of one peer that fails and heals again and again; returns the holds asked for.
+    /// Lets a channel of one peer fail and recover repeatedly. Returns the resulting holds.
     fn flap(loss: Loss, up: Duration, down: Duration) -> [Duration; 4] {
         let mut damper = Damper::new(S * 5, S * 600);
         let (peer, network) = (NodeName::new("p").unwrap(), Network::new("default").unwrap());
@@ -181,7 +180,7 @@ mod tests {
         assert_eq!([flap(&mut damper), flap(&mut damper)], [S * 5, S * 10], "from then on they count anew");
     }
 
-    /// A peer that is back later than the others, when these have quorum again, was lost together with them.
+    /// A peer that returns after the others have regained quorum still counts as lost together with them.
     #[test]
     fn q5_an_outage_that_began_while_peers_were_needed_is_excused_to_its_end() {
         let mut damper = Damper::new(S * 5, S * 600);

@@ -1,4 +1,4 @@
-//! Which addresses to dial, and when: backoff with jitter, and no second connection where one serves.
+//! Schedules connection attempts: backoff with jitter, and no second connection where one is enough.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -12,13 +12,13 @@ const FIRST: Duration = Duration::from_millis(100);
 /// Longest pause while peers are needed urgently.
 const URGENT: Duration = Duration::from_millis(200);
 
-/// The addresses to be connected to.
+/// The addresses to dial.
 #[derive(Clone, Debug)]
 pub struct Dialer {
     me: NodeName,
     targets: BTreeMap<Address, Target>,
     next_conn: u64,
-    /// How long this node leaves it to the other end to dial, where both are likely to.
+    /// Time to wait for the other end to dial, when both ends are likely to dial.
     grace: Duration,
     redial_max: Duration,
     urgent: bool,
@@ -32,7 +32,7 @@ struct Target {
     attempts: u32,
     due: Instant,
     busy: Option<ConnId>,
-    /// Whether it is still to be connected to; if not, it goes when its connection does.
+    /// Whether the address is still to be dialled. If not, the target is removed when its connection ends.
     wanted: bool,
 }
 
@@ -62,7 +62,7 @@ impl Dialer {
         }
     }
 
-    /// The addresses due now that `covered` does not rule out, each with the connection to open.
+    /// Returns the addresses that are due and that `covered` does not rule out, each with the connection to open.
     pub fn due(
         &mut self,
         now: Instant,
@@ -80,7 +80,7 @@ impl Dialer {
         dials
     }
 
-    /// Whether peers are needed urgently: then no address waits for long.
+    /// Sets whether peers are needed urgently. If so, the pauses between attempts are short.
     pub fn set_urgent(&mut self, now: Instant, urgent: bool) {
         self.urgent = urgent;
         if urgent {
@@ -88,7 +88,7 @@ impl Dialer {
         }
     }
 
-    /// The connection is done with: try again after a pause that grows with each attempt, at least `pause` long.
+    /// Handles a failed connection. Retries after a pause that grows with each attempt, and is at least `pause`.
     pub fn on_failed(&mut self, now: Instant, address: &Address, pause: Duration) {
         let chance = self.rng.next_u32() % 256;
         let longest = if self.urgent { self.redial_max.min(URGENT) } else { self.redial_max };
@@ -98,7 +98,7 @@ impl Dialer {
         target.due = now + backoff - backoff / 4 * chance / 256;
     }
 
-    /// The connection was good and ended: try again at once.
+    /// Handles the end of a connection that worked. Retries at once.
     pub fn on_ended(&mut self, now: Instant, address: &Address) {
         if let Some(target) = self.release(address) {
             target.attempts = 0;
@@ -106,7 +106,7 @@ impl Dialer {
         }
     }
 
-    /// The connection to an address has ended. Returns the target, if it still is one.
+    /// Notes that the connection to an address has ended. Returns the target, if it is still wanted.
     fn release(&mut self, address: &Address) -> Option<&mut Target> {
         if self.targets.get(address).is_some_and(|target| !target.wanted) {
             self.targets.remove(address);
@@ -116,7 +116,7 @@ impl Dialer {
         Some(target)
     }
 
-    /// The owner of the address was just heard of: dial at once.
+    /// Makes the addresses of `owner` due at once, because this peer was just heard of.
     pub fn nudge(&mut self, now: Instant, owner: &NodeName) {
         for target in self.targets.values_mut().filter(|target| target.owner.as_ref() == Some(owner)) {
             target.attempts = 0;
@@ -129,7 +129,7 @@ impl Dialer {
         self.targets.get(address)?.owner.as_ref()
     }
 
-    /// How many targets there are.
+    /// Returns the number of targets.
     pub fn len(&self) -> usize {
         self.targets.len()
     }

@@ -1,4 +1,4 @@
-//! Self-distrust: a node whose own timers run late widens its limits before it accuses others.
+//! Self-distrust: a node whose own timers run late extends its timeouts before it reports peers as failed.
 //!
 //! After Lifeguard's local health multiplier (Dadgar, Phillips, Currey: "Lifeguard: SWIM-ing with situational
 //! awareness", 2017): a score from 0 to 8, and every limit is multiplied by one more than the score.
@@ -7,7 +7,7 @@ use crate::types::Duration;
 
 /// Highest score.
 const MOST: u32 = 8;
-/// Timers in time that lower the score by one.
+/// Number of punctual timers that lower the score by one.
 const CALM: u32 = 10;
 
 /// How far a node distrusts its own timers.
@@ -18,7 +18,7 @@ pub struct Distrust {
 }
 
 impl Distrust {
-    /// A timer of the given period came `late` by so much. Returns whether the score rose.
+    /// Records that a timer of the given period fired `late`. Returns whether the score rose.
     pub fn on_timer(&mut self, late: Duration, period: Duration) -> bool {
         if late < period {
             self.calm += 1;
@@ -40,7 +40,7 @@ impl Distrust {
         self.level
     }
 
-    /// A limit, widened by the score.
+    /// Returns a timeout, extended according to the score.
     pub fn widen(self, limit: Duration) -> Duration {
         limit * (self.level + 1)
     }

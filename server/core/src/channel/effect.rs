@@ -22,7 +22,7 @@ pub enum Effect {
     Dial {
         /// Its number.
         conn: ConnId,
-        /// Where to.
+        /// The address to dial.
         address: Address,
     },
     /// Send a frame on a connection.
@@ -37,20 +37,20 @@ pub enum Effect {
         /// The connection.
         conn: ConnId,
     },
-    /// A peer introduced itself.
+    /// A peer completed the handshake.
     Greeted {
         /// The peer.
         hello: Arc<Hello>,
         /// The address it answered at, when it was dialled.
         dialled: Option<Address>,
     },
-    /// Answers of a peer take longer than leases allow.
+    /// The round trip to a peer takes longer than leases allow.
     Far {
         /// The peer.
         peer: NodeName,
-        /// How long a round trip takes.
+        /// The round-trip time.
         rtt: Duration,
-        /// How long leases should be.
+        /// The lease length that this peer would need.
         lease: Duration,
     },
     /// An address was found to lead back to this node.
@@ -66,7 +66,7 @@ pub enum Effect {
         hello: Arc<Hello>,
         /// Its network; none when relayed.
         network: Option<Network>,
-        /// When it will count if it stays good; never when relayed.
+        /// When the channel will be trusted if it stays good; never when relayed.
         trusted_from: Option<Instant>,
     },
     /// A channel that was up is down.
@@ -77,12 +77,12 @@ pub enum Effect {
         peer: Identity,
         /// Its network; none when relayed.
         network: Option<Network>,
-        /// How it was lost.
+        /// Cause of the loss.
         loss: Loss,
-        /// How long it would have to stay good if it came back now.
+        /// The hold that would apply if the channel came back now.
         hold: Duration,
     },
-    /// No channel to an address could be had.
+    /// No channel to an address could be opened.
     Unreachable {
         /// The expected peer.
         owner: NodeName,
@@ -91,34 +91,34 @@ pub enum Effect {
         /// The failure.
         loss: Loss,
     },
-    /// A channel counts from now on, until it is down.
+    /// A channel is trusted from now on, until it is down.
     Trusted {
         /// The channel.
         id: ChannelId,
         /// The peer.
         peer: NodeName,
     },
-    /// A channel that is held back will count at this time, if it stays good: sooner than was said when it came up.
+    /// The hold of a channel was shortened. The channel will be trusted at this time, if it stays good.
     Expected {
         /// The peer.
         peer: NodeName,
         /// The time.
         at: Instant,
     },
-    /// Answers on a channel are overdue, or come again.
+    /// Heartbeat answers on a channel have become overdue, or have resumed.
     Fresh {
         /// The channel.
         id: ChannelId,
         /// The peer.
         peer: NodeName,
-        /// Whether answers come.
+        /// Whether answers arrive in time.
         fresh: bool,
     },
-    /// Whether the other end needs the link has changed.
+    /// A peer started or stopped needing the link.
     PeerWants {
         /// The peer.
         peer: NodeName,
-        /// Whether it does.
+        /// Whether the peer needs the link.
         wanted: bool,
     },
     /// A frame for the link.
@@ -127,14 +127,14 @@ pub enum Effect {
         id: ChannelId,
         /// The peer.
         peer: Identity,
-        /// The frame: one of the link rows.
+        /// The frame, of a kind that belongs to the link layer.
         frame: Frame,
     },
     /// This node refused a peer.
     Refused {
         /// The identity that the other end sent.
         peer: Option<NodeName>,
-        /// From where.
+        /// The remote address.
         remote: Option<Address>,
         /// The reason.
         reason: Refusal,
@@ -154,35 +154,35 @@ pub enum Effect {
     Superseded,
     /// A peer that has quorum knows of a newer start of this node.
     Outdated {
-        /// Its number.
+        /// The number of that start.
         newest: u64,
     },
     /// A heartbeat that carries a lease or a lease vote was sent.
     LeaseSent {
         /// The receiver.
         peer: Identity,
-        /// When the lease in it ends.
+        /// When the lease in the heartbeat ends.
         lease: Option<Instant>,
-        /// When the vote in it ends.
+        /// When the vote in the heartbeat ends.
         vote: Option<Instant>,
     },
     /// A heartbeat brought a lease or a lease vote, each with its grant and the time until which it is certainly valid.
     LeaseReceived {
         /// The peer.
         peer: Identity,
-        /// Its right to act, shared.
+        /// The lease that the peer shares.
         lease: Option<(Epoch, Instant)>,
-        /// Its lease vote, with the voters on which leases rest.
+        /// The peer's lease vote, with the voter sets that leases need.
         vote: Option<(Epoch, Instant, Arc<VoterSets>)>,
     },
-    /// Look at the silence of channels at this time.
+    /// Arm a timer to check the channels for silence.
     ArmSilence {
         /// The time.
         at: Instant,
     },
     /// This node's timers ran late.
     Distrust {
-        /// How late.
+        /// The delay.
         late: Duration,
         /// The score now.
         level: u32,

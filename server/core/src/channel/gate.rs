@@ -12,23 +12,23 @@ use crate::{
     wire::{Hello, MAX_VERSION, MIN_VERSION, Refusal},
 };
 
-/// Most nodes whose last start is remembered (L1).
+/// Maximum number of nodes whose last start is remembered (L1).
 const PAST: usize = 16_384;
 
-/// The facts for the checks of the handshake.
+/// State that the checks of the handshake use.
 #[derive(Clone, Debug)]
 pub struct Gate {
     cluster: Arc<str>,
     me: Identity,
-    /// Which cluster of that name this node has become part of.
+    /// Uid of the cluster that this node has joined.
     pub uid: Option<ClusterUid>,
     /// Evicted names with the operator's reasons.
     pub evicted: BTreeMap<NodeName, String>,
-    /// The view: its members hold their names.
+    /// The current view. The names of its members are taken.
     pub view: Option<Arc<ViewRecord>>,
     /// The features that the cluster uses.
     pub features_used: Features,
-    /// Whether this node is on its way out.
+    /// Whether this node is leaving.
     pub leaving: bool,
     /// Whether this node has quorum.
     pub granted: bool,
@@ -76,7 +76,7 @@ impl Gate {
         }
     }
 
-    /// Another view was installed here.
+    /// Records a newly installed view, and the starts of its members. Returns the previous view.
     pub fn enter(&mut self, view: &Arc<ViewRecord>) -> Option<Arc<ViewRecord>> {
         for Identity { name, id, boot } in view.members.iter().map(|member| &member.identity) {
             let now = Past { id: *id, boot: *boot, view: view.id.incarnation };
@@ -91,8 +91,8 @@ impl Gate {
         self.view.replace(view.clone())
     }
 
-    /// The newest start that is known of a node that comes with an older one. None without quorum: the old one may be
-    /// needed then. A seat has its start from its site, and needs no other.
+    /// Returns the newest known start of a node that connects with an older start. Returns none without quorum, since
+    /// the old start may be needed then. Also returns none for a seat, which takes its start from its site.
     pub fn newest(&self, hello: &Hello, why: Refusal) -> Option<u64> {
         let known = self.last_start(&hello.identity).filter(|_| self.granted && why == Refusal::StaleBoot);
         known.filter(|_| hello.seat.is_none()).map(|past| past.boot.count)
@@ -113,7 +113,7 @@ impl Gate {
         !(is_of_cluster || was_member || self.wanted.contains(&peer.id) || is_sought)
     }
 
-    /// A seat was let in.
+    /// Records the epoch of an accepted seat.
     pub fn on_seat(&mut self, hello: &Hello) {
         let id = hello.identity.id;
         if let Some(epoch) = hello.seat.filter(|_| self.seats.len() < PAST || self.seats.contains_key(&id)) {
@@ -121,13 +121,13 @@ impl Gate {
         }
     }
 
-    /// The newest known seat of the site to which this one belongs.
+    /// Returns the newest known seat of the sender's site.
     fn seat(&self, hello: &Hello) -> Option<Epoch> {
         self.seats.get(&hello.identity.id).copied()
     }
 
     /// Checks the identity of the other end. `live` is the identity on an open channel to a node of this name, and
-    /// `answers` tells whether it was heard just now.
+    /// `answers` is whether that node was heard just now.
     pub fn check(&self, hello: &Hello, live: Option<&Identity>, answers: bool) -> Result<(), (Refusal, String)> {
         let peer = &hello.identity;
         if hello.min_version > MAX_VERSION || hello.max_version < MIN_VERSION {
@@ -143,9 +143,9 @@ impl Gate {
         if let (Some(theirs), Some(ours)) = (hello.uid, self.uid)
             && theirs != ours
         {
-            // A member of the view is about to follow.
+            // A member of the view is not refused: it is about to join the forced cluster.
             if ours.supersedes(theirs) && member().is_none_or(|member| member.id != peer.id) {
-                // The data folders of a site have its own data, too.
+                // The data folders of a site also hold the site's own data.
                 let remedy =
                     if hello.seat.is_some() { "change above.rejoin on the agents" } else { "empty the data folder" };
                 let text = format!("the forced cluster {ours} has replaced {theirs}: {remedy} of {}", peer.name);
@@ -202,8 +202,8 @@ fn check_past(hello: &Hello, known: Past, moved: bool) -> Result<(), (Refusal, S
         let text = format!("the data folder of {name} is an old copy: it was made before start {new} of that node");
         return Err((Refusal::StaleBoot, text));
     }
-    // A copy that was made since its last start has its number. The same start may have promised more since it sent
-    // this: networks are slow.
+    // A copy of the folder that was made since the last start passes the check above. The same start is exempt here: it
+    // may have promised more since it sent this hello, because networks are slow.
     let is_later = peer.id == known.id && (peer.boot != known.boot || moved);
     if is_later && Incarnation::default() < hello.promised && hello.promised < known.view {
         let (promised, view) = (hello.promised.0, known.view.0);

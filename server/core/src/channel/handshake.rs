@@ -15,7 +15,7 @@ use crate::{
 
 /// Pause before a peer that refused the handshake is tried again.
 const REFUSED_PAUSE: Duration = Duration::from_secs(5);
-/// How many heartbeats ago a node was heard at most to count as running.
+/// A node counts as running if it was heard within this many heartbeats.
 const ANSWERS: u32 = 3;
 
 impl Channels {
@@ -98,8 +98,8 @@ impl Channels {
         self.close_refused(now, id, out);
     }
 
-    /// A frame came before the handshake. The accepting end waits for an introduction and for nothing else; the
-    /// dialling end may be sent a heartbeat that overtook the welcome.
+    /// Handles a frame that arrives before the handshake is complete. The accepting end allows only a hello. The
+    /// dialling end may receive a heartbeat that overtook the welcome.
     pub(super) fn on_early_frame(&mut self, id: &ChannelId, what: &'static str, out: Out<'_>) {
         if self.table.get(id).is_none_or(|channel| channel.dialled) {
             return;
@@ -109,7 +109,7 @@ impl Channels {
         self.drop_channel(id, out);
     }
 
-    /// Both ends know each other: from here on heartbeats decide.
+    /// Completes the handshake. From here on, heartbeats decide whether the channel is up.
     pub(super) fn greet(&mut self, now: Instant, id: &ChannelId, hello: Hello, out: Out<'_>) {
         for old in self.table.older_boots(&hello.identity) {
             self.fail(now, &old, Loss::Restarted, out);

@@ -1,4 +1,4 @@
-//! Leases and lease votes in heartbeats: sent to those that need them, and read.
+//! Sends and receives leases and lease votes in heartbeats.
 //!
 //! No clock is compared with another one. A heartbeat echoes an earlier heartbeat of the receiver, which gives the
 //! receiver a moment of its own clock that lies before the sending. The validity counts from this moment, and is
@@ -44,7 +44,7 @@ impl Channels {
             often && old && peer.pulse.heard_within(now, self.heartbeat * HEARD)
         };
         let is_told = |id: &ChannelId| self.table.get(id).and_then(Channel::peer).is_some_and(|peer| !is_news(peer));
-        // Where one of a peer's channels has told it, the others do at their own time.
+        // If one channel of a peer has carried the update, the other channels wait for their regular heartbeat.
         let waits = |name: &&NodeName| {
             let channels = self.table.of_peer(name);
             !channels.is_empty() && !channels.iter().any(is_told)

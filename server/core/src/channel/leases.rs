@@ -18,7 +18,7 @@ pub struct Leases {
 pub struct Lease {
     /// The grant.
     pub epoch: Epoch,
-    /// When it ends.
+    /// When the lease ends.
     pub until: Instant,
     /// The members that share it.
     pub audience: Arc<BTreeSet<NodeName>>,
@@ -32,10 +32,10 @@ pub struct Lease {
 pub struct Support {
     /// The grant.
     pub epoch: Epoch,
-    /// The voters on which its leases rest.
+    /// The voter sets that leases under this grant need.
     pub voter_sets: Arc<VoterSets>,
     /// The nodes that count the vote.
     pub audience: Arc<BTreeSet<NodeName>>,
-    /// For how long from each heartbeat, on a path without delay.
+    /// Validity of the vote from each heartbeat, on a path without delay.
     pub length: Duration,
 }

@@ -1,13 +1,13 @@
-//! Channels: each one path to one peer, up or down, with its round-trip time.
+//! Channels: a channel is one network path to one peer, with a status (up or down) and a round-trip time.
 //!
 //! ```text
 //!   frames, connections, beats  -->  Channels  -->  up, down, trusted, fresh; frames for the link
 //!   targets, closes, relays     -->            -->  dial, send, close
 //! ```
 //!
-//! A channel is one connection of the transport, or a path through a common neighbour that relays. It is greeted when
-//! both ends have introduced themselves, and up only while heartbeats are answered. Channels do not decode the other
-//! frames that they carry.
+//! A channel is one connection of the transport, or a path that a common neighbour relays. A channel is *greeted* when
+//! the handshake is complete, and *up* only while heartbeats are answered. Channels do not decode the other frames that
+//! they carry.
 //!
 //! ```text
 //!   Dialling --connected--> Greeting --hello/welcome--> Greeted --first echo--> Greeted, up
@@ -56,7 +56,7 @@ use distrust::Distrust;
 use effect::Out;
 use table::{Channel, Stage, Table};
 
-/// Most channels that have not been greeted; more are closed at once (L1).
+/// Maximum number of channels that are not greeted yet. Further connections are closed at once (L1).
 const GREETING_LIMIT: usize = 1024;
 
 /// All channels of a node.
@@ -86,7 +86,7 @@ pub struct Channels {
 }
 
 impl Channels {
-    /// No channels yet.
+    /// Creates the layer, without channels.
     pub fn new(settings: &Settings, rng: Pcg32) -> Self {
         let hello = Hello {
             min_version: MIN_VERSION,
@@ -122,13 +122,13 @@ impl Channels {
         }
     }
 
-    /// Which cluster of its name this node has become part of.
+    /// Sets the uid of the cluster that this node has joined.
     pub fn set_uid(&mut self, uid: Option<ClusterUid>) {
         self.hello.uid = uid;
         self.gate.uid = uid;
     }
 
-    /// This node has promised this incarnation, or is about to.
+    /// Sets the incarnation that this node has promised, or is about to promise.
     pub fn set_promised(&mut self, promised: Incarnation) {
         self.hello.promised = promised;
     }
@@ -139,8 +139,8 @@ impl Channels {
         self.dial(now, out);
     }
 
-    /// Replaces the peers whose links this node needs, each with whether it must notice soon if the peer falls silent;
-    /// heartbeats tell them, at once when that is news.
+    /// Replaces the peers whose links this node needs. The flag says whether this node must notice silence of the peer
+    /// soon. Heartbeats carry this to the peers, at once if a link is newly needed, watched or no longer needed.
     pub fn set_wanted(&mut self, now: Instant, wanted: BTreeMap<NodeName, bool>, out: Out<'_>) {
         let before = core::mem::replace(&mut self.wanted, wanted);
         let is_news = |name: &&NodeName| {
@@ -159,13 +159,13 @@ impl Channels {
         }
     }
 
-    /// Tries a peer's addresses at once: it was heard of just now.
+    /// Dials the addresses of a peer at once, because the peer was just heard of.
     pub fn nudge(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
         self.dialer.nudge(now, peer);
         self.dial(now, out);
     }
 
-    /// A peer opened a connection.
+    /// Handles a connection that a peer opened.
     pub fn on_accepted(&mut self, now: Instant, conn: ConnId, network: Network, remote: Address, out: Out<'_>) {
         if self.table.greeting() >= GREETING_LIMIT {
             out.push(Effect::Close { conn });
@@ -175,7 +175,7 @@ impl Channels {
         self.table.insert(id, Channel::accepted(now, Some(network), Some(remote)));
     }
 
-    /// A dialled connection is open.
+    /// Handles a dialled connection that has opened.
     pub fn on_connected(&mut self, now: Instant, conn: ConnId, out: Out<'_>) {
         let id = ChannelId::Direct(conn);
         let Some(channel) = self.table.get_mut(&id) else { return out.push(Effect::Close { conn }) };
@@ -184,7 +184,7 @@ impl Channels {
         self.send(&id, Frame::Hello(self.hello.clone()), out);
     }
 
-    /// A connection ended, or could not be opened.
+    /// Handles a connection that ended, or could not be opened.
     pub fn on_gone(&mut self, now: Instant, conn: ConnId, loss: Loss, out: Out<'_>) {
         let id = ChannelId::Direct(conn);
         if !self.outlive(now, &id, out) {
@@ -202,7 +202,7 @@ impl Channels {
         self.was_unanswered || self.table.len() > 0
     }
 
-    /// A frame came in on a connection.
+    /// Handles a frame that arrived on a connection.
     pub fn on_frame(&mut self, now: Instant, conn: ConnId, frame: Frame, out: Out<'_>) {
         let id = ChannelId::Direct(conn);
         if self.table.get(&id).is_none_or(Channel::is_cut) {
@@ -266,7 +266,7 @@ impl Channels {
         }
     }
 
-    /// The first heartbeat was answered: the channel is up.
+    /// Marks a channel as up, after its first heartbeat was answered.
     fn rise(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
         let Some(identity) = self.table.get(id).and_then(Channel::peer).map(|peer| &peer.hello.identity) else {
             return;
@@ -301,7 +301,7 @@ impl Channels {
         }
     }
 
-    /// The channel counts when it has been good for long enough.
+    /// Marks a channel as trusted when its hold is over.
     fn trust(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else { return };
         if !peer.trusted && peer.trusted_from.is_some_and(|from| from <= now) {
@@ -349,11 +349,11 @@ impl Channels {
         }
     }
 
-    /// A channel is gone against this node's will.
+    /// Handles the unintended loss of a channel.
     fn fail(&mut self, now: Instant, id: &ChannelId, loss: Loss, out: Out<'_>) {
         self.was_unanswered |= loss == Loss::Unreachable;
         let Some(channel) = self.table.get(id) else { return };
-        // The peer took the introduction and then heard nothing of a heartbeat, the first of which is large.
+        // The handshake succeeded, but no heartbeat was answered. The first heartbeat is large.
         let is_mute =
             channel.peer().is_some_and(|peer| peer.up.is_none()) && matches!(loss, Loss::Silent(_) | Loss::PeerSilent);
         let greeted = channel.peer().is_some();
@@ -370,7 +370,7 @@ impl Channels {
         hang_up(id, out);
     }
 
-    /// Takes a channel out of the table and tells of it.
+    /// Removes a channel from the table, and reports it as down if it was up.
     fn part(&mut self, now: Instant, id: &ChannelId, loss: Loss, out: Out<'_>) {
         let Some(channel) = self.table.remove(id) else { return };
         let Stage::Greeted(peer) = channel.stage else { return };
@@ -400,14 +400,14 @@ impl Channels {
     }
 }
 
-/// Notes whether answers come on a channel that is up.
+/// Records whether answers arrive in time on a channel that is up.
 fn freshen(id: &ChannelId, peer: &mut table::Peer, fresh: bool, out: Out<'_>) {
     if peer.up.is_some() && core::mem::replace(&mut peer.fresh, fresh) != fresh {
         out.push(Effect::Fresh { id: id.clone(), peer: peer.hello.identity.name.clone(), fresh });
     }
 }
 
-/// Closes the connection of a channel; a relayed one has none of its own.
+/// Closes the connection of a channel. A relayed channel has no connection of its own.
 fn hang_up(id: &ChannelId, out: Out<'_>) {
     if let ChannelId::Direct(conn) = id {
         out.push(Effect::Close { conn: *conn });
@@ -441,7 +441,7 @@ mod tests {
         Channels::new(&Settings::new("c", identity, vec![]), Pcg32::seed_from_u64(1))
     }
 
-    /// Both ends had dialled, and the other one closes one of the two connections.
+    /// Both ends dialled, and the other end closes one of the two connections.
     #[test]
     fn v6_of_two_channels_on_one_network_only_the_loss_of_the_last_is_a_failure() {
         let (mut channels, peer, start) = (channels("me"), channels("peer"), Instant::ZERO);

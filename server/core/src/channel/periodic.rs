@@ -1,4 +1,4 @@
-//! Periodic work, once per heartbeat: time limits, holds, answers, duplicate channels, dialling.
+//! Periodic work of channels, once per heartbeat: timeouts, holds, answers, duplicate channels, dialling.
 
 use alloc::vec::Vec;
 
@@ -17,10 +17,10 @@ use crate::{
 
 /// How long two channels to one peer on one network may coexist before one is closed.
 const DUPLICATE_GRACE: Duration = Duration::from_secs(1);
-/// How many times slower heartbeats are on a link without a watcher, at least. The factor grows with the number of
+/// Minimum factor by which heartbeats are slower on a link without a watcher. The factor grows with the number of
 /// channels, so all such links together cost no more than one watched link (V8).
 const SLOW_LEAST: u32 = 50;
-/// How much slower a peer may be at most; beyond that it is taken to be as slow as this.
+/// Maximum factor by which slow heartbeats extend the silence timeout.
 const SLOWEST: f64 = 2_000.0;
 
 impl Channels {
@@ -42,8 +42,8 @@ impl Channels {
         self.arm_silence(now, out);
     }
 
-    /// Whether this node needs its peers urgently. Then all holds are short, and so are the pauses between connection
-    /// attempts.
+    /// Sets whether this node needs its peers urgently. If so, all holds are short, and so are the pauses between
+    /// connection attempts.
     pub fn set_urgent(&mut self, now: Instant, urgent: bool, out: Out<'_>) {
         if !self.damper.set_urgent(urgent) {
             return;
@@ -54,21 +54,21 @@ impl Channels {
         }
     }
 
-    /// Returns the peers whose hold is longer than any after a first failure.
+    /// Returns the peers whose hold exceeds the longest hold after a first failure.
     pub fn long_holds(&self) -> Vec<NodeName> {
         let peers = self.table.ids().into_iter().filter_map(|id| self.table.get(&id)?.peer());
         let held = peers.filter(|peer| !peer.trusted && peer.hold > self.damper.first_hold_limit());
         held.map(|peer| peer.hello.identity.name.clone()).collect()
     }
 
-    /// Limits the hold of a peer to the longest one after a first failure.
+    /// Limits the hold of a peer to the longest hold after a first failure.
     pub fn limit_hold(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
         for id in self.table.of_peer(peer).to_vec() {
             self.shorten(now, &id, self.damper.first_hold_limit(), out);
         }
     }
 
-    /// Shortens the hold of a channel. The time for which it has been stable already counts.
+    /// Shortens the hold of a channel. The time for which the channel has been stable counts towards the hold.
     fn shorten(&mut self, now: Instant, id: &ChannelId, most: Duration, out: Out<'_>) {
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else { return };
         let Some(from) = peer.trusted_from.filter(|from| !peer.trusted && *from > now) else { return };
@@ -79,10 +79,10 @@ impl Channels {
         self.trust(now, id, out);
     }
 
-    /// Checks a channel that may fall silent between two heartbeats, so that all nodes that lose a peer notice it at
-    /// nearly the same time.
+    /// Checks the channels whose silence timeout expires between two heartbeats. So all nodes that lose a peer notice
+    /// the loss at nearly the same time.
     pub fn on_silence(&mut self, now: Instant, out: Out<'_>) {
-        // After a pause of its own the node first has to leave that out of the silence: the heartbeat does.
+        // If this node was paused, the pause must first be subtracted from the silence. The heartbeat timer does that.
         if self.next_beat.is_none_or(|beat| now >= beat) {
             return;
         }
@@ -94,7 +94,7 @@ impl Channels {
         self.arm_silence(now, out);
     }
 
-    /// Arms the time of the next channel that falls silent before the next heartbeat, if nothing is heard of it.
+    /// Arms a timer for the earliest silence timeout, if it expires before the next heartbeat.
     fn arm_silence(&self, now: Instant, out: Out<'_>) {
         let soon = now + self.heartbeat;
         let next = self.table.ids().iter().filter_map(|id| self.falls_silent(id)).filter(|at| *at < soon).min();
@@ -103,14 +103,14 @@ impl Channels {
         }
     }
 
-    /// When a greeted channel has been silent for too long.
+    /// Returns when the silence timeout of a greeted channel expires.
     fn falls_silent(&self, id: &ChannelId) -> Option<Instant> {
         let pulse = &self.table.get(id)?.peer()?.pulse;
         Some(pulse.echoed_at() + self.silence_limit(pulse) + Duration::from_nanos(1))
     }
 
-    /// How long a channel may be silent: the longer, the slower its heartbeats are and the less this node trusts its
-    /// timers.
+    /// Returns the silence timeout of a channel. The timeout grows with the heartbeat period, and with this node's
+    /// distrust of its timers.
     fn silence_limit(&self, pulse: &Pulse) -> Duration {
         let slowness = pulse.period().as_secs_f64() / self.heartbeat.as_secs_f64();
         self.distrust.widen(self.detect_timeout).mul_f64(slowness.clamp(1.0, SLOWEST))

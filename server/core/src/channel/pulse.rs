@@ -1,4 +1,4 @@
-//! The heartbeats of one channel: what was sent and echoed, and the resulting round-trip time and losses.
+//! Heartbeat state of one channel: sent and echoed heartbeats, round-trip time and losses.
 
 use super::clock::at_least;
 use crate::{
@@ -6,7 +6,7 @@ use crate::{
     wire::{Beat, Validity, Vote},
 };
 
-/// How many sent heartbeats are remembered for measuring; later echoes are not measured.
+/// Number of sent heartbeats whose times are remembered. Echoes of older heartbeats are not measured.
 const REMEMBERED: u64 = 64;
 
 /// Heartbeats of one channel, both ways.
@@ -23,11 +23,11 @@ pub struct Pulse {
     checks: u32,
     /// When the next heartbeat is due.
     due: Instant,
-    /// Longest time between two heartbeats, of this end and of the other.
+    /// Heartbeat periods of this end and of the other end.
     periods: (Duration, Duration),
-    /// Whether the other end must notice soon if this one falls silent.
+    /// Whether the other end must notice soon if this end falls silent.
     prompted: bool,
-    /// Whether the other end was asked to hurry and has not answered since.
+    /// Whether the other end was asked for faster heartbeats and has not answered since.
     hurried: bool,
 }
 
@@ -40,18 +40,18 @@ pub struct Word {
     pub distrust: bool,
     /// Whether this end must notice soon if the other falls silent.
     pub prompt: bool,
-    /// Longest time between two heartbeats, if it were for this end alone.
+    /// The heartbeat period that this end wants.
     pub period: Duration,
-    /// Whether this end keeps to that also when the other one could do with fewer.
+    /// Whether this end keeps its period even if the other end wants a longer one.
     pub full_rate: bool,
-    /// A right to act, shared with the other end.
+    /// A lease, shared with the other end.
     pub lease: Option<Validity>,
     /// This node's lease vote.
     pub vote: Option<Vote>,
 }
 
 impl Pulse {
-    /// The pulse of a channel that begins now.
+    /// Creates the heartbeat state of a new channel.
     pub fn new(now: Instant) -> Self {
         Self {
             sent: 0,
@@ -70,7 +70,7 @@ impl Pulse {
         }
     }
 
-    /// The next heartbeat to send.
+    /// Returns the next heartbeat to send.
     pub fn beat(&mut self, now: Instant, word: Word) -> Beat {
         self.sent += 1;
         self.sent_at[(self.sent % REMEMBERED) as usize] = now;
@@ -81,7 +81,7 @@ impl Pulse {
         Beat { seq, echo, held, wanted, distrust, prompt, period, lease, vote, applied: 0 }
     }
 
-    /// A moment of this end's clock that lies before the other end sent this heartbeat, as late as can be told.
+    /// Returns the latest time on this end's clock that certainly lies before the other end sent this heartbeat.
     pub fn given_after(&self, beat: &Beat) -> Option<Instant> {
         let known = beat.echo > 0 && beat.echo <= self.sent && self.sent - beat.echo < REMEMBERED;
         known.then(|| self.sent_at[(beat.echo % REMEMBERED) as usize] + at_least(beat.held))
@@ -102,14 +102,14 @@ impl Pulse {
         self.due <= now
     }
 
-    /// Whether the other end must notice soon if this one falls silent.
+    /// Whether the other end must notice soon if this end falls silent.
     pub fn prompted(&self) -> bool {
         self.prompted
     }
 
-    /// Heartbeats shall come at least this often, the other end's too as soon as it hears of it. If they did not yet,
-    /// silence counts from now on; if this is asked again before an answer came, from the first time. Returns whether
-    /// only an answer will show that the channel is as good as that.
+    /// Requests heartbeats with at most this period, also from the other end once it receives the request. If the
+    /// period was longer, silence counts from now; a repeated request before an answer does not restart it. Returns
+    /// whether an answer is still needed to confirm that the channel works at this rate.
     pub fn hurry(&mut self, now: Instant, period: Duration) -> bool {
         if self.period() > period && !core::mem::replace(&mut self.hurried, true) {
             self.echoed_at = self.echoed_at.max(now);
@@ -119,17 +119,17 @@ impl Pulse {
         self.hurried
     }
 
-    /// Whether the other end was asked to hurry and has not answered since.
+    /// Whether the other end was asked for faster heartbeats and has not answered since.
     pub fn is_hurried(&self) -> bool {
         self.hurried
     }
 
-    /// The longer one of both ends' times between heartbeats.
+    /// Returns the longer of the heartbeat periods of the two ends.
     pub fn period(&self) -> Duration {
         self.periods.0.max(self.periods.1)
     }
 
-    /// Handles a received heartbeat. Returns whether it answers one that was not answered before.
+    /// Handles a received heartbeat. Returns whether it answers a heartbeat that was unanswered so far.
     pub fn on_beat(&mut self, now: Instant, beat: &Beat) -> bool {
         if beat.seq > self.heard {
             self.heard = beat.seq;
@@ -158,13 +158,13 @@ impl Pulse {
         self.echoed_at
     }
 
-    /// How long no heartbeat was answered.
+    /// Returns the time since the last answer to a heartbeat.
     pub fn silence(&self, now: Instant) -> Duration {
         now.since(self.echoed_at)
     }
 
-    /// Whether an answer is overdue by a whole heartbeat. Called at each heartbeat, it also updates the share of
-    /// overdue ones.
+    /// Returns whether an answer is overdue by a whole heartbeat, and updates the share of overdue answers. Called at
+    /// each heartbeat.
     pub fn check(&mut self, now: Instant) -> bool {
         let overdue = self.silence(now) > self.period() * 3 + self.rtt.unwrap_or_default() * 2;
         self.late = self.late << 1 | u64::from(overdue);
@@ -172,7 +172,7 @@ impl Pulse {
         overdue
     }
 
-    /// Leaves `span` out of the silence: the node itself slept and could hear nothing.
+    /// Subtracts `span` from the silence, because this node slept and could receive nothing.
     pub fn forgive(&mut self, span: Duration) {
         self.echoed_at = self.echoed_at + span;
     }

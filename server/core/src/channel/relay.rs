@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl Channels {
-    /// Opens a channel to `peer` through `via`. Nothing happens when there is one or `via` cannot be reached.
+    /// Opens a channel to `peer` through `via`. Does nothing if the channel exists or `via` is unreachable.
     pub fn open_relay(&mut self, now: Instant, via: &NodeName, peer: &NodeName, out: Out<'_>) {
         let id = ChannelId::Relayed { via: via.clone(), peer: peer.clone() };
         if self.table.get(&id).is_some() || !self.table.has_direct(via) {
@@ -29,7 +29,7 @@ impl Channels {
         self.send(&id, Frame::Hello(self.hello.clone()), out);
     }
 
-    /// A frame of a relayed channel came in from a neighbour: for this node, or to be passed on.
+    /// Handles a relayed frame from a neighbour. The frame is for this node, or is to be forwarded.
     pub(super) fn on_relay(
         &mut self,
         now: Instant,

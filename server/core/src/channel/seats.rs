@@ -1,6 +1,6 @@
-//! Channels to the seats of sites. A seat moves to another node when the primary of its site changes, and its peers are not
-//! to take that for a failure. So a lost connection to a seat is not a lost channel: only silence counts. The channel stays
-//! without its connection until another one to the same seat is up, or its time is over.
+//! Channels to the seats of sites. A seat moves to another node when the primary of its site changes, and its peers
+//! must not treat that as a failure. So a lost connection to a seat is not a lost channel: only silence counts. The
+//! channel stays without a connection until another channel to the same seat is up, or the silence timeout expires.
 
 use super::{
     Channels,
@@ -14,7 +14,8 @@ use crate::{
 };
 
 impl Channels {
-    /// The connection of a channel is gone. Returns whether the channel stays: it is up, and leads to a seat.
+    /// Handles the loss of a channel's connection. Returns whether the channel stays, because it is up and leads to a
+    /// seat.
     pub(super) fn outlive(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) -> bool {
         let Some(channel) = self.table.get_mut(id) else { return false };
         let remote = channel.remote.clone().filter(|_| channel.dialled);
@@ -30,7 +31,7 @@ impl Channels {
         true
     }
 
-    /// A seat has introduced itself. Nothing more is taken from earlier seats of its site.
+    /// Handles the hello of a seat. Closes the connections to earlier seats of its site.
     pub(super) fn replace_seat(&mut self, now: Instant, hello: &Hello, out: Out<'_>) {
         self.gate.on_seat(hello);
         for old in self.table.older_seats(hello) {
@@ -44,7 +45,7 @@ impl Channels {
 }
 
 impl Channel {
-    /// Whether its connection is gone.
+    /// Whether the channel has lost its connection.
     pub(super) fn is_cut(&self) -> bool {
         self.peer().is_some_and(|peer| peer.cut)
     }

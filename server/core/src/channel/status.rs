@@ -9,7 +9,7 @@ use crate::{
 };
 
 impl Channels {
-    /// How far the node distrusts its timers.
+    /// Returns the score for this node's distrust of its timers.
     pub fn distrust(&self) -> u32 {
         self.distrust.level()
     }
@@ -19,23 +19,24 @@ impl Channels {
         self.peer_distrust.contains(peer)
     }
 
-    /// Returns the time from which the first channel to a peer counts; none if no direct channel is up.
+    /// Returns the earliest time from which a channel to a peer is trusted; none if no direct channel is up.
     pub fn trusted_from(&self, peer: &NodeName) -> Option<Instant> {
         self.table.of_peer(peer).iter().filter_map(|id| self.table.get(id)?.peer()?.trusted_from).min()
     }
 
-    /// Returns whether a peer answers heartbeats in time, also on a channel that does not count yet.
+    /// Returns whether a peer answers heartbeats in time, even on a channel that is not trusted yet.
     pub fn is_connected(&self, peer: &NodeName) -> bool {
         let channels = self.table.of_peer(peer);
         channels.iter().filter_map(|id| self.table.get(id)?.peer()).any(|one| one.up.is_some() && one.fresh && !one.cut)
     }
 
-    /// How many channels and dial targets there are.
+    /// Returns the numbers of channels and of dial targets.
     pub fn sizes(&self) -> (usize, usize) {
         (self.table.len(), self.dialer.len())
     }
 
-    /// The channels to a peer with their figures, including missing ones. `active` is the one that carries messages.
+    /// Returns the status of the channels to a peer, including missing channels. `active` is the channel that carries
+    /// messages.
     pub fn status(
         &self,
         now: Instant,

@@ -1,4 +1,4 @@
-//! The channels there are, and look-ups among them.
+//! The table of all channels, with look-ups by id and by peer.
 
 use alloc::{
     boxed::Box,
@@ -40,33 +40,33 @@ impl ChannelId {
 /// A channel.
 #[derive(Clone, Debug)]
 pub struct Channel {
-    /// Whether this end opened it.
+    /// Whether this end opened the channel.
     pub dialled: bool,
     /// Network, once known; none when relayed.
     pub network: Option<Network>,
     /// The other end's address; none when relayed.
     pub remote: Option<Address>,
-    /// When it came to its stage.
+    /// When the channel entered its stage.
     pub since: Instant,
-    /// How far it has come.
+    /// Progress of the connection setup.
     pub stage: Stage,
 }
 
-/// How far a channel has come.
+/// Stage of a channel's connection setup.
 #[derive(Clone, Debug)]
 pub enum Stage {
     /// The transport is connecting.
     Dialling,
-    /// Connected; the introductions are not done.
+    /// Connected; the handshake is not complete.
     Greeting,
-    /// Both ends know each other.
+    /// The handshake is complete.
     Greeted(Box<Peer>),
 }
 
 /// The other end of a greeted channel.
 #[derive(Clone, Debug)]
 pub struct Peer {
-    /// How it introduced itself.
+    /// The peer's handshake message.
     pub hello: Arc<Hello>,
     /// Heartbeats.
     pub pulse: Pulse,
@@ -74,28 +74,28 @@ pub struct Peer {
     pub up: Option<Instant>,
     /// Whether answers come in time.
     pub fresh: bool,
-    /// How long it must stay good before it counts.
+    /// How long the channel must stay good before it is trusted.
     pub hold: Duration,
-    /// From when on it counts; never when relayed.
+    /// Time from which the channel is trusted; never when relayed.
     pub trusted_from: Option<Instant>,
-    /// Whether it counts.
+    /// Whether the channel is trusted.
     pub trusted: bool,
-    /// Whether the connection is gone, and the peer may come back on another one.
+    /// Whether the connection is lost, and the peer may return on another connection.
     pub cut: bool,
     /// Index of the last entry of the log that the peer has applied.
     pub applied: u64,
     /// Whether the peer needs the link.
     pub wants: bool,
-    /// Whether it was told that answers take longer than leases allow.
+    /// Whether a round-trip time that is too long for leases was already reported.
     pub far: bool,
-    /// The lease that it was told of last here, and its end.
+    /// The grant and the end of the last lease that this channel carried.
     pub told: (Epoch, Instant),
     /// The grant, and the number of its voter sets, in the last lease vote that this channel carried.
     pub supported: (Epoch, u64),
 }
 
 impl Peer {
-    /// A peer that has just introduced itself.
+    /// Creates the state of a peer that has just completed the handshake.
     pub fn new(now: Instant, hello: Arc<Hello>) -> Self {
         let pulse = Pulse::new(now);
         Self {
@@ -148,9 +148,9 @@ impl Channel {
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     channels: BTreeMap<ChannelId, Channel>,
-    /// The greeted ones, by the peers they lead to.
+    /// The greeted channels, by peer.
     by_peer: BTreeMap<NodeName, BTreeSet<ChannelId>>,
-    /// How many are not greeted.
+    /// Number of channels that are not greeted.
     greeting: usize,
     last: BTreeMap<NodeName, (NodeId, Boot)>,
 }
@@ -162,7 +162,7 @@ impl Table {
         self.channels.insert(id, channel);
     }
 
-    /// The other end of a channel introduced itself.
+    /// Marks a channel as greeted, with the hello of the other end.
     pub fn greet(&mut self, now: Instant, id: &ChannelId, hello: Arc<Hello>) -> Option<&Channel> {
         let channel = self.channels.get_mut(id).filter(|channel| channel.peer().is_none())?;
         self.greeting -= 1;
@@ -182,7 +182,7 @@ impl Table {
         self.channels.get_mut(id)
     }
 
-    /// Takes a channel out.
+    /// Removes a channel.
     pub fn remove(&mut self, id: &ChannelId) -> Option<Channel> {
         let channel = self.channels.remove(id)?;
         match channel.peer() {
@@ -210,12 +210,12 @@ impl Table {
         self.channels.values().filter_map(Channel::peer)
     }
 
-    /// How many there are.
+    /// Returns the number of channels.
     pub fn len(&self) -> usize {
         self.channels.len()
     }
 
-    /// How many are not greeted.
+    /// Returns the number of channels that are not greeted.
     pub fn greeting(&self) -> usize {
         self.greeting
     }
@@ -261,12 +261,12 @@ impl Table {
         self.to(name).filter(|(.., peer)| peer.cut).map(|(id, ..)| id.clone()).collect()
     }
 
-    /// The data folder and the boot that a channel to a node of that name led to last.
+    /// Returns the data folder and the boot that the last channel to a node of this name led to.
     pub fn last(&self, name: &NodeName) -> Option<(NodeId, Boot)> {
         self.last.get(name).copied()
     }
 
-    /// A channel to this boot is up.
+    /// Records that a channel to this boot is up.
     pub fn note_last(&mut self, identity: &Identity) {
         self.last.insert(identity.name.clone(), (identity.id, identity.boot));
     }
@@ -315,8 +315,8 @@ impl Table {
         }
     }
 
-    /// All but the oldest of the channels that lead to one peer on one network and have been up for `grace`, where the
-    /// peer's name is greater than `me`.
+    /// Returns the duplicates to close: all but the oldest of the channels that lead to one peer on one network and
+    /// have been up for `grace`. Considers only peers whose name is greater than `me`.
     pub fn duplicates(&self, now: Instant, grace: Duration, me: &NodeName) -> Vec<ChannelId> {
         let mut extra = Vec::new();
         for name in self.by_peer.iter().filter(|(name, ids)| ids.len() > 1 && *name > me).map(|(name, _)| name) {
@@ -336,7 +336,7 @@ impl Table {
         extra
     }
 
-    /// Leaves a pause of this node's own out of a channel's silence.
+    /// Subtracts a pause of this node from a channel's silence.
     pub fn forgive(&mut self, id: &ChannelId, span: Duration) {
         if let Some(channel) = self.channels.get_mut(id) {
             channel.since = channel.since + span;

@@ -1,4 +1,4 @@
-//! Requests made at this node: their way to the primary, and the callers that wait for results.
+//! Tracks the coordination requests made at this node: forwarding to the primary, and callers that wait for results.
 //!
 //! ```text
 //!   ask --unsent--> sent to the primary --applied here, or refused there--> answered --granted, passed--> over
@@ -24,7 +24,7 @@ use crate::{
     wire::{Act, Answer, Denial, Done, Request},
 };
 
-/// Most requests sent and not answered.
+/// Maximum number of requests that are sent and not answered.
 const WINDOW: usize = 1024;
 /// Up to this number, each request is sent on its own. Above it, new requests wait and are sent together.
 const EAGER: usize = 32;
@@ -33,15 +33,15 @@ const EAGER: usize = 32;
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Asks {
     next: u64,
-    /// By number.
+    /// Open requests by number.
     asked: BTreeMap<u64, Ask>,
     /// Requests that were not sent under any grant yet.
     unsent: BTreeSet<u64>,
-    /// Answers that count when this revision of this grant is committed.
+    /// Answers that are held back until this revision of this grant is committed.
     pending: BTreeMap<(Epoch, Revision), Vec<(u64, Answer)>>,
-    /// Answered requests that wait for more, by what they wait for.
+    /// Answered requests that wait for a further event, by the object that they wait on.
     waits: BTreeMap<On, BTreeMap<u64, Wait>>,
-    /// The same by their tickets.
+    /// Location of each open request and each wait, by ticket.
     tickets: BTreeMap<u64, Place>,
 }
 
@@ -59,7 +59,7 @@ struct Ask {
     sent: Option<Epoch>,
 }
 
-/// Where something happens that is waited for.
+/// The object that a request waits on.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 enum On {
     Name(Path, SessionId),
@@ -82,17 +82,17 @@ enum Awaited {
 }
 
 impl Asks {
-    /// No requests. Their numbers are higher than `last`.
+    /// Creates an empty table. New requests get numbers higher than `last`.
     pub fn after(last: u64) -> Self {
         Self { next: last, ..Self::default() }
     }
 
-    /// How many wait.
+    /// Returns the number of waiting callers.
     pub fn len(&self) -> usize {
         self.tickets.len()
     }
 
-    /// A caller makes a request.
+    /// Queues the request of a caller.
     pub fn ask(&mut self, ticket: u64, request: Request, patience: Patience) {
         self.next += 1;
         self.unsent.insert(self.next);
@@ -100,7 +100,7 @@ impl Asks {
         self.asked.insert(self.next, Ask { ticket, request, patience, sent: None });
     }
 
-    /// The caller has stopped waiting. The request may still take effect.
+    /// Forgets a request whose caller has stopped waiting. The request may still take effect.
     pub fn forget(&mut self, ticket: u64) {
         match self.tickets.remove(&ticket) {
             Some(Place::Asked(number)) => {
@@ -112,7 +112,7 @@ impl Asks {
         }
     }
 
-    /// The requests to send to the primary of `epoch` now, and the lowest number without an answer.
+    /// Returns the requests to send to the primary of `epoch` now, and marks them as sent.
     pub fn take(&mut self, epoch: Epoch, limit: bool) -> Vec<(u64, Request)> {
         let under_way = self.asked.len() - self.unsent.len();
         let room = match limit {
@@ -132,31 +132,31 @@ impl Asks {
         taken
     }
 
-    /// The lowest number that is not answered.
+    /// Returns the lowest request number without an answer.
     pub fn least(&self) -> u64 {
         self.asked.keys().next().copied().unwrap_or(self.next + 1)
     }
 
-    /// The first entry of a new grant was applied here. Earlier requests without a log entry can take effect no more, and
-    /// answers that were held back rest on entries that are lost.
+    /// Handles the first entry of a new grant. Earlier requests without a log entry can no longer take effect, and are
+    /// sent again. Held-back answers of earlier grants depend on lost entries, and are dropped.
     pub fn on_begin(&mut self, epoch: Epoch) {
         self.pending = self.pending.split_off(&(epoch, Revision::default()));
         let lost = self.asked.iter().filter(|(_, ask)| ask.sent.is_some_and(|sent| sent < epoch));
         self.unsent.extend(lost.map(|(number, _)| *number));
     }
 
-    /// The next seat of the same primary has begun. What the seat before it had not shared is lost.
+    /// Handles the start of the next seat of the same primary. Anything that the previous seat had not shared is lost.
     pub fn on_next_seat(&mut self) {
         self.pending.clear();
         self.resend();
     }
 
-    /// Sent requests may be lost. They are sent again, and the primary ignores those that it has.
+    /// Queues all sent requests again, since they may be lost. The primary ignores duplicates.
     pub fn resend(&mut self) {
         self.unsent.extend(self.asked.keys().copied());
     }
 
-    /// This node does not know how its open requests ended. Their callers must ask again.
+    /// Ends all sent requests and all waits with `answer`, because their results are unknown. The callers must retry.
     pub fn miss(&mut self, answer: &Answer, out: Out<'_>) {
         let sent: Vec<u64> = self.asked.keys().filter(|number| !self.unsent.contains(number)).copied().collect();
         for number in sent {
@@ -174,12 +174,13 @@ impl Asks {
         self.pending.clear();
     }
 
-    /// An answer that counts when all up to its revision is committed under the grant that it was given under.
+    /// Holds an answer back until the log is committed up to its revision, under the grant that gave the answer.
     pub fn hold_back(&mut self, number: u64, answer: Answer) {
         self.pending.entry((answer.epoch, answer.revision)).or_default().push((number, answer));
     }
 
-    /// All before this revision was told, and this grant began last: answers that were held back for that count now.
+    /// Delivers the held-back answers that are due: everything before `below` is published, and `begun` is the latest
+    /// grant.
     pub fn release(&mut self, begun: Epoch, below: Revision, out: Out<'_>) {
         while let Some(entry) = self.pending.first_entry().filter(|entry| *entry.key() < (begun, below)) {
             for (number, answer) in entry.remove() {
@@ -188,7 +189,7 @@ impl Asks {
         }
     }
 
-    /// A request was answered.
+    /// Handles the answer to a request.
     pub fn on_answer(&mut self, number: u64, answer: Answer, out: Out<'_>) {
         let Some(ask) = self.asked.remove(&number) else { return };
         self.unsent.remove(&number);
@@ -202,7 +203,7 @@ impl Asks {
         let (Some(session), Some((what, path))) = (session, awaited) else {
             return out.push(last(ticket, Reply::Answer(answer)));
         };
-        // A waiting caller receives its result, and later the end of what it holds.
+        // A waiting caller receives its result now, and another reply when it loses what it holds.
         if what == Awaited::Loss {
             out.push(Effect::Reply { ticket, reply: Reply::Answer(answer), last: false });
         }
@@ -228,7 +229,8 @@ impl Asks {
         }
     }
 
-    /// Something changed for good. `is_over` tells whether a session is over: then that is why it waits no longer.
+    /// Ends the waits that a committed change resolves. `is_over` says whether a session has ended; if so, that is the
+    /// reason in the reply.
     pub fn on_news(&mut self, epoch: Epoch, news: &News, is_over: impl Fn(SessionId) -> bool, out: Out<'_>) {
         let answer = |outcome| Answer { epoch, revision: news.revision, outcome };
         match &news.what {
@@ -265,7 +267,7 @@ impl Asks {
         }
     }
 
-    /// Ends the waits at a place for which `end` says how.
+    /// Ends each wait on an object for which `end` returns a reply.
     fn meet(&mut self, on: &On, out: Out<'_>, end: impl Fn(&Wait) -> Option<Reply>) {
         let Some(waits) = self.waits.get(on) else { return };
         let over: Vec<(u64, Wait, Reply)> =
@@ -284,7 +286,8 @@ impl Asks {
     }
 }
 
-/// What the caller still waits for after an answer, and where: a name, a barrier, or the session itself.
+/// Returns the event that the caller still waits for after an answer, and where: a name, a barrier, or the session
+/// itself.
 fn awaited(done: &Done, act: &Act, patience: Patience) -> Option<(Awaited, Option<Path>)> {
     match (done, act, patience) {
         (_, _, Patience::Answer) => None,
@@ -302,7 +305,7 @@ fn awaited(done: &Done, act: &Act, patience: Patience) -> Option<(Awaited, Optio
     }
 }
 
-/// How a step at a barrier ends a wait there, if it does.
+/// Returns the result of a wait at a barrier, if this step ends the wait.
 fn met(wait: &Wait, at: u64, step: &BarrierStep) -> Option<Result<Done, Denial>> {
     let Awaited::Passage { generation, out } = wait.what else { return None };
     match step {
@@ -314,7 +317,7 @@ fn met(wait: &Wait, at: u64, step: &BarrierStep) -> Option<Result<Done, Denial>>
     }
 }
 
-/// The last reply to a request.
+/// Builds the last reply to a request.
 pub fn last(ticket: u64, reply: Reply) -> Effect {
     Effect::Reply { ticket, reply, last: true }
 }
@@ -341,7 +344,7 @@ mod tests {
         asks.ask(7, Request { session: None, id: None, act: Act::Renew, permission: None }, Patience::Answer);
         let (number, _) = asks.take(Epoch(3), true).pop().unwrap();
         asks.hold_back(number, refusal(3));
-        // The next primary lacks the entries that the refusal rests on, and has others in their place.
+        // The next primary lacks the entries that the refusal depends on, and has other entries in their place.
         asks.on_begin(Epoch(4));
         asks.release(Epoch(4), Revision(9), &mut out);
         assert_eq!(out, []);

@@ -25,7 +25,7 @@ pub enum Key {
     HoldOff,
 }
 
-/// The timers of a replica. Their ends are points in a time that leaves out uncounted spans.
+/// The timers of a replica. Their deadlines are on a time scale that omits the spans that do not count.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Clocks {
     ends: BTreeMap<Key, Instant>,
@@ -36,8 +36,8 @@ pub struct Clocks {
     idle: Option<Instant>,
 }
 
-/// A time span, extended by 1/32 so that it is over by every client's clock: that clock may be 1 % slow and this one 1
-/// % fast.
+/// Extends a time span by 1/32, so that it is over by every client's clock. The client's clock may be 1 % slow, and
+/// this node's 1 % fast.
 fn with_margin(span: Duration) -> Duration {
     span + span / 32
 }
@@ -78,24 +78,24 @@ impl Clocks {
         due
     }
 
-    /// There is no primary from now on: all timers pause.
+    /// Pauses all timers, because there is no primary.
     pub fn halt(&mut self, now: Instant) {
         self.idle.get_or_insert(now);
     }
 
-    /// There is a primary again: each timer continues with its remaining time.
+    /// Resumes all timers with their remaining times, because there is a primary again.
     pub fn go_on(&mut self, now: Instant) {
         if let Some(since) = self.idle.take() {
             self.put_off(now.since(since));
         }
     }
 
-    /// This node was late by this span, and may have missed keep-alives.
+    /// Extends all timers by a span during which this node may have missed keep-alives.
     pub fn put_off(&mut self, span: Duration) {
         self.uncounted += span;
     }
 
-    /// How long a clock still runs.
+    /// Returns the remaining time of a timer.
     pub fn left(&self, now: Instant, key: &Key) -> Option<Duration> {
         let now = self.counted(now);
         self.ends.get(key).map(|end| end.since(now))
@@ -116,7 +116,7 @@ impl Clocks {
         self.ends.iter().filter_map(clock).collect()
     }
 
-    /// How many run.
+    /// Returns the number of running timers.
     pub fn len(&self) -> usize {
         self.ends.len()
     }

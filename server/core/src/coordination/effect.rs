@@ -11,25 +11,25 @@ use crate::{
 /// An effect of coordination.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
-    /// Say this to a peer.
+    /// Send a message to a peer.
     Say {
         /// The peer.
         peer: NodeName,
         /// The message.
         talk: Talk,
     },
-    /// A request was answered, or what it acquired has ended.
+    /// Reply to a caller: its request was answered, or it lost what the request acquired.
     Reply {
-        /// Of the request.
+        /// Ticket of the request.
         ticket: u64,
         /// The reply.
         reply: Reply,
-        /// Whether nothing more follows.
+        /// Whether this is the last reply.
         last: bool,
     },
     /// Publish an update to watchers.
     Publish(Update),
-    /// Say so when it is this time: non-voters are sent news then.
+    /// Arm a timer for the next round of updates to the non-voters.
     ArmRound {
         /// The time.
         at: Instant,
@@ -41,7 +41,7 @@ pub enum Effect {
 pub enum Reply {
     /// The answer.
     Answer(Answer),
-    /// What the request acquired has ended. The last reply.
+    /// The caller lost what the request acquired. This is the last reply.
     Lost(End),
 }
 
@@ -50,20 +50,20 @@ pub enum Reply {
 pub struct Update {
     /// The epoch with which the state began.
     pub origin: Epoch,
-    /// The revision up to which they know everything then.
+    /// The revision up to which watchers are current after this update.
     pub revision: Revision,
     /// The changes; none if the whole state was replaced and must be read again.
     pub news: Option<Arc<[News]>>,
 }
 
-/// When a request has received its last reply.
+/// The event at which a request receives its last reply.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Patience {
-    /// For the answer.
+    /// When the request is answered.
     Answer,
     /// When the request is granted, or all participants are at the barrier.
     Granted,
-    /// When what was granted has ended; for a session, when the session has ended.
+    /// When the caller loses what was granted; for a session, when the session has ended.
     Lost,
 }
 

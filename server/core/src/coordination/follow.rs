@@ -1,4 +1,4 @@
-//! The side of a member: it takes entries from the primary, and applies committed ones.
+//! The follower side of log replication: a member receives entries from the primary, and applies the committed ones.
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,7 @@ use crate::{
     wire::{Answer, Batch, Denial, Memory, Piece, Talk},
 };
 
-/// A whole state that is coming in.
+/// A snapshot of the state that is being received.
 #[derive(Clone, Hash, Debug)]
 pub struct Incoming {
     next: u32,
@@ -21,7 +21,7 @@ pub struct Incoming {
 }
 
 impl Coordination {
-    /// Another one leads from here on, and asks how far the replica here goes.
+    /// Handles the question of a new primary how far this node's replica goes.
     pub(super) fn on_recall(&mut self, from: &Identity, epoch: Epoch, out: Out<'_>) {
         if self.is_leader(from, epoch) {
             self.promised = epoch;
@@ -46,7 +46,7 @@ impl Coordination {
             return out.push(say(&from.name, Talk::Recalled { epoch, memory }));
         };
         if !batch.entries.iter().all(|entry| replica.take(entry)) {
-            // It went another way: the whole state is needed.
+            // The log has diverged, so the whole state is needed.
             let memory = Memory { started: self.started, head: None };
             return out.push(say(&from.name, Talk::Recalled { epoch, memory }));
         }
@@ -97,7 +97,7 @@ impl Coordination {
         self.conclude(now, out);
     }
 
-    /// The primary lacks entries that this node has.
+    /// Sends the primary the entries that it lacks, or the whole state.
     pub(super) fn on_fetch(
         &mut self,
         now: Instant,
@@ -128,7 +128,7 @@ impl Coordination {
         }
     }
 
-    /// Requests made here that changed nothing.
+    /// Handles the denials of requests that were made at this node.
     pub(super) fn on_denials(
         &mut self,
         from: &Identity,

@@ -1,19 +1,19 @@
-//! Recent changes, for watchers that resume: as many as the limit allows (L1).
+//! Bounded history of recent coordination changes, for watchers that resume (L1).
 
 use alloc::{collections::VecDeque, vec::Vec};
 
 use super::state::{News, What};
 use crate::types::Revision;
 
-/// Most news kept.
+/// Maximum number of stored changes.
 const KEPT: usize = 16_384;
-/// Most bytes of the values in them, about.
+/// Approximate limit for the bytes of the values in the stored changes.
 const KEPT_BYTES: usize = 16 * 1024 * 1024;
 
-/// The news that are kept.
+/// The stored changes.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct History {
-    /// All after this revision are kept.
+    /// All changes after this revision are stored.
     since: Revision,
     news: VecDeque<News>,
     bytes: usize,

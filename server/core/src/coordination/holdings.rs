@@ -1,6 +1,6 @@
-//! What the session of an agent has: the names of the instances on its node.
+//! Looks up the names that the session of an agent holds for the instances on its node.
 //!
-//! The next seat of a site continues with what the last one had.
+//! The next seat of a site continues with the names of the previous seat.
 
 use alloc::vec::Vec;
 
@@ -12,12 +12,12 @@ use crate::types::{Epoch, Identity, Path, Revision, SessionId, Token};
 pub struct Holdings {
     /// The session.
     pub session: SessionId,
-    /// Its names. It waits for those without a token.
+    /// The names of the session. The session still waits for the names without a token.
     pub names: Vec<(Path, Option<Token>)>,
 }
 
 impl State {
-    /// What the agent of this start of a node has.
+    /// Returns the session and the names of the agent of this start of a node.
     #[must_use]
     pub fn holdings(&self, member: &Identity) -> Option<Holdings> {
         let session = self.sessions().filter(|session| session.member.as_ref() == Some(member)).last()?;
@@ -28,10 +28,11 @@ impl State {
 }
 
 impl Coordination {
-    /// What the agent of this start of the node has by the whole log here, and the grant that this log follows.
+    /// Returns the holdings of this agent according to the whole local log, and the grant that this log follows.
     ///
-    /// Entries may not be known to be committed here. Those that gave a name to a running instance are: it was started after
-    /// that. And only this agent itself gives its names back while the grant lasts.
+    /// This node may not know yet that some entries are committed. But an entry that gave a name to a running instance
+    /// is committed, since the instance started after the commit. And only this agent releases its names while the
+    /// grant lasts.
     pub(crate) fn logged_holdings(&self) -> Option<(Epoch, Holdings)> {
         let replica = self.replica.as_ref()?;
         let mut state = replica.state.clone();

@@ -1,4 +1,4 @@
-//! The side of the primary: it takes the longest replica, decides requests, and updates all members.
+//! The primary's side of log replication: it adopts the longest replica, decides requests, and updates all members.
 //!
 //! ```text
 //!   Recalling --enough have answered--> Fetching --the longest replica is here--> Serving
@@ -26,14 +26,15 @@ use crate::{
     wire::{Answer, Batch, Begin, Denial, EntryKind, Head, Memory, Participant, Piece, Request, Talk},
 };
 
-/// Most batches of entries, or pieces of a state, on the way to one member; more wait and go together.
+/// Maximum number of batches, or pieces of a state, in flight to one member. Further entries wait and are sent
+/// together.
 const WINDOW: u32 = 2;
 /// Pause between two rounds of updates to the non-voters, for each non-voter. A round costs the primary about half of
 /// this, so updates take at most half of its time, however many non-voters there are.
 const ROUND_STEP: Duration = Duration::from_micros(200);
 /// Longest pause between two rounds of updates to the non-voters.
 const ROUND_MAX: Duration = Duration::from_millis(50);
-/// Most bytes of a piece of a state, about.
+/// Approximate maximum size of a piece of a state, in bytes.
 const PIECE_BYTES: usize = 256 * 1024;
 
 /// The state of this node as the primary.
@@ -42,7 +43,7 @@ pub struct Lead {
     grant: Grant,
     leads: Leads,
     since: Instant,
-    /// The answers of the members.
+    /// The members' responses about their replicas.
     memories: BTreeMap<Identity, Memory>,
     stage: Stage,
     pub longest: Longest,
@@ -52,9 +53,9 @@ pub struct Lead {
 enum Stage {
     /// The members are asked how far their replicas go.
     Recalling,
-    /// The longest replica is on its way, from this member and up to here.
+    /// The longest replica is being fetched from this member, up to this revision.
     Fetching(Identity, Revision),
-    /// Requests are carried out.
+    /// Requests are executed.
     Serving(Serving),
 }
 
@@ -62,37 +63,38 @@ enum Stage {
 struct Serving {
     /// The first entry of the grant. Earlier entries are committed only together with it.
     begin: Revision,
-    /// How far the replica went that was taken.
+    /// The end of the adopted replica.
     took: (Revision, Epoch),
     peers: BTreeMap<NodeName, Peer>,
-    /// The requests of each member that are in the log, as far as it may send them again.
+    /// Numbers of each member's requests that are in the log, and that the member may still send again.
     logged: BTreeMap<NodeName, BTreeSet<u64>>,
     round: Round,
 }
 
-/// When non-voters receive updates that none of them waits for: at once if the last round is long enough ago.
+/// Schedule of the updates to non-voters that no client waits for. They go at once if the last round is long enough
+/// ago.
 #[derive(Clone, Copy, Hash, Debug, Default)]
 struct Round {
-    /// Not before this.
+    /// Earliest time of the next round.
     next: Instant,
-    /// Whether a timer will tell that it is time.
+    /// Whether the timer for the next round is armed.
     armed: bool,
 }
 
-/// A member, as far as it is brought up to date.
+/// Replication progress of a member.
 #[derive(Clone, Hash, Debug)]
 struct Peer {
     identity: Identity,
-    /// Whether it was heard how far its replica goes.
+    /// Whether the member has reported how far its replica goes.
     known: bool,
-    /// Up to here it was sent the log, and up to here it has it.
+    /// The last revision sent to the member, and the last revision that the member holds.
     sent: Revision,
     held: Revision,
-    /// Up to here it was told that the log is committed, or knows it by itself.
+    /// The last revision that the member knows to be committed, from a message or by itself.
     told: Revision,
     /// The last entry that a client of this member requested.
     asked: Revision,
-    /// Batches and pieces that it has not acknowledged.
+    /// Batches and pieces that the member has not acknowledged.
     under_way: u32,
     /// Pieces of a state that are still to be sent.
     pieces: VecDeque<Piece>,
@@ -104,7 +106,7 @@ impl Peer {
         Self { identity, known: false, sent, held, told, asked, under_way: 0, pieces: VecDeque::new() }
     }
 
-    /// Sends the log as far as `wire` says, and how far it is committed.
+    /// Sends the log up to the limit in `wire`, and the committed revision.
     fn send_log(&mut self, replica: &Replica, wire: Wire<'_>, out: Out<'_>) {
         let Wire { name, epoch, pair, last, window } = wire;
         let batch = |after, entries| {
@@ -119,7 +121,7 @@ impl Peer {
             self.told = if pair { self.sent } else { replica.committed };
             out.push(batch(after, entries));
         }
-        // Tell the member at once what is committed, unless the entries themselves are on their way.
+        // Send the committed revision at once, unless committed entries are still to be sent.
         if self.told < replica.committed && self.sent >= replica.committed {
             self.told = replica.committed;
             out.push(batch(self.sent, Arc::new([])));
@@ -127,19 +129,19 @@ impl Peer {
     }
 }
 
-/// How the log goes to one member.
+/// Parameters for sending the log to one member.
 struct Wire<'a> {
     name: &'a NodeName,
     epoch: Epoch,
     /// Whether the primary and the member are a majority by themselves.
     pair: bool,
-    /// Up to here.
+    /// The last revision to send.
     last: Revision,
-    /// The limit of batches on their way.
+    /// Maximum number of batches in flight.
     window: u32,
 }
 
-/// A replica as pieces of a state.
+/// Splits the records of a replica into pieces for transfer.
 pub fn pieces(epoch: Epoch, replica: &Replica, records: Vec<Record>) -> impl Iterator<Item = Piece> {
     let (mut pieces, mut records) = (Vec::new(), records.into_iter().peekable());
     while records.peek().is_some() {
@@ -156,12 +158,12 @@ pub fn pieces(epoch: Epoch, replica: &Replica, records: Vec<Record>) -> impl Ite
 }
 
 impl Lead {
-    /// The voters by whose majorities it goes are others.
+    /// Replaces the voter sets whose majorities commit entries.
     pub fn set_configs(&mut self, configs: Configs) {
         self.leads.configs = configs;
     }
 
-    /// The grant under which it carries requests out, if it does.
+    /// Returns the epoch under which this primary executes requests; none if it does not serve yet.
     pub fn serves(&self) -> Option<Epoch> {
         matches!(self.stage, Stage::Serving(_)).then_some(self.grant.epoch)
     }
@@ -171,7 +173,7 @@ impl Lead {
         matches!(&self.stage, Stage::Fetching(source, _) if source == from)
     }
 
-    /// Whether majorities of these voters hold all up to here.
+    /// Whether majorities of these voters hold the log up to `committed`.
     pub fn is_held_by(&self, configs: &Configs, committed: Revision) -> bool {
         let Stage::Serving(serving) = &self.stage else { return false };
         let held: BTreeSet<NodeId> =
@@ -179,7 +181,7 @@ impl Lead {
         committed >= serving.begin && is_backed(configs, |id| *id == self.grant.primary.id || held.contains(id))
     }
 
-    /// Up to where majorities of the voters hold the log, when this node has it up to `end`.
+    /// Returns the last revision that majorities of the voters hold, given that this node's log ends at `end`.
     fn held(&self, serving: &Serving, end: Revision) -> Revision {
         let held = |id: &NodeId| {
             if *id == self.grant.primary.id {
@@ -213,7 +215,7 @@ impl Coordination {
         out.extend(silent.map(|identity| say(&identity.name, Talk::Recall { epoch })));
     }
 
-    /// A link to a member is up. Earlier messages may be lost.
+    /// Asks a member for its replica again when its link comes up, since earlier messages may be lost.
     pub(super) fn greet(&mut self, peer: &Identity, out: Out<'_>) {
         let Some(lead) = self.lead.as_mut() else { return };
         if !lead.leads.members.iter().any(|member| member.identity == *peer) {
@@ -260,8 +262,8 @@ impl Coordination {
             }
             Verdict::Wait if !settled || now.since(lead.since) < self.grace => {}
             Verdict::Wait | Verdict::Lost => {
-                // All holders learn that their sessions are lost, since nobody knows the old state. Holders that cannot
-                // be told may rely on their names for a while, so the new state grants no names until then.
+                // All holders learn that their sessions are lost, since nobody knows the old state. Unreachable holders
+                // may rely on their names for a while, so the new state grants no names until then.
                 let hold_off = self.longest_ttl;
                 let state = State::new(epoch, !hold_off.is_zero());
                 let mut replica = Replica::new(state, Revision::default());
@@ -275,7 +277,7 @@ impl Coordination {
         }
     }
 
-    /// Entries of the longest replica.
+    /// Handles fetched entries of the longest replica.
     pub(super) fn on_fetched(&mut self, now: Instant, from: &Identity, batch: &Batch, out: Out<'_>) {
         let Some(lead) = self.lead.as_ref().filter(|lead| lead.fetches_from(from)) else { return };
         if batch.epoch != lead.grant.epoch {
@@ -288,7 +290,7 @@ impl Coordination {
         self.on_fetched_state(now, out);
     }
 
-    /// Serves when all of the longest replica is here.
+    /// Starts to serve when the longest replica has arrived completely.
     pub(super) fn on_fetched_state(&mut self, now: Instant, out: Out<'_>) {
         let Some(Lead { stage: Stage::Fetching(source, end), memories, .. }) = &self.lead else { return };
         let took =
@@ -298,7 +300,7 @@ impl Coordination {
         }
     }
 
-    /// This replica is authoritative from now on.
+    /// Starts to serve requests. The local replica is authoritative from now on.
     fn serve(&mut self, now: Instant, out: Out<'_>) {
         let Some(replica) = &mut self.replica else { return };
         let took = replica.log.end();
@@ -328,7 +330,7 @@ impl Coordination {
         self.dispatch(now, out);
     }
 
-    /// It is known how far a member's replica goes: from there on it is sent the log, or the whole state.
+    /// Records how far a member's replica goes. The member is then sent the log from there, or the whole state.
     fn update(&mut self, now: Instant, from: &Identity, head: Option<&Head>) {
         let (Some(lead), Some(replica)) = (&mut self.lead, &self.replica) else { return };
         let epoch = lead.grant.epoch;
@@ -356,7 +358,7 @@ impl Coordination {
         }
     }
 
-    /// A member has more of the log, or of the state that it is sent.
+    /// Handles a member's acknowledgement of entries, or of a piece of the state.
     pub(super) fn on_held(&mut self, now: Instant, from: &Identity, epoch: Epoch, revision: Revision, out: Out<'_>) {
         let Some(lead) = self.lead.as_mut().filter(|lead| lead.grant.epoch == epoch) else { return };
         let Stage::Serving(serving) = &mut lead.stage else { return };
@@ -383,7 +385,7 @@ impl Coordination {
         }
     }
 
-    /// It is time for another round of news to the non-voters.
+    /// Handles the timer for the next round of updates to the non-voters.
     pub fn on_round(&mut self, now: Instant, out: Out<'_>) {
         if let Some(Lead { stage: Stage::Serving(serving), .. }) = &mut self.lead {
             serving.round.armed = false;
@@ -430,7 +432,7 @@ impl Coordination {
         }
     }
 
-    /// Requests that were made at a member.
+    /// Handles requests that a member forwarded.
     pub(super) fn on_ask(
         &mut self,
         now: Instant,
@@ -463,7 +465,7 @@ impl Coordination {
         self.progress(now, out);
     }
 
-    /// Executes a request. Returns the reason if it is refused.
+    /// Executes the requests of one member, and passes the denials back to that member.
     pub(super) fn carry_out(&mut self, now: Instant, from: &NodeName, requests: Vec<(u64, Request)>, out: Out<'_>) {
         let Some(epoch) = self.lead.as_ref().map(|lead| lead.grant.epoch) else { return };
         let mut denials = Vec::new();
@@ -481,7 +483,7 @@ impl Coordination {
         }
     }
 
-    /// Tries a request. A refusal counts when the state on which it depends is committed.
+    /// Tries a request. A denial is valid once the state on which it depends is committed.
     fn execute(&mut self, now: Instant, from: &NodeName, number: u64, request: Request) -> Option<(Revision, Denial)> {
         let (Some(lead), Some(replica)) = (&mut self.lead, &mut self.replica) else { return None };
         let Stage::Serving(serving) = &mut lead.stage else { return None };
@@ -504,7 +506,7 @@ impl Coordination {
         None
     }
 
-    /// A client of a member waits until the log there goes as far as this.
+    /// Records that a client of a member waits for the member's log to reach this revision.
     fn note_asked(&mut self, member: &NodeName, revision: Revision) {
         if let Some(Lead { stage: Stage::Serving(serving), .. }) = &mut self.lead
             && let Some(peer) = serving.peers.get_mut(member)
@@ -538,12 +540,12 @@ impl Coordination {
 /// The parameters of a new primary.
 #[derive(Clone, Hash, Debug)]
 pub struct Leads {
-    /// The voters by whose majorities it goes.
+    /// The voter sets whose majorities commit entries.
     pub configs: Configs,
     /// Voters that never return, since other nodes have taken their names.
     pub replaced: BTreeSet<NodeId>,
-    /// The members of its view.
+    /// The members of the grant's view.
     pub members: Arc<[Participant]>,
-    /// Since when no node outside the view could act.
+    /// Time since which no node outside the view could act.
     pub alone: Instant,
 }

@@ -1,4 +1,4 @@
-//! The kept part of the log: entries that are not applied yet, and some earlier ones for members that lag.
+//! The in-memory coordination log: entries that are not applied yet, and some earlier ones for members that lag.
 
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 
@@ -7,19 +7,19 @@ use crate::{
     wire::{Act, Entry, EntryKind},
 };
 
-/// Most applied entries kept (L1).
+/// Maximum number of applied entries to retain (L1).
 const KEPT: usize = 65_536;
-/// Most bytes of them, about.
+/// Approximate maximum size of the retained entries, in bytes.
 const KEPT_BYTES: usize = 64 * 1024 * 1024;
-/// Most entries sent at once.
+/// Maximum number of entries in a batch.
 const BATCH: usize = 1024;
-/// Most bytes sent at once, about; one entry is always sent.
+/// Approximate maximum size of a batch, in bytes. One entry is always sent.
 const BATCH_BYTES: usize = 256 * 1024;
 
 /// Entries in order, without a gap.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Log {
-    /// The revision before the first one, and the epoch of the entry there.
+    /// The revision before the first entry, and the epoch of the entry at that revision.
     base: (Revision, Epoch),
     entries: VecDeque<Arc<Entry>>,
     bytes: usize,
@@ -31,7 +31,7 @@ impl Log {
         Self { base: (revision, epoch), ..Self::default() }
     }
 
-    /// The last entry, and the epoch that made it.
+    /// Returns the revision and the epoch of the last entry.
     pub fn end(&self) -> (Revision, Epoch) {
         self.entries.back().map_or(self.base, |last| (last.revision, last.epoch))
     }
@@ -41,12 +41,12 @@ impl Log {
         self.base.0
     }
 
-    /// The epoch that made an entry, if that is still known.
+    /// Returns the epoch of an entry, if it is still known.
     pub fn epoch(&self, revision: Revision) -> Option<Epoch> {
         if revision == self.base.0 { Some(self.base.1) } else { self.get(revision).map(|entry| entry.epoch) }
     }
 
-    /// An entry that is kept.
+    /// Returns an entry, if the log still has it.
     pub fn get(&self, revision: Revision) -> Option<&Arc<Entry>> {
         let at = revision.0.checked_sub(self.base.0.0 + 1)?;
         self.entries.get(usize::try_from(at).ok()?)
@@ -59,7 +59,7 @@ impl Log {
         self.entries.push_back(entry);
     }
 
-    /// Takes out all entries after this one.
+    /// Removes all entries after this revision.
     pub fn truncate(&mut self, revision: Revision) {
         while self.entries.back().is_some_and(|last| last.revision > revision) {
             if let Some(last) = self.entries.pop_back() {
@@ -68,7 +68,7 @@ impl Log {
         }
     }
 
-    /// Lets go of entries up to `applied` that are more than are kept.
+    /// Drops the oldest entries, up to `applied` at most, while the log exceeds its limits.
     pub fn prune(&mut self, applied: Revision) {
         while self.entries.len() > KEPT || self.bytes > KEPT_BYTES {
             let Some(first) = self.entries.front().filter(|first| first.revision <= applied).cloned() else { return };
@@ -78,7 +78,7 @@ impl Log {
         }
     }
 
-    /// The entries after one revision up to another that fit into one batch; none if they were dropped.
+    /// Returns one batch of the entries after `after`, up to `last` at most; none if they were dropped.
     pub fn batch(&self, after: Revision, last: Revision) -> Option<Arc<[Arc<Entry>]>> {
         if after < self.base.0 {
             return None;
@@ -96,7 +96,7 @@ impl Log {
     }
 }
 
-/// About how many bytes an entry takes.
+/// Returns the approximate size of an entry, in bytes.
 fn bytes(entry: &Entry) -> usize {
     let texts = match &entry.kind {
         EntryKind::Begin(begin) => begin.members.len() * 128,

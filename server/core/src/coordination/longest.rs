@@ -13,23 +13,23 @@ use crate::{
     wire::Act,
 };
 
-/// How often it is looked whether sessions have become much shorter.
+/// Interval of the check whether sessions have become much shorter.
 const LOOK: Duration = Duration::from_secs(60);
 /// The lowest recorded value. Most sessions are shorter.
 const LEAST: Duration = Duration::from_secs(10);
 
-/// The part of the primary.
+/// The primary's state for changing the recorded time.
 #[derive(Clone, Hash, Debug)]
 pub struct Longest {
-    /// The value that the database is asked to record. Until it has done so, only the lower of the two counts.
+    /// The value that the database is asked to record. Until then, the lower of this and the recorded value counts.
     asked: Option<Duration>,
-    /// The requests that wait for it, by origin.
+    /// The requests that wait for the new value, by node and request number.
     parked: BTreeMap<(NodeName, u64), Request>,
     looked: Instant,
 }
 
 impl Longest {
-    /// The primary of a new grant.
+    /// Creates the state for the primary of a new grant.
     pub fn new(now: Instant) -> Self {
         Self { asked: None, parked: BTreeMap::new(), looked: now }
     }
@@ -40,7 +40,7 @@ impl Longest {
         ttl(request).is_some_and(|ttl| TTL.contains(&ttl) && ttl > recorded_ttl)
     }
 
-    /// Such a request waits.
+    /// Parks a request until the database has recorded its session time.
     pub fn park(&mut self, from: &NodeName, number: u64, request: Request, limit: usize) -> Result<(), Denial> {
         if self.parked.len() >= limit {
             return Err(Denial::Limit { what: LimitKind::Requests, limit: limit as u64 });
@@ -50,7 +50,7 @@ impl Longest {
         Ok(())
     }
 
-    /// The database has a new value. Some requests need not wait any more.
+    /// Handles a newly recorded value. Returns the requests that need not wait any more.
     fn on_recorded(&mut self, recorded: Duration) -> BTreeMap<(NodeName, u64), Request> {
         if self.asked != Some(recorded) {
             return BTreeMap::new();
@@ -79,7 +79,7 @@ impl Coordination {
         self.lead.as_ref().and_then(|lead| lead.longest.asked)
     }
 
-    /// The cluster database says that no session lasts for longer than this after its last sign of life.
+    /// Handles the database's value for the longest time that a session lasts after its last sign of life.
     pub fn on_longest_ttl(&mut self, now: Instant, ttl: Duration, out: Out<'_>) {
         self.longest_ttl = ttl;
         let Some(lead) = &mut self.lead else { return };
@@ -90,7 +90,8 @@ impl Coordination {
         self.progress(now, out);
     }
 
-    /// When all sessions have been much shorter than the database says for a while, it is to say so.
+    /// Asks the database for a lower value when all sessions have been much shorter than the recorded value for a
+    /// while.
     pub(super) fn look_for_longest(&mut self, now: Instant) {
         let (Some(lead), Some(replica)) = (&mut self.lead, &self.replica) else { return };
         // The end of a session that is not committed yet may be undone by a new primary.
@@ -101,12 +102,12 @@ impl Coordination {
     }
 }
 
-/// The time of a session that is to be opened.
+/// Returns the session time of a request that opens a session.
 fn ttl(request: &Request) -> Option<Duration> {
     if let Act::Open(opening) = &request.act { Some(opening.ttl) } else { None }
 }
 
-/// Rounded up, so that sessions of many different times do not all tell the database.
+/// Rounds up to whole seconds, so that sessions of many different times do not each cause a write to the database.
 fn whole_seconds(ttl: Duration) -> Duration {
     Duration::from_secs(ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0))
 }
@@ -139,7 +140,7 @@ mod tests {
         Request { session: None, id: None, act: Act::Open(opening), permission: None }
     }
 
-    /// The numbers of the requests that need not wait any more.
+    /// Reports `ttl` as recorded. Returns the numbers of the requests that need not wait any more.
     fn recorded(longest: &mut Longest, ttl: Duration) -> Vec<u64> {
         longest.on_recorded(ttl).into_iter().map(|((_, number), _)| number).collect()
     }

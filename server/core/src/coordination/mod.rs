@@ -1,4 +1,4 @@
-//! Sessions, names and barriers: one ordered log of changes, in memory, copied to all members of the view.
+//! Coordination of sessions, names and barriers: one ordered in-memory log, replicated to all members of the view.
 //!
 //! ```text
 //!   grants of quorum, messages, requests, time  -->  Coordination  -->  answers, news for those who watch
@@ -7,7 +7,7 @@
 //!
 //! The primary leads (`lead`). It decides each request by its own state, appends changes to the log, and sends them to
 //! all members (`follow`). An entry is committed when a majority of the voters holds it in memory. Only then is the
-//! request answered, and the other members apply the entry and tell their watchers (S2). No disk is involved.
+//! request answered, and the other members apply the entry and notify their watchers (S2). No disk is involved.
 //!
 //! The primary of a new grant first asks the members of its view how far their replicas go (`recall`), and takes the
 //! longest one. From then on the members accept no entry of an earlier grant, so two primaries never write to one log.
@@ -62,7 +62,7 @@ pub struct Coordination {
     grace: Duration,
     /// The highest incarnation that earlier starts had promised.
     started: Incarnation,
-    /// No session lasts for longer than this after its last sign of life, as the cluster database has it.
+    /// Longest time that a session lasts after its last sign of life, according to the cluster database.
     longest_ttl: Duration,
     /// The access rules in the cluster database.
     rules: Arc<AccessState>,
@@ -75,9 +75,9 @@ pub struct Coordination {
     replica: Option<Replica>,
     /// Results of applied entries that are not committed yet.
     unpublished: VecDeque<Unpublished>,
-    /// The grant up to whose beginning all was told.
+    /// The latest grant whose first entry was published.
     begun: Epoch,
-    /// A whole state that is coming in.
+    /// A snapshot of the state that is being received.
     incoming: Option<Incoming>,
     lead: Option<Lead>,
     asks: Asks,
@@ -123,7 +123,7 @@ impl Coordination {
         self.grace = grace;
     }
 
-    /// A new grant, or none. `leads` is set if this node is the primary.
+    /// Handles a new grant, or the end of the grant. `leads` is set if this node is the primary.
     pub fn on_grant(&mut self, now: Instant, grant: Option<&Grant>, leads: Option<Leads>, out: Out<'_>) {
         let same = self.grant.as_ref() == grant;
         if let (true, Some(lead), Some(leads)) = (same, &mut self.lead, &leads) {
@@ -148,7 +148,8 @@ impl Coordination {
         }
     }
 
-    /// The node joined a cluster. If it is a different one than before, the old state is void.
+    /// Handles this node's joining of a cluster. If the cluster differs from the previous one, the old state is
+    /// discarded.
     pub fn on_cluster(&mut self, cluster: ClusterUid, out: Out<'_>) {
         if self.cluster.replace(cluster).is_some_and(|before| before != cluster) {
             (self.replica, self.lead, self.incoming) = (None, None, None);
@@ -160,7 +161,7 @@ impl Coordination {
         }
     }
 
-    /// A link is up. Earlier messages may be lost.
+    /// Handles a link that came up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, now: Instant, peer: &Identity, out: Out<'_>) {
         self.greet(peer, out);
         if self.grant.as_ref().is_some_and(|grant| grant.primary == *peer) {
@@ -169,7 +170,7 @@ impl Coordination {
         }
     }
 
-    /// This node gained or lost quorum. Without quorum no session can be heard, so the timers pause.
+    /// Handles the gain or loss of quorum. Without quorum no keep-alive is accepted, so the timers pause.
     pub fn on_quorum(&mut self, now: Instant, has: bool) {
         let served = self.is_served();
         let Some(replica) = &mut self.replica else { return };
@@ -180,20 +181,21 @@ impl Coordination {
         }
     }
 
-    /// Comes once a heartbeat. `settled` says whether the grant's view is the present one, and has quorum.
+    /// Does the periodic work, once per heartbeat. `settled` says whether the grant's view is the current view, and has
+    /// quorum.
     pub fn on_timer(&mut self, now: Instant, settled: bool, out: Out<'_>) {
         self.tick(now, settled, out);
         self.dispatch(now, out);
     }
 
-    /// This node was late by so much, and may not have heard of sessions in time.
+    /// Extends the timers by a span that this node was late, since it may have missed keep-alives.
     pub fn on_late(&mut self, span: Duration) {
         if let Some(replica) = &mut self.replica {
             replica.clocks.put_off(span);
         }
     }
 
-    /// A caller makes a request.
+    /// Handles the request of a caller.
     pub fn ask(&mut self, now: Instant, ticket: u64, request: Request, patience: Patience, out: Out<'_>) {
         if self.asks.len() >= self.limits.requests {
             let outcome = Err(Denial::Limit { what: LimitKind::Requests, limit: self.limits.requests as u64 });
@@ -204,12 +206,12 @@ impl Coordination {
         self.dispatch(now, out);
     }
 
-    /// The caller has stopped waiting. The request may still take effect.
+    /// Forgets a request whose caller has stopped waiting. The request may still take effect.
     pub fn forget_ask(&mut self, ticket: u64) {
         self.asks.forget(ticket);
     }
 
-    /// A message of a peer's coordination layer.
+    /// Handles a message from a peer's coordination layer.
     pub fn on_talk(&mut self, now: Instant, from: &Identity, talk: Talk, out: Out<'_>) {
         match talk {
             Talk::Recall { epoch } => self.on_recall(from, epoch, out),
@@ -223,8 +225,8 @@ impl Coordination {
         }
     }
 
-    /// The state of this node, and the revision up to which it is committed. At the primary the state may be ahead of
-    /// it.
+    /// Returns the state of this node, and the committed revision. At the primary the state may be ahead of that
+    /// revision.
     #[must_use]
     pub fn state(&self) -> Option<(&State, Revision)> {
         let replica = self.replica.as_ref().filter(|replica| !replica.replaced)?;
@@ -239,7 +241,7 @@ impl Coordination {
         replica.history.after_revision(revision)
     }
 
-    /// How long a session still has, as known here.
+    /// Returns the remaining time of a session, as known here.
     #[must_use]
     pub fn left(&self, now: Instant, session: crate::types::SessionId) -> Option<Duration> {
         self.replica.as_ref()?.clocks.left(now, &clocks::Key::Session(session))
@@ -254,11 +256,11 @@ impl Coordination {
             Some(path) => clocks::Key::Delay(path.clone(), state.name(path.as_str())?.delayed?.since),
             None => return None,
         };
-        // The end of a clock takes a moment to get into the log.
+        // The expiry of a timer takes a moment to reach the log.
         Some(clocks.left(now, &key).unwrap_or_default())
     }
 
-    /// Whether certain names are held under certain tokens. Only the primary can tell.
+    /// Checks that these names are held under these tokens. Returns none unless this node serves as the primary.
     #[must_use]
     pub fn check_held(
         &self,
@@ -282,14 +284,14 @@ impl Coordination {
         self.grant.as_ref().is_some_and(|grant| follows == Some(grant.epoch))
     }
 
-    /// Whether a majority of each of these sets of voters is known to hold all that was ever answered.
+    /// Whether a majority of each of these voter sets is known to hold every answered entry.
     #[must_use]
     pub fn is_held_by(&self, configs: &Configs) -> bool {
         self.lead.as_ref().is_some_and(|lead| lead.is_held_by(configs, self.committed()))
     }
 
-    /// The grant up to whose first entry callers and watchers of this node know everything. Changes of earlier grants
-    /// are no news any more.
+    /// Returns the latest grant whose first entry was published to this node's callers and watchers. They already know
+    /// all changes of earlier grants.
     #[must_use]
     pub fn told_of(&self) -> Epoch {
         self.begun
@@ -305,7 +307,7 @@ impl Coordination {
         self.replica.as_ref().map(|replica| replica.committed).unwrap_or_default()
     }
 
-    /// What this node knows of the log.
+    /// Returns this node's summary of its replica, for a new primary.
     fn memory(&self) -> Memory {
         Memory { started: self.started, head: self.replica.as_ref().map(Replica::head) }
     }
@@ -326,7 +328,7 @@ impl Coordination {
         });
     }
 
-    /// Tells all that is committed by now and was not told.
+    /// Publishes all committed changes that are not published yet, and answers their requests.
     fn conclude(&mut self, now: Instant, out: Out<'_>) {
         let committed = self.committed();
         let mut all = Vec::new();
@@ -374,7 +376,7 @@ impl Coordination {
         self.asks.release(self.begun, untold, out);
     }
 
-    /// The replica was replaced. Waiting callers have missed the results of their requests.
+    /// Replaces the replica. Waiting callers learn that the results of their requests are unknown.
     fn replace(&mut self, replica: Replica, out: Out<'_>) {
         let (epoch, revision) = (replica.state.epoch(), replica.state.revision());
         self.unpublished.clear();

@@ -16,18 +16,18 @@ use crate::{
     wire::{Memory, Participant},
 };
 
-/// Which replica is taken.
+/// The choice of a replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Verdict {
-    /// Others must answer first.
+    /// More members must answer first.
     Wait,
-    /// This member's.
+    /// Take the replica of this member.
     Take(Identity),
-    /// None that can be had is sure to have everything, and none ever will be.
+    /// No available replica is certain to be complete, and none ever will be.
     Lost,
 }
 
-/// Decides by the answers of the members of the view to the primary `me`. The `replaced` voters never return.
+/// Chooses a replica from the members' answers to the primary `me`. The `replaced` voters never return.
 #[must_use]
 pub fn decide(
     configs: &Configs,
@@ -59,7 +59,7 @@ pub fn decide(
     if all && !is_minority(configs, forgetful) { Verdict::Lost } else { Verdict::Wait }
 }
 
-/// Whether these are no majority of any of the sets.
+/// Whether the selected nodes are a minority in every voter set.
 fn is_minority(configs: &Configs, these: impl Fn(&NodeId) -> bool) -> bool {
     let few = |set: &BTreeSet<NodeId>| set.iter().filter(|id| these(id)).count() < majority(set.len());
     !configs.is_empty() && configs.iter().all(few)
@@ -80,7 +80,7 @@ mod tests {
         wire::{Begin, Head, Memory, Participant},
     };
 
-    /// A node whose earlier starts had promised this incarnation, which tells its starts apart.
+    /// Returns a node whose earlier starts had promised this incarnation. The number also distinguishes its starts.
     fn node(number: u8, started: u64) -> Participant {
         let name = NodeName::new(&alloc::format!("n{number}")).unwrap();
         let identity = Identity { name, id: NodeId([number; 16]), boot: Boot { count: started, id: [0; 16] } };
@@ -104,7 +104,7 @@ mod tests {
         decided_without(&[], configs, answers)
     }
 
-    /// The same, when others go by the names of these voters.
+    /// Like `decided`, but other nodes have taken the names of the `replaced` voters.
     fn decided_without(replaced: &[u8], configs: &Configs, answers: &[(Participant, Option<Option<Head>>)]) -> Verdict {
         let replaced: BTreeSet<NodeId> = replaced.iter().map(|number| NodeId([*number; 16])).collect();
         let members: Vec<Participant> = answers.iter().map(|(member, _)| member.clone()).collect();

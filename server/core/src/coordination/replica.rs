@@ -20,7 +20,7 @@ use crate::{
 pub struct Replica {
     pub state: State,
     pub log: Log,
-    /// Up to here all is known to be held by a majority.
+    /// The last revision that a majority is known to hold.
     pub committed: Revision,
     pub clocks: Clocks,
     pub history: History,
@@ -42,7 +42,7 @@ impl Replica {
         }
     }
 
-    /// A replica made of records.
+    /// Restores a replica from records.
     pub fn restore(now: Instant, records: Vec<Record>, committed: Revision) -> Self {
         let mut state = State::default();
         let mut clocks = Vec::new();
@@ -57,14 +57,14 @@ impl Replica {
         replica
     }
 
-    /// The replica as records, each clock with the time it has left.
+    /// Returns the replica as records, each timer with its remaining time.
     pub fn records(&self, now: Instant) -> Vec<Record> {
         let mut records = self.state.records();
         records.extend(self.clocks.running(now, &self.state).into_iter().map(Record::Clock));
         records
     }
 
-    /// How far it goes.
+    /// Returns how far the replica goes.
     pub fn head(&self) -> Head {
         let (end, epoch) = self.log.end();
         Head {
@@ -77,7 +77,7 @@ impl Replica {
         }
     }
 
-    /// How the grant began whose log it has followed last.
+    /// Returns the first entry of the latest grant in the log.
     fn begin(&self) -> Option<Begin> {
         let (mut at, applied) = (self.log.end().0, self.state.revision());
         while at > applied {
@@ -109,7 +109,7 @@ impl Replica {
         true
     }
 
-    /// The next entry that is committed and not applied yet, applied.
+    /// Applies and returns the next committed entry, if any.
     pub fn next(&mut self, now: Instant) -> Option<(Arc<Entry>, Applied)> {
         let revision = self.state.revision().next();
         let entry = self.log.get(revision).filter(|_| revision <= self.committed).cloned()?;
@@ -117,7 +117,7 @@ impl Replica {
         Some((entry, applied))
     }
 
-    /// The primary tries an entry. The log keeps it unless it was refused.
+    /// Tries an entry at the primary. Appends it to the log unless it is refused.
     pub fn propose(&mut self, now: Instant, epoch: Epoch, kind: EntryKind, limits: &Limits) -> (Arc<Entry>, Applied) {
         let entry = Arc::new(Entry { revision: self.log.end().0.next(), epoch, kind });
         let applied = self.apply(now, &entry, Some(limits));
@@ -154,7 +154,7 @@ impl Replica {
         applied
     }
 
-    /// The entry for an expired timer, if the timer still has a meaning.
+    /// Returns the entry for an expired timer, unless the timer is obsolete.
     pub fn expired(&self, key: Key) -> Option<EntryKind> {
         match key {
             Key::Session(id) => self.state.session(id).map(|_| EntryKind::Expire(id)),
@@ -170,7 +170,7 @@ impl Replica {
         }
     }
 
-    /// Whether all that can be read here is committed.
+    /// Whether all applied entries are committed.
     pub fn is_committed(&self) -> bool {
         self.committed >= self.state.revision()
     }

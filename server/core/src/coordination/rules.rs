@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl Coordination {
-    /// The cluster database has these access rules.
+    /// Handles new access rules from the cluster database.
     pub fn on_rules(&mut self, now: Instant, rules: Arc<AccessState>, out: Out<'_>) {
         self.rules = rules;
         self.log_rules(now);

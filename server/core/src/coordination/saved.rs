@@ -1,4 +1,5 @@
-//! The log as the site of a seat stores it, so that the next seat of the site has everything that this one has confirmed.
+//! Stores the coordination log of a seat in its site, so that the next seat has everything that this seat has
+//! confirmed.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -15,7 +16,7 @@ const SINGLE: usize = 1024;
 /// The log of a seat.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SavedLog {
-    /// Up to here a majority of the voters held it.
+    /// The last revision that a majority of the voters held.
     pub committed: Revision,
     /// The state.
     pub records: Vec<Record>,
@@ -23,7 +24,7 @@ pub struct SavedLog {
     pub entries: Vec<Arc<Entry>>,
 }
 
-/// How far a log goes, and which one it is.
+/// Identity and end position of a stored log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogMark {
     /// The epoch with which its state began.
@@ -36,19 +37,19 @@ pub struct LogMark {
     pub room: usize,
 }
 
-/// What changes of a stored log.
+/// A change of a stored log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LogChange {
-    /// There is none any more.
+    /// Delete the log.
     Gone,
-    /// It is another one, or has so many entries that it is shorter as a new one.
+    /// Replace the log: it is a different log, or has so many entries that a rewrite is shorter.
     Whole(SavedLog),
-    /// It goes on with these.
+    /// Append these entries.
     More(Vec<Arc<Entry>>),
 }
 
 impl SavedLog {
-    /// How far it goes; none when it does not begin with a head.
+    /// Returns the position of the log; none if its first record is not a head.
     #[must_use]
     pub fn mark(&self) -> Option<LogMark> {
         let Some(Record::Head { origin, epoch, revision, .. }) = self.records.first() else { return None };
@@ -59,7 +60,7 @@ impl SavedLog {
 }
 
 impl LogChange {
-    /// Makes the change. Returns how far the log goes then.
+    /// Applies the change to a stored log.
     pub fn apply(self, log: &mut Option<SavedLog>) {
         match self {
             Self::Gone => *log = None,
@@ -68,7 +69,7 @@ impl LogChange {
         }
     }
 
-    /// How far a log goes after this change that went so far before.
+    /// Returns the position of a log after this change, given its position `before`.
     #[must_use]
     pub fn mark(&self, before: Option<LogMark>) -> Option<LogMark> {
         match self {
@@ -84,7 +85,7 @@ impl LogChange {
 }
 
 impl Coordination {
-    /// Whether the log here is another one than this, or goes on after it.
+    /// Whether the local log differs from the stored log, or extends it.
     #[must_use]
     pub fn differs(&self, stored: Option<&LogMark>) -> bool {
         match (&self.replica, stored) {
@@ -96,7 +97,7 @@ impl Coordination {
         }
     }
 
-    /// What has to be stored when this much is.
+    /// Returns the change that brings the stored log up to date.
     #[must_use]
     pub fn change_since(&self, now: Instant, stored: Option<LogMark>) -> LogChange {
         let Some(replica) = &self.replica else { return LogChange::Gone };
@@ -114,7 +115,7 @@ impl Coordination {
         }
     }
 
-    /// Continues with a stored log. Its timers go on with the next grant.
+    /// Restores the replica from a stored log. Its timers resume with the next grant.
     pub fn resume(&mut self, now: Instant, saved: Option<SavedLog>) {
         let Some(saved) = saved else { return };
         let mut replica = Replica::restore(now, saved.records, saved.committed);

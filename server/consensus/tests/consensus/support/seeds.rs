@@ -1,8 +1,8 @@
-//! Many random lives at once.
+//! Runs a randomized test with many seeds in parallel.
 
 use std::{ops::Range, sync::Mutex, thread};
 
-/// Runs seeds on all processors; what each came to, in no order.
+/// Runs the seeds on all processors. Returns the result of each seed, in no order.
 pub fn on_all_processors<T: Send>(seeds: Range<u64>, run: impl Fn(u64) -> T + Sync) -> Vec<(u64, T)> {
     let seeds = Mutex::new(seeds);
     let next = || seeds.lock().unwrap().next();

@@ -1,4 +1,4 @@
-//! How many sessions and names each account has.
+//! Counts the sessions and names of each account, and checks them against its limits.
 
 use alloc::{collections::BTreeMap, sync::Arc};
 
@@ -31,7 +31,7 @@ impl Accounts {
         }
     }
 
-    /// A session has gained or lost a name or a barrier.
+    /// Updates the count when a session gains or loses a name or a barrier.
     pub(super) fn add_places(&mut self, session: &Session, change: isize) {
         if let Some(counts) = self.0.get_mut(&session.account) {
             counts.places = counts.places.saturating_add_signed(change);

@@ -20,7 +20,7 @@ use crate::{
     wire::{Departure, Participant, Parties, Plan},
 };
 
-/// How many generations are remembered that have ended.
+/// Number of ended generations that are remembered.
 const REMEMBERED: usize = 16;
 
 /// The missing participants.
@@ -30,16 +30,16 @@ pub struct Missing {
     pub nodes: Vec<NodeName>,
     /// Sessions that are known to be missing.
     pub sessions: Vec<SessionId>,
-    /// How many, known or not.
+    /// Number of missing participants, known or not.
     pub count: usize,
 }
 
 /// The position of a participant.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Passage {
-    /// Others are waited for.
+    /// The participant waits for others.
     Waiting,
-    /// It is through.
+    /// The participant has passed.
     Through,
     /// The generation was aborted.
     Aborted(AbortReason),
@@ -88,7 +88,7 @@ impl Barrier {
         None
     }
 
-    /// How many take part.
+    /// Returns the number of participants.
     pub(super) fn size(&self) -> usize {
         self.arrived.len() + self.early.len()
     }
@@ -132,7 +132,7 @@ impl Barrier {
         missing
     }
 
-    /// Whether all are there.
+    /// Whether all participants have arrived.
     pub(super) fn is_full(&self, group: &BTreeSet<SessionId>) -> bool {
         let came = self.arrived.len();
         self.phase == Phase::Gathering
@@ -146,12 +146,12 @@ impl Barrier {
             }
     }
 
-    /// Whether all are on the way out.
+    /// Whether all participants inside have asked to leave.
     pub(super) fn is_empty_inside(&self) -> bool {
         self.phase == Phase::Inside && self.arrived.keys().all(|session| self.leaving.contains(session))
     }
 
-    /// All are there, and it stays open.
+    /// Opens a barrier that stays open, after all participants have arrived.
     pub(super) fn open(&mut self) {
         self.phase = Phase::Open;
         self.arrived.clear();
@@ -159,7 +159,7 @@ impl Barrier {
         self.wanted = 0;
     }
 
-    /// Ends the generation. Early participants are the first of the next one.
+    /// Ends the generation. Participants that arrived early are the first of the next generation.
     pub(super) fn end(&mut self, aborted: Option<AbortReason>) {
         let released = self.phase == Phase::Inside || aborted.is_none();
         if self.past.len() == REMEMBERED {
@@ -174,8 +174,8 @@ impl Barrier {
         self.wanted = 0;
     }
 
-    /// No longer waits for a participant that departed, or for one that was expected from a departed node. Returns
-    /// whether this aborts the generation.
+    /// Stops waiting for a participant that departed, or that was expected from a departed node. Returns whether this
+    /// aborts the generation.
     pub(super) fn remove_departed(&mut self, node: Option<&NodeName>) -> bool {
         if self.plan.departure == Departure::Shrink && self.phase == Phase::Gathering {
             match (&self.plan.parties, node) {

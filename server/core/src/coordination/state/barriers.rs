@@ -1,4 +1,4 @@
-//! Changes of barriers.
+//! Applies the log entries that affect barriers: arriving, leaving, aborting and closing.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -95,7 +95,7 @@ impl Step<'_> {
         }
     }
 
-    /// The participant was here by another session, which has ended or soon will: this one has its place.
+    /// Gives this session the place of the same participant's earlier session, which has ended or soon will.
     fn take_place(&mut self, session: SessionId, path: &Path, arrival: &Arrival) -> Option<Done> {
         let barrier = self.state.barriers.get_mut(path)?;
         let (before, generation) = barrier.replace(session, arrival)?;
@@ -124,7 +124,7 @@ impl Step<'_> {
         }
     }
 
-    /// Whom the generation waits for is settled now.
+    /// Starts a generation: fixes the participants that it waits for, and starts its deadline.
     fn begin_generation(&mut self, path: &Path) {
         let members = self.members();
         let state = &mut *self.state;
@@ -138,7 +138,7 @@ impl Step<'_> {
 
     fn check_place(&self, session: SessionId, path: &Path, plan: &Plan) -> Result<(), Denial> {
         let Some(limits) = self.limits else { return Ok(()) };
-        // So many could never come.
+        // Refuse a count that could never be reached.
         let wanted = match &plan.parties {
             Parties::Count(count) | Parties::Group { least: count, .. } => *count as usize,
             Parties::Members { .. } => 0,
@@ -173,7 +173,7 @@ impl Step<'_> {
             self.advance(path);
             return Ok(Done::Leaving { generation });
         }
-        // A participant that stops waiting is not a lost one: the others continue to wait.
+        // A participant that stops waiting does not count as departed: the others continue to wait.
         barrier.arrived.remove(&session);
         self.tell_step(path, generation, BarrierStep::Gone(session));
         Ok(Done::Left { generation })
@@ -193,7 +193,7 @@ impl Step<'_> {
         Ok(Done::Aborted { generation })
     }
 
-    /// New participants wait again.
+    /// Closes an open barrier, so that new participants wait again.
     fn close(&mut self, path: &Path) {
         let Some(barrier) = self.state.barriers.get_mut(path) else { return };
         let generation = barrier.generation;
@@ -211,7 +211,7 @@ impl Step<'_> {
         }
     }
 
-    /// A session is over that took part.
+    /// Handles the end of a session that took part in the barrier.
     pub(super) fn depart(&mut self, session: SessionId, path: &Path) {
         let Some(barrier) = self.state.barriers.get_mut(path) else { return };
         self.state.bytes -= PLACE_BYTES;
@@ -233,7 +233,7 @@ impl Step<'_> {
         self.forget_barrier(path);
     }
 
-    /// A session of a group is over, whether it had come or not.
+    /// Handles the end of a session of a group, whether the session had arrived or not.
     pub(super) fn on_group_left(&mut self, group: &Arc<str>, session: SessionId) {
         if group.is_empty() {
             return;
@@ -249,7 +249,7 @@ impl Step<'_> {
         }
     }
 
-    /// The view has changed. Barriers may wait for nodes that are gone.
+    /// Handles a change of the view. Barriers may be waiting for nodes that are gone.
     pub(super) fn on_members(&mut self, members: &[Participant]) {
         let here: BTreeSet<&NodeName> = members.iter().map(|member| &member.identity.name).collect();
         let waits = |barrier: &Barrier| {
@@ -272,7 +272,7 @@ impl Step<'_> {
         }
     }
 
-    /// Lets all pass when all are there, and ends the generation when all are out.
+    /// Releases the participants when all have arrived, and ends the generation when all have left.
     fn advance(&mut self, path: &Path) {
         let State { barriers, groups, .. } = &mut *self.state;
         let Some(barrier) = barriers.get_mut(path) else { return };
@@ -308,7 +308,7 @@ impl Step<'_> {
         }
     }
 
-    /// A barrier is forgotten when no session is left that ever came to it, unless it stays open.
+    /// Removes a barrier when all sessions that ever visited it have ended, unless it stays open.
     fn forget_barrier(&mut self, path: &Path) {
         let is_over = |barrier: &Barrier| barrier.visitors == 0 && barrier.phase != Phase::Open;
         if self.state.barriers.get(path).is_some_and(is_over) {
@@ -325,7 +325,7 @@ impl Step<'_> {
     }
 }
 
-/// The sessions of the group that a barrier waits for; none when it waits for others.
+/// Returns the sessions of the group that a barrier waits for; empty if it does not wait for a group.
 fn awaited<'a>(groups: &'a BTreeMap<Arc<str>, BTreeSet<SessionId>>, plan: &Plan) -> &'a BTreeSet<SessionId> {
     static NOBODY: BTreeSet<SessionId> = BTreeSet::new();
     match &plan.parties {
@@ -346,7 +346,7 @@ impl State {
         self.barriers.insert(path, barrier);
     }
 
-    /// The session has come to the barrier.
+    /// Records the session as a visitor of the barrier.
     pub(super) fn note_visit(&mut self, session: SessionId, path: &Path) {
         let Some(session) = self.sessions.get_mut(&session) else { return };
         if let Some(barrier) = self.barriers.get_mut(path)
@@ -358,7 +358,7 @@ impl State {
         }
     }
 
-    /// The barrier does not wait for its group any more.
+    /// Removes the barrier from the list of barriers that wait for its group.
     fn unlist(&mut self, path: &Path) {
         let Some(Parties::Group { name, .. }) = self.barriers.get(path).map(|barrier| &barrier.plan.parties) else {
             return;

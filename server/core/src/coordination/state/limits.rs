@@ -1,4 +1,4 @@
-//! Limits that are not settings, and the check of those that are (L1).
+//! Fixed limits of the coordination state, and the check of the configurable limits (L1).
 
 use core::ops::RangeInclusive;
 
