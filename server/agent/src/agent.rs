@@ -1,8 +1,8 @@
-//! Puts the parts of an agent together, and takes them apart again in the right order.
+//! Starts the parts of an agent, connects them, and shuts them down in the right order.
 //!
-//! Starting: listeners, data folder, connections, driver, discovery, API, HTTP. Stopping: the node leaves the cluster,
-//! the driver lets its last frames and its last write out, the API ends its streams with STOPPING and its calls with
-//! their answers, and then everything is closed. A second signal skips all that.
+//! Start order: listeners, data folder, connections, driver, discovery, API, HTTP. Shutdown order: the node leaves the
+//! cluster, the driver flushes its last frames and its last write, the API ends its streams with STOPPING and answers
+//! its open calls, and then everything is closed. A second signal skips these steps.
 
 mod bootstrap;
 mod carrier;
@@ -65,20 +65,21 @@ use crate::{
     upgrade,
 };
 
-/// A second signal within this time is the first one, sent twice, as some supervisors do.
+/// A second signal within this time counts as a duplicate of the first. Some supervisors send a signal twice.
 const SAME_SIGNAL: Duration = Duration::from_secs(1);
-/// Most bytes of a peer's connection up to its first frame, which introduces it.
+/// Maximum bytes of a peer's connection up to its first frame, which identifies the peer.
 const FIRST_FRAME: usize = 64 * 1024;
-/// Most bytes of a client's connection up to the head of its first request: what comes with it may be the whole request.
+/// Maximum bytes of a client's connection up to the head of its first request. The whole request may arrive with the
+/// head.
 const FIRST_REQUEST: usize = 4 * 1024 * 1024;
-/// How many clients over the limit are served at once with the answer that there is no room.
+/// Maximum number of clients over the limit that are accepted at once, only to receive the limit error.
 const SPARE: usize = 32;
-/// How much longer than its own limit a departure may take before the agent stops without it.
+/// Time that a departure may take beyond its own limit. After that, the agent stops without it.
 const LEAVE_SLACK: Duration = Duration::from_secs(5);
-/// How long requests over HTTP may take when the agent stops.
+/// Grace period for HTTP requests when the agent stops.
 const HTTP_GRACE: Duration = Duration::from_secs(1);
 
-/// Where the work is done that heartbeats must not wait behind.
+/// Separate runtimes for work that must not delay heartbeats.
 #[derive(Clone, Copy, Debug)]
 pub struct Runtimes<'a> {
     /// For clients.
@@ -104,8 +105,8 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Starts an agent on these listeners. Clients and consensus have runtimes of their own, all else runs on the one this
-    /// is called on: however much they have to do, heartbeats do not wait behind them.
+    /// Starts an agent on these listeners. Clients and consensus have their own runtimes, so that their load does not
+    /// delay heartbeats. Everything else runs on the current runtime.
     ///
     /// # Errors
     /// [`AgentError`] when the data folder or the settings cannot be used.
@@ -249,19 +250,19 @@ impl Agent {
         Ok(Self { handle, cancel, stopping, restart, driver, api, http, leave_limit, _socket: socket })
     }
 
-    /// The way to its driver.
+    /// Returns the handle of the agent's driver.
     #[must_use]
     pub fn handle(&self) -> &Handle {
         &self.handle
     }
 
-    /// Has the agent stop at once, without leaving the cluster, when this is cancelled.
+    /// Returns a token that stops the agent at once when cancelled, without leaving the cluster.
     #[must_use]
     pub fn cancel(&self) -> CancellationToken {
         self.cancel.clone()
     }
 
-    /// Runs until the node has left the cluster: because somebody asked for it over the API, or because `stop` ended.
+    /// Runs until the node has left the cluster, on a request over the API or after `stop` completes.
     ///
     /// # Errors
     /// [`AgentError::Disk`] when the data folder failed, [`AgentError::Runtime`] when another part did.
@@ -375,13 +376,13 @@ pub async fn run(config: Config, runtimes: Runtimes<'_>) -> Result<(), AgentErro
     }
 }
 
-/// The core's jitter differs from boot to boot: the boot's id was drawn at random.
+/// Returns the seed for the core's jitter. It comes from the random boot id, so it differs from boot to boot.
 fn seed(identity: &Identity) -> u64 {
     let [a, b, c, d, e, f, g, h, ..] = identity.boot.id;
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }
 
-/// TLS as it is configured.
+/// The configured TLS for peers and for the API.
 struct Tls {
     peer: Option<PeerTls>,
     api: Option<ApiTls>,
@@ -411,7 +412,7 @@ pub fn check_tls_files(config: &Config) -> Result<(), AgentError> {
     api.map(drop).map_err(|source| AgentError::Tls { key: "tls.api", source })
 }
 
-/// The supervisor of services, and the instances that earlier starts of the agent have left running.
+/// Creates the supervisor of services, with the instances that earlier starts of the agent have left running.
 async fn supervisor(
     config: &Config,
     id: NodeId,
@@ -436,7 +437,7 @@ async fn supervisor(
     Ok(Supervisor::new(place, found))
 }
 
-/// Frees the locks and ends the duties of services that have ended whose agents were killed.
+/// Frees the locks and ends the duties of services that ended after their agents were killed.
 async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, context: Arc<api::Context>) {
     let Some(mut ended) = ended else { return };
     while let Some(EndedHolder { request, node, answer }) = ended.recv().await {
@@ -449,7 +450,7 @@ async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, context: Arc<ap
                 if let Act::HolderEnded { path, token } = act {
                     context.end_duty(&path, token, |holder| outcome.is_ok() || node == Some(holder.id)).await;
                 }
-                // Whoever reported it may have given up.
+                // The sender of the report may have given up.
                 let _ = answer.send(outcome.map(drop));
             }
         });
@@ -466,7 +467,8 @@ fn peer_entrance(limits: &LimitsConfig, room: Room, metrics: &Metrics) -> Entran
     }
 }
 
-/// Clients over the limit are told so; how much a request may hold is checked where it is read.
+/// Returns the connection limits of the API. Clients over the limit get an error. The size of a request is checked
+/// where it is read.
 fn client_entrance(limits: &LimitsConfig, room: Room, metrics: &Metrics) -> Entrance {
     Entrance {
         limit: room.clients,

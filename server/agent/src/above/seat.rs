@@ -1,4 +1,5 @@
-//! The seat, while this agent has it: everything that a node needs is built on the durable values of the cluster.
+//! Runs the seat of a site while this agent holds it. The seat is a node that stores all its state in the site's
+//! durable values.
 
 use std::{
     collections::BTreeMap,
@@ -37,15 +38,15 @@ use crate::{
     transport::Entrance,
 };
 
-/// Where a cluster stores its seat; clients change nothing there.
+/// Path prefix under which a cluster stores its seat. Clients cannot change these paths.
 const PREFIX: &str = "_quorate/above";
-/// Where it stores one that has joined as a new member, with the number of that.
+/// Path segment for a seat that has rejoined as a new member. The number of the rejoin follows.
 const AGAIN: &str = "again/";
-/// Why a site takes no part after it has left.
+/// Error text for a site that has left and no longer takes part.
 const LEFT: &str = "it has left, or a forced cluster has replaced its cluster; to have it join again, change above.rejoin on all its agents";
-/// Bytes of a connection up to its first frame.
+/// Maximum bytes of a connection up to its first frame.
 const FIRST_FRAME: usize = 64 * 1024;
-/// Most changes that are written at once.
+/// Maximum number of changes in one write.
 const CHANGES: usize = 64;
 
 /// Returns the path below which a site stores the seat with this configuration.
@@ -54,7 +55,7 @@ pub fn seat_prefix(Config { cluster, rejoin, .. }: &Config) -> String {
     if *rejoin == 0 { format!("{PREFIX}/{cluster}") } else { format!("{PREFIX}/{cluster}/{AGAIN}{rejoin}") }
 }
 
-/// Has the seat until the reign is over, or `cancel`.
+/// Runs the seat until this agent's leadership ends, or `cancel` is cancelled.
 pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken) -> Result<(), String> {
     let (config, below) = (&above.0.config, &above.0.below);
     let problems = Problems::default();
@@ -64,14 +65,15 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let values = below.handle.own_values().ok_or("this agent keeps no durable values")?;
     let ground = Ground::enter(values.clone(), reign.clone(), below.consensus.clone(), cancel.clone());
     let ground = match ground.await {
-        // The reign is over already.
+        // The leadership has already ended.
         Err(why) if why.kind() == io::ErrorKind::NotConnected => return Ok(()),
         entered => entered.map_err(in_words)?,
     };
     let shelf: Arc<dyn Shelf> = Arc::new(ground);
     let (root, prefix) = (format!("{PREFIX}/{}", config.cluster), seat_prefix(config));
     let (shelf_too, prefix_too) = (shelf.clone(), prefix.clone());
-    // A site that joins again has forgotten its views and votes. Under its former id, the others would take it for an old copy.
+    // A site that rejoins has forgotten its views and votes. Under its former id, the other sites would mistake it for
+    // an old copy.
     let id =
         if config.rejoin == 0 { below.handle.cluster().unwrap_or_default().0 } else { Uuid::new_v4().into_bytes() };
     let departure = (shelf.clone(), format!("{prefix}/left"));
@@ -182,13 +184,14 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     }
 }
 
-/// Any agent of the site may have the next seat, so the site supports only what all of them do.
+/// Returns the features that all agents of the site support, since any of them may hold the next seat.
 async fn shared_features(site: &Handle, own: Features) -> Result<Features, HandleError> {
     let members = site.look(|access| access.member_features()).await?;
     Ok(members.into_iter().map(|(_, features)| features).fold(own, Features::shared_with))
 }
 
-/// Ends the reign when the site supports other features than the seat has `told`. The next seat tells the new ones.
+/// Ends the leadership when the site's features differ from `told`, which the seat announced. The next seat announces
+/// the new features.
 async fn follow_features(site: Handle, reign: Reign, own: Features, told: Features) {
     let mut epoch = reign.epoch();
     while let Some(next) = reign.grant_after(epoch).await {
@@ -203,7 +206,7 @@ fn unsupported(lacking: Features) -> String {
     format!("it uses {lacking}, which not all agents of this site support: upgrade them")
 }
 
-/// Writes what the seat changes, in order, until the seat ends or the cluster refuses it.
+/// Writes the seat's changes in order, until the seat ends or the cluster refuses a write.
 fn keep(mut ledger: Ledger, mut changes: mpsc::UnboundedReceiver<(u64, Change)>, stored: &watch::Sender<u64>) {
     while let Some((mut last, change)) = changes.blocking_recv() {
         let mut all = vec![change];
@@ -219,7 +222,7 @@ fn keep(mut ledger: Ledger, mut changes: mpsc::UnboundedReceiver<(u64, Change)>,
     }
 }
 
-/// Deletes what the site has stored as another member.
+/// Deletes the state that the site stored as a different member.
 fn forget_others(shelf: &dyn Shelf, root: &str, prefix: &str) -> io::Result<()> {
     let again = format!("{root}/{AGAIN}");
     let is_present = |path: &str| match prefix == root {
@@ -231,10 +234,10 @@ fn forget_others(shelf: &dyn Shelf, root: &str, prefix: &str) -> io::Result<()> 
     others.chunks(MAX_EDITS).try_for_each(|edits| shelf.put(edits.to_vec()))
 }
 
-/// The node, its start and its secret, in this order.
+/// Identity of a seat: node id, boot and secret.
 type Who = (NodeId, Boot, Secret);
 
-/// Who the seat is. The first seat of a cluster begins it.
+/// Loads the identity of the seat. The first seat of a cluster creates it.
 fn identity(shelf: &dyn Shelf, prefix: &str, site: NodeId) -> io::Result<Who> {
     let path = format!("{prefix}/identity");
     let misfit = || io::Error::new(io::ErrorKind::InvalidData, format!("{path} is damaged"));
@@ -245,7 +248,7 @@ fn identity(shelf: &dyn Shelf, prefix: &str, site: NodeId) -> io::Result<Who> {
         return Ok((NodeId(id(&from.node_id)?), boot, Secret(id(&from.secret)?)));
     }
     let [boot_id, secret] = [(); 2].map(|()| Uuid::new_v4().into_bytes());
-    // A site that has lost its data begins with a later start.
+    // A site that has lost its data gets a higher boot count.
     let boot = Boot { count: wall().0, id: boot_id };
     let known = SeatIdentity {
         node_id: site.0.to_vec(),
@@ -257,7 +260,8 @@ fn identity(shelf: &dyn Shelf, prefix: &str, site: NodeId) -> io::Result<Who> {
     Ok((site, boot, Secret(secret)))
 }
 
-/// Listeners of its own on this machine, one for each network, and where they are: whoever comes to a door is brought there.
+/// Binds a loopback listener for each network, and returns the listeners and their addresses. Connections to the site's
+/// public listeners are forwarded there.
 async fn listen(config: &Config) -> io::Result<(Vec<(Network, TcpListener)>, BTreeMap<Network, SocketAddr>)> {
     let (mut listeners, mut doors) = (Vec::new(), BTreeMap::new());
     for network in &config.networks {

@@ -1,4 +1,4 @@
-//! A session of the seat. The next seat has the same secret, and continues it.
+//! A session that the seat holds in a cluster. The next seat has the same secret, and continues the session.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use quorate_core::{
 
 use crate::driver::Handle;
 
-/// How long an answer is waited for.
+/// Timeout for a response.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// A session, opened when it is needed.
+/// A session that is opened on demand.
 pub(super) struct SeatSession {
     cluster: Handle,
     opening: Opening,
@@ -21,7 +21,7 @@ pub(super) struct SeatSession {
 }
 
 impl SeatSession {
-    /// With the session `id` that an earlier seat has left, if there is one.
+    /// Creates the session, continuing `id` if an earlier seat has left one.
     pub(super) fn new(cluster: Handle, opening: Opening, id: Option<SessionId>) -> Self {
         Self { cluster, opening, id }
     }
@@ -47,7 +47,8 @@ impl SeatSession {
         }
     }
 
-    /// Asks the cluster for something; whether it was done. Another session is opened when this one has ended.
+    /// Sends a request to the cluster, and returns whether it succeeded. Opens a new session if the current one has
+    /// ended.
     pub(super) async fn ask(&mut self, act: Act) -> bool {
         let session = match self.id {
             Some(session) => session,
@@ -80,7 +81,7 @@ impl SeatSession {
     }
 }
 
-/// The session that an earlier seat has left. That of the seat as a member has the same secret.
+/// Returns the session that an earlier seat has left. Skips the seat's member session, which has the same secret.
 pub(super) fn left(state: &State, secret: Secret) -> Option<&Session> {
     state.sessions().find(|session| session.secret == secret && session.member.is_none())
 }

@@ -1,4 +1,5 @@
-//! The readiness of an agent to hold the seat. Each agent checks its files all the time, not only when it takes over.
+//! Checks whether this agent is ready to hold the seat. Each agent checks its TLS files continuously, not only at a
+//! takeover.
 
 use std::{
     sync::{Arc, Mutex},
@@ -22,15 +23,16 @@ use crate::{
     transport::handshake,
 };
 
-/// Pause before files that cannot be used are read again.
+/// Pause before unusable files are read again.
 const RETRY: Duration = Duration::from_secs(5);
 /// Time after which unchanged files are compared with those of the seat again.
 const RECHECK: Duration = Duration::from_secs(300);
-/// The names of the problems.
+/// Keys of the reported problems.
 const PROBLEM: &str = "(files)";
 const TRUST: &str = "(trust)";
 
-/// TLS between sites. Once the files were good, all seats of this agent keep the last good ones. Clones share them.
+/// TLS between sites. After the first successful load, all seats of this agent keep the last valid files. Clones share
+/// them.
 #[derive(Clone, Debug)]
 pub struct SeatTls {
     config: Arc<Config>,
@@ -83,7 +85,8 @@ impl SeatTls {
         tokio::join!(caretaker.run(cancel), OptionFuture::from(peer.map(|peer| self.check_trust(peer, &below))));
     }
 
-    /// Reports files of another CA than those of the seat. This agent's own port leads to the seat. Never ends.
+    /// Reports a problem if this agent's files have a different CA than the seat's. Connects to this agent's own port,
+    /// which forwards to the seat. Never ends.
     async fn check_trust(&self, tls: PeerTls, below: &Below) {
         let Some(address) = self.config.networks.first().map(|network| network.listen.to_string()) else { return };
         let mut passed: Option<(Arc<ClientConfig>, Instant)> = None;
@@ -111,7 +114,7 @@ impl SeatTls {
     }
 }
 
-/// Returns what is wrong with the members that are to take the seat over from `me`.
+/// Returns the problems of the members that may take over the seat from `me`.
 pub(super) fn problems(me: &NodeName, members: &[(NodeName, SeatAbility)]) -> Vec<String> {
     let own = members.iter().find(|(name, _)| name == me).map(|(_, ability)| *ability);
     let problem = |(name, ability): &(NodeName, SeatAbility)| match (ability, own) {

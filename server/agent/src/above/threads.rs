@@ -1,4 +1,5 @@
-//! Threads for the consensus of a seat. It waits for the values of the cluster below, whose consensus must not wait for it.
+//! A separate runtime for the consensus of a seat. That consensus waits for the values of the cluster below, and must
+//! not block the consensus there.
 
 use std::io;
 
@@ -6,7 +7,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::scheduling::follow_load;
 
-/// They end with this.
+/// The runtime of a seat's consensus. Its threads end when this value is dropped.
 #[derive(Debug)]
 pub struct Threads {
     handle: Handle,
@@ -14,7 +15,7 @@ pub struct Threads {
 }
 
 impl Threads {
-    /// Starts them.
+    /// Starts the runtime.
     ///
     /// # Errors
     /// When the system has no more threads.
@@ -23,7 +24,7 @@ impl Threads {
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 
-    /// The way to them.
+    /// Returns the handle of the runtime.
     #[must_use]
     pub fn handle(&self) -> &Handle {
         &self.handle
@@ -32,7 +33,7 @@ impl Threads {
 
 impl Drop for Threads {
     fn drop(&mut self) {
-        // What still waits for the cluster below notices that the reign is over.
+        // Tasks that still wait for the cluster below notice that the leadership has ended.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }

@@ -24,11 +24,11 @@ use crate::{
 
 /// Period in which rights are checked, and the session is renewed.
 const TICK: Duration = Duration::from_millis(250);
-/// Least time between two surveys that changes in the site cause.
+/// Minimum time between two surveys triggered by changes in the site.
 const SURVEY_PAUSE: Duration = Duration::from_millis(20);
 /// Time for which the site keeps the names without a renewal. It covers several changes of the seat in a row (H2).
 const TTL: Duration = Duration::from_secs(5);
-/// Most orders and facts that wait.
+/// Capacity of the queues of orders and facts.
 const QUEUE: usize = 1024;
 
 /// Names with their values.
@@ -57,7 +57,7 @@ impl Tickets {
         let (work, orders) = mpsc::channel(QUEUE);
         let (rights, renewals) = watch::channel(Rights::default());
         let (facts, reports) = mpsc::channel(QUEUE);
-        // The names of the site are unknown before that.
+        // The names of the site are unknown until its coordination state is served.
         let _ = site.watch_committed().wait_for(|now| now.served).await;
         let (id, names) = site.look(move |access| bound_names(&access, secret)).await.ok().flatten().unzip();
         let (label, group, client) = (format!("tickets of {cluster}").into(), "".into(), "seat".into());
@@ -92,7 +92,7 @@ impl Tickets {
         self.state.clone()
     }
 
-    /// Works until the seat ends. Like the seat, it does nothing while the agent has no right to lead.
+    /// Runs until the seat ends. Like the seat, this task pauses while the agent has no right to lead.
     pub(super) async fn run(mut self, seat: Handle, reign: Reign) {
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -182,7 +182,7 @@ impl Tickets {
 
     fn send_facts(&mut self) {
         for fact in self.holder.take_facts() {
-            // The seat takes them all the time, or has ended.
+            // The seat reads this queue continuously, unless it has ended.
             let _ = self.facts.try_send(fact);
         }
     }

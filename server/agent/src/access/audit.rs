@@ -1,4 +1,5 @@
-//! Takes refusals, and actions that change no database, to the log, to events and to the history. No call waits for it.
+//! Audit trail: reports refusals, and actions that change no database, to the log, the events and the history. No call
+//! waits for the audit.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -19,23 +20,23 @@ use tokio::{
 use super::{lock, records};
 use crate::{clock::wall, consensus::Proposal, driver::Handle};
 
-/// An agent reports refusals at most this often.
+/// Minimum time between two reports of refusals.
 const PERIOD: Duration = Duration::from_secs(60);
-/// Most kinds of refusals that it reports at once. The rest go into one summary (A14).
+/// Maximum number of kinds of refusals in one report. The rest go into one summary (A14).
 const KINDS: usize = 16;
-/// Most actions of one account that an agent records singly in a period.
+/// Maximum number of actions of one account that an agent records individually in a period.
 const ACTIONS: u64 = 60;
-/// Most notes that wait for quorum. Refusals may take a quarter of the room.
+/// Maximum number of notes that wait for quorum. Refusals may fill a quarter of the queue.
 const WAITING: usize = 1024;
-/// Most notes in one entry of the log.
+/// Maximum number of notes in one log entry.
 const BATCH: usize = 64;
 /// Pause while there is no quorum.
 const RETRY: Duration = Duration::from_millis(500);
 
-/// The number of each account's actions in this period, and the last one that was only counted.
+/// For each account: the number of its actions in this period, and the last action that was only counted.
 type Actions = BTreeMap<Arc<str>, (u64, Option<(Author, String)>)>;
 
-/// What waits to be recorded.
+/// Actions and refusals that wait to be recorded.
 #[derive(Debug)]
 pub struct Audit {
     waiting: watch::Sender<VecDeque<AuditNote>>,
@@ -58,7 +59,7 @@ impl Audit {
         }
     }
 
-    /// The refusals from now on.
+    /// Subscribes to future refusals.
     pub fn refusals(&self) -> broadcast::Receiver<Refusal> {
         self.events.subscribe()
     }
@@ -100,7 +101,7 @@ impl Audit {
         }
     }
 
-    /// Adds a line to the history that no caller has caused.
+    /// Adds a history record that no caller has caused.
     pub fn note(&self, text: String) {
         self.enqueue(None, AuditText { text, refused: 0 }, WAITING / 4);
     }

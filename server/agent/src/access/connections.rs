@@ -1,4 +1,4 @@
-//! The share of each account in the connections of an agent (A15).
+//! Limits each account's share of an agent's connections (A15).
 
 use std::time::Duration;
 
@@ -31,7 +31,8 @@ impl Gate {
         Ok(())
     }
 
-    /// Counts the connection of a caller that only reads quorum. Its key is not checked, so a caller with one is counted later.
+    /// Counts the connection of a caller that only reads quorum. Keys are not checked here, so a caller with a key is
+    /// counted later.
     ///
     /// # Errors
     /// [`AccessError::Limit`].

@@ -1,25 +1,25 @@
-//! Why access control stops a call.
+//! The error type of access control.
 
 use std::sync::Arc;
 
 use quorate_core::access::KeyError;
 
-/// Why access control stops a call. Nothing was changed.
+/// Reason why access control refuses a call. Nothing was changed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum AccessError {
-    /// The rules do not allow it.
+    /// The rules do not allow the call.
     #[error("access denied: {caller} lacks {lacks}{hint}")]
     Denied {
         /// The account.
         account: Arc<str>,
         /// The account and its credential, as text.
         caller: String,
-        /// What it lacks.
+        /// The right or access that the caller lacks.
         lacks: String,
-        /// What would help, with a separator before it; or empty.
+        /// A hint at the remedy, with a leading separator; or empty.
         hint: &'static str,
     },
-    /// The access key does not count.
+    /// The access key is not accepted.
     #[error("{0}")]
     Key(#[from] KeyError),
     /// The account has reached a limit.

@@ -24,7 +24,7 @@ use crate::{
 /// Pause between two checks.
 const EVERY: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// Most keys that are announced: those that expire first.
+/// Maximum number of announced keys. Those that expire first are chosen.
 const MOST: usize = 20;
 
 /// The last use of each key at this agent.
@@ -57,8 +57,8 @@ impl ExpiryWatch {
     }
 }
 
-/// Returns the keys that expire soon, or have just expired, and matter: this agent sees them in use, or their account has no later one. A key for a day
-/// or less is meant to expire, so only its use counts.
+/// Returns the keys that expire soon or have just expired, if this agent sees them in use or their account has no later
+/// key. A key valid for a day or less is meant to expire, so it is returned only if in use.
 fn due_keys<'a>(
     rules: &'a AccessState,
     uses: &HashMap<String, WallTime>,

@@ -1,4 +1,4 @@
-//! The parts of access control on one level of an agent, and their tasks.
+//! The gate: holds the parts of access control for one level of an agent, and runs their tasks.
 
 use std::{path::Path, sync::Arc};
 
@@ -15,22 +15,22 @@ use crate::{
     problems::Problems,
 };
 
-/// What a gate knows of its agent.
+/// Settings and shared state that a gate gets from its agent.
 #[derive(Clone, Debug, Default)]
 pub struct GateOptions {
     /// The name of the node.
     pub node: Arc<str>,
     /// The least strict mode that this agent uses.
     pub least_mode: AccessMode,
-    /// Where it keeps a copy of the rules. The seat of a site has no folder.
+    /// Folder for the copy of the rules. The seat of a site has no folder.
     pub folder: Option<Arc<Path>>,
-    /// The keys of its services.
+    /// The keys of the agent's services.
     pub service_keys: ServiceKeys,
     /// The source of the API's certificates.
     pub api_tls: ApiTrust,
-    /// Most connections of its API.
+    /// Maximum number of API connections.
     pub max_connections: usize,
-    /// Its problems.
+    /// The agent's list of problems.
     pub problems: Problems,
 }
 
@@ -40,7 +40,7 @@ pub enum ApiTrust {
     /// The API has no TLS.
     #[default]
     PlainText,
-    /// Files. The handshake has checked a client's certificate, and only services may speak plain text.
+    /// Certificate files. The handshake has checked a client's certificate, and only services may use plain text.
     Files,
     /// The cluster's own CA. A client's certificate counts only as an access key.
     OwnAuthority,
@@ -51,7 +51,7 @@ pub enum ApiTrust {
 pub struct Gate {
     /// The rules.
     pub rules: Rulebook,
-    /// Actions and refusals on their way to the history.
+    /// Actions and refusals that wait to be written to the history.
     pub audit: Audit,
     pub(super) report: Report,
     pub(super) usage: Usage,
@@ -62,7 +62,7 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// A gate with the rules that this node has stored.
+    /// Creates a gate with the rules that this node has stored.
     #[must_use]
     pub fn new(handle: Handle, options: GateOptions, metrics: Metrics) -> Arc<Self> {
         let rules = Rulebook::new(handle.clone(), options.folder.as_deref());
@@ -78,9 +78,9 @@ impl Gate {
         })
     }
 
-    /// The work beside the calls. It never ends.
+    /// Runs the background tasks of access control. Never ends.
     pub fn run(self: Arc<Self>, asked: Questions<AccessRequest>) -> impl Future<Output = ()> + Send {
-        // It must see changes from before its first poll.
+        // Subscribe here, so that the writer also sees changes from before its first poll.
         let keep = self.options.folder.clone().map(|folder| file::keep(folder, self.rules.watch()));
         async move {
             tokio::join!(
@@ -97,13 +97,13 @@ impl Gate {
         }
     }
 
-    /// Returns whether callers on this machine may speak plain text to an API with TLS.
+    /// Returns whether callers on this machine may use plain text with an API that has TLS.
     #[must_use]
     pub fn accepts_plain_text(&self) -> bool {
         self.options.api_tls != ApiTrust::Files || !self.options.service_keys.is_empty()
     }
 
-    /// The mode at this agent.
+    /// Returns the access mode in effect at this agent.
     #[must_use]
     pub fn mode(&self, rules: &AccessState) -> AccessMode {
         rules.mode.max(self.options.least_mode)

@@ -1,4 +1,4 @@
-//! What a request proves about its caller.
+//! Authentication: derives a caller's credentials from its connection and request.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -20,21 +20,22 @@ use super::{
 };
 use crate::transport::{Local, SocketInfo};
 
-/// Marks a call of the web page. The user of a browser does not count: any page that it shows could use it.
+/// Marks a call from the web page. The browser's OS user is ignored, since any page in that browser could act as this
+/// user.
 #[derive(Clone, Copy, Debug)]
 pub struct PageVisitor {
-    /// Where the browser is.
+    /// IP address of the browser.
     pub address: IpAddr,
-    /// Whether the call changes something. Then the rules decide in every mode.
+    /// Whether the call changes something. If so, the rules apply in every mode.
     pub changes: bool,
 }
 
-/// The credentials of a caller, as a lower level has checked them.
+/// The credentials of a caller, already checked by a lower level.
 #[derive(Clone, Debug, Default)]
 pub struct Vouched(pub Arc<Credentials>);
 
 impl Vouched {
-    /// As a header, for the agent that has the seat.
+    /// Encodes the credentials as a header for the agent that holds the seat.
     #[must_use]
     pub fn encode(&self) -> String {
         let Credentials { shows, address, owner, socket, proven, weak, strict } = (*self.0).clone();
@@ -42,7 +43,7 @@ impl Vouched {
         BASE64_STANDARD.encode(pb::Credentials { shows, address, owner, socket, proven, weak, strict }.encode_to_vec())
     }
 
-    /// Reads that header.
+    /// Decodes the credentials from a header.
     #[must_use]
     pub fn decode(header: &[u8]) -> Option<Self> {
         let message = pb::Credentials::decode(BASE64_STANDARD.decode(header).ok()?.as_slice()).ok()?;
@@ -52,17 +53,17 @@ impl Vouched {
     }
 }
 
-/// What a request shows.
+/// The credentials that a request presents, and their faults.
 #[derive(Debug)]
 pub(super) struct Shown {
     pub credentials: Arc<Credentials>,
-    /// Why its access key does not count.
+    /// Reason why the access key is not accepted.
     pub bad_key: Option<KeyError>,
-    /// Whether it has a bearer token that is no key, such as that of a proxy.
+    /// Whether the request has a bearer token that is not a key, such as a proxy's token.
     pub other_token: bool,
-    /// Whether it came in plain text, which only services may speak here.
+    /// Whether the request came in plain text where only services may use it.
     pub lacks_tls: bool,
-    /// Whether its key is the certificate of its connection.
+    /// Whether the key is the client certificate of the connection.
     pub key_is_certificate: bool,
 }
 
@@ -89,7 +90,8 @@ pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -
     let socket = from.get::<SocketInfo>();
     match bearer(headers) {
         None => {}
-        // Only the agent of its node knows the key of a service. Elsewhere its other credentials count.
+        // Only the agent on a service's node knows the service's key. Other agents use the caller's remaining
+        // credentials.
         Some(key) if key.starts_with(keys::SERVICE) => {
             if let Some(service) = gate.options.service_keys.credential(key).filter(|_| is_local) {
                 let shows = &mut Arc::make_mut(&mut shown.credentials).shows;
@@ -142,12 +144,12 @@ fn key_of(certificate: &CertificateDer<'_>) -> Option<(String, [u8; 32])> {
     Some((id.to_owned(), quorate_tls::key_hash(certificate)?))
 }
 
-/// Returns what a connection proves about its client. The first call finds that out.
+/// Returns the credentials that a connection proves. They are computed on the first call, and cached.
 pub(super) fn of_socket(gate: &Gate, socket: &SocketInfo) -> Arc<Credentials> {
     socket.credentials.get_or_init(|| Arc::new(of_connection(gate, socket))).clone()
 }
 
-/// The names in the client's certificate, then its user.
+/// Returns the credentials of a connection: the names in the client's certificate, then the client's OS user.
 fn of_connection(gate: &Gate, socket: &SocketInfo) -> Credentials {
     let (uid, address) = match socket.local {
         Local::Unix { uid } => (Some(uid), "socket".to_owned()),

@@ -1,4 +1,4 @@
-//! The texts of keys: `qk.ID.SECRET` for accounts, and `qs.SECRET` for running services.
+//! Generates and hashes access keys: `qk.ID.SECRET` for accounts, and `qs.SECRET` for running services.
 
 use std::{
     collections::HashMap,
@@ -11,17 +11,17 @@ use uuid::Uuid;
 
 use super::lock;
 
-/// How the key of an account begins.
+/// Prefix of an account's key.
 pub(super) const ACCOUNT: &str = "qk.";
-/// How the key of a service begins.
+/// Prefix of a service's key.
 pub(super) const SERVICE: &str = "qs.";
 
-/// The start of the URI in a client certificate of the cluster's own CA. The id of its access key follows.
+/// Prefix of the URI in a client certificate of the cluster's own CA. The id of the access key follows.
 pub const CERTIFICATE_URI: &str = "quorate:key:";
-/// The lifetime of a key whose caller names none.
+/// Lifetime of a key if the request gives none.
 pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 
-/// The hash of a key. Keys have 244 random bits, so a fast hash without salt is enough.
+/// Returns the hash of a key. Keys have 244 random bits, so a fast hash without salt is enough.
 #[must_use]
 pub fn hash(text: &str) -> [u8; 32] {
     let mut hash = [0; 32];
@@ -33,7 +33,7 @@ fn secret() -> String {
     format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple())
 }
 
-/// The id and the text of a new key for an account.
+/// Generates a key for an account, and returns its id and text.
 #[must_use]
 pub fn for_account() -> (String, String) {
     let id = secret()[..12].to_owned();
@@ -41,7 +41,7 @@ pub fn for_account() -> (String, String) {
     (id, text)
 }
 
-/// The text of a new key for a service.
+/// Generates a key for a service.
 #[must_use]
 pub fn for_service() -> String {
     format!("{SERVICE}{}", secret())
@@ -51,7 +51,7 @@ pub fn for_service() -> String {
 #[derive(Clone, Debug, Default)]
 pub struct ServiceKeys(Arc<Mutex<HashMap<[u8; 32], Arc<str>>>>);
 
-/// A key of a service is valid until this is dropped.
+/// Guard that keeps a service's key valid until it is dropped.
 #[derive(Debug)]
 pub struct ValidKey(ServiceKeys, [u8; 32]);
 
@@ -69,7 +69,7 @@ impl ServiceKeys {
         lock(&self.0).is_empty()
     }
 
-    /// The credential that a key proves.
+    /// Returns the credential that a key proves.
     pub(super) fn credential(&self, text: &str) -> Option<Arc<str>> {
         lock(&self.0).get(&hash(text)).cloned()
     }

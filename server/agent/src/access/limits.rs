@@ -1,4 +1,4 @@
-//! The limits of accounts that each agent counts by itself: calls per second, watch streams and connections.
+//! Per-account limits that each agent counts locally: calls per second, watch streams and connections.
 
 use std::{
     collections::HashMap,
@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use super::{error::AccessError, lock};
 
-/// Most changes of spaces that an account without `root` may make in an hour.
+/// Maximum number of space changes per hour for an account without `root`.
 const SPACE_CHANGES: u32 = 100;
 
-/// The use of all accounts.
+/// Usage counters of all accounts.
 #[derive(Debug, Default)]
 pub(super) struct Usage {
     calls: Rate,
@@ -22,12 +22,12 @@ pub(super) struct Usage {
     connections: Places,
 }
 
-/// The open streams or connections of each account. Each one holds a reference.
+/// Counts the open streams or connections of each account. Each stream or connection holds one reference.
 #[derive(Debug, Default)]
 struct Places(Mutex<HashMap<Arc<str>, Arc<()>>>);
 
 impl Places {
-    /// Returns a place, unless the account has `most` already. Zero means no limit.
+    /// Takes a slot, unless the account already has `most`. Zero means no limit.
     fn take(&self, account: &Arc<str>, most: u32) -> Option<Arc<()>> {
         let mut all = lock(&self.0);
         let open = all.entry(account.clone()).or_default();
@@ -35,12 +35,13 @@ impl Places {
     }
 }
 
-/// Until when the past actions of each account have used up its rate.
+/// Rate limiter. Stores for each account the time until which past actions have used up its rate.
 #[derive(Debug, Default)]
 struct Rate(Mutex<HashMap<Arc<str>, Instant>>);
 
 impl Rate {
-    /// Counts an action, unless the account exceeds `most` in each `period`. These may come at once. Zero means no limit.
+    /// Counts an action, unless the account exceeds `most` per `period`. A burst of `most` is allowed. Zero means no
+    /// limit.
     fn allows(&self, account: &Arc<str>, most: u32, period: Duration) -> bool {
         let Some(cost) = period.checked_div(most) else { return true };
         let (now, mut all) = (Instant::now(), lock(&self.0));
@@ -53,7 +54,7 @@ impl Rate {
     }
 }
 
-/// One watch stream of an account, until this is dropped.
+/// Guard that counts as one watch stream of an account until it is dropped.
 #[derive(Debug, Default)]
 pub struct WatchPlace {
     _reference: Arc<()>,

@@ -1,4 +1,4 @@
-//! The user at the other end of a TCP connection within this machine.
+//! Finds the OS user at the other end of a local TCP connection.
 //!
 //! The kernel finds the client's socket by its addresses (sock_diag(7)). Where that interface is missing, the agent
 //! searches `/proc/net/tcp`, which lists all sockets. Only an established socket counts: a closed one shows uid 0.
@@ -18,13 +18,13 @@ const NLM_F_REQUEST: u16 = 1;
 const IPPROTO_TCP: u8 = 6;
 const ESTABLISHED: u8 = 1;
 
-/// The uid of the client; none if it is not on this machine, or has closed the connection.
+/// Returns the uid of the client; none if the client is not on this machine, or has closed the connection.
 pub(super) fn uid(client: SocketAddr, server: SocketAddr) -> Option<u32> {
     let [client, server] = [client, server].map(|end| SocketAddr::new(end.ip().to_canonical(), end.port()));
     ask_kernel(client, server).unwrap_or_else(|_| search_proc(client, server))
 }
 
-/// The name of a user in `/etc/passwd`.
+/// Looks up the name of a user in `/etc/passwd`.
 pub(super) fn name(uid: u32) -> Option<String> {
     let (file, uid) = (fs::read("/etc/passwd").ok()?, uid.to_string());
     let users = String::from_utf8_lossy(&file);

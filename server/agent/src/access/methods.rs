@@ -1,4 +1,4 @@
-//! The right of each method, read from the schema (A1).
+//! The right that each API method requires, read from the protobuf schema (A1).
 
 use std::{collections::HashMap, sync::LazyLock};
 
@@ -6,7 +6,7 @@ use prost::Message;
 use quorate_core::access::{Need, Right};
 use quorate_proto::{FILE_DESCRIPTOR_SET, v1};
 
-/// How the paths of all methods of the public API begin.
+/// Path prefix of all methods of the public API.
 const PACKAGE: &str = "/quorate.v1.";
 
 static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
@@ -19,7 +19,7 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
 pub struct Method {
     /// Its service and name, such as `LockService/AcquireLock`.
     pub name: String,
-    /// What it requires.
+    /// The right that the method requires.
     pub right: v1::Right,
     /// Whether its response is a stream.
     pub streams: bool,
@@ -34,20 +34,20 @@ impl Method {
         path.starts_with(PACKAGE)
     }
 
-    /// The method of a request; none if it does not exist or declares no right.
+    /// Returns the method with this request path; none if it does not exist or declares no right.
     #[must_use]
     pub fn at(path: &str) -> Option<&'static Self> {
         METHODS.get(path.strip_prefix(PACKAGE)?)
     }
 
-    /// The method with this name, with or without its service.
+    /// Returns the method with this name, given with or without its service.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         let short = |name: &str| name.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
         METHODS.values().find(|method| short(&method.name) == short(name))
     }
 
-    /// What every call of it needs. The service checks the rest, which depends on the request.
+    /// Returns the need that all calls of this method have. The service checks the needs that depend on the request.
     #[must_use]
     pub fn need(&self) -> Option<Need> {
         match self.right {
@@ -61,19 +61,20 @@ impl Method {
         }
     }
 
-    /// Whether it counts for `requests_per_second`. A renewal does not, or other calls could make values expire (D6).
+    /// Whether the method counts towards `requests_per_second`. A lease renewal does not, or other calls could make
+    /// values expire (D6).
     #[must_use]
     pub fn is_rate_limited(&self) -> bool {
         self.need().is_some() && self.name != "ValueService/RenewLease"
     }
 
-    /// Whether it is for operators.
+    /// Whether the method is for operators.
     #[must_use]
     pub fn is_for_operators(&self) -> bool {
         !matches!(self.right, v1::Right::Anyone | v1::Right::Holder | v1::Right::See | v1::Right::Use)
     }
 
-    /// The name of its right, for metrics.
+    /// Returns the name of the method's right, for metrics.
     #[must_use]
     pub fn right_name(&self) -> &'static str {
         match self.right {

@@ -1,4 +1,5 @@
-//! Access control around the decision of the core: who calls, by which rules, and what is remembered of it.
+//! Access control in the agent: identifies callers, keeps the rules up to date, and audits calls. The core makes the
+//! decisions.
 //!
 //! ```text
 //!   connection, metadata --identity--> Credentials --+

@@ -1,4 +1,5 @@
-//! The access decisions of one call. A permit remembers what the call needed, and decides again when the rules change.
+//! Permits: the access decisions of one call. A permit records the call's needs, and checks them again when the rules
+//! change.
 
 use std::sync::{Arc, Mutex};
 
@@ -44,13 +45,13 @@ struct Call {
     credentials: Arc<Credentials>,
     rules: Arc<AccessState>,
     subject: Subject,
-    /// What the call has needed so far.
+    /// The needs that the call has had so far.
     needs: Vec<Need>,
-    /// What the caller may see, once the call has asked.
+    /// The paths that the caller may see; computed on first use.
     sight: Option<Sight>,
     /// The worst decision so far.
     decision: Decision,
-    /// Ends the connection, if its certificate was a valid key before.
+    /// Closes the connection, if its certificate was a valid key before.
     reconnect: Option<CancellationToken>,
 }
 
@@ -65,18 +66,19 @@ impl Permit {
         (headers, from): (&HeaderMap, &Extensions),
         goes_up: bool,
     ) -> Result<Self, AccessError> {
-        // Calls of operators and writes to a higher level may pass no log that would refuse them under older rules (A6).
+        // Operator calls and writes to a higher level may bypass every log that refuses decisions made under older
+        // rules (A6).
         let is_enforced = gate.rules.get().mode == AccessMode::Enforced;
         let passes_no_log = method.is_for_operators() || goes_up && is_enforced && method.right == v1::Right::Use;
         let is_stale = passes_no_log && !gate.rules.refresh().await && is_enforced;
-        // The key may be among rules that are still on their way.
+        // The key may be in rules that have not arrived yet.
         let has_rules = !is_stale && gate.rules.current(0).await.is_ok();
         let Shown { credentials, bad_key, other_token, lacks_tls, key_is_certificate } =
             identity::shown(&gate, headers, from).await;
         if lacks_tls {
             return Err(KeyError::NoService.into());
         }
-        // An agent without quorum may have missed a new key. The client must try another one, not give up.
+        // An agent without quorum may have missed a new key. The client must try another agent, not give up.
         let is_unsure = bad_key == Some(KeyError::Unknown) && gate.handle.epoch() == 0;
         if is_unsure || !has_rules && !credentials.is_superuser() {
             return Err(AccessError::NoRules);
@@ -111,23 +113,23 @@ impl Permit {
         Ok(Self(Some(Arc::new(Mutex::new(call)))))
     }
 
-    /// The permit of the call that is being served. A stream or a spawned task must take it along.
+    /// Returns the permit of the current call. A stream or a spawned task does not inherit it, and must carry a clone.
     #[must_use]
     pub fn current() -> Self {
         CURRENT.try_with(Self::clone).unwrap_or_default()
     }
 
-    /// Makes this the current permit during some work.
+    /// Makes this the current permit while `work` runs.
     pub fn scope<F: Future>(self, work: F) -> TaskLocalFuture<Self, F> {
         CURRENT.scope(self, work)
     }
 
-    /// The same for work that does not wait.
+    /// Makes this the current permit while synchronous `work` runs.
     pub fn during<T>(&self, work: impl FnOnce() -> T) -> T {
         CURRENT.sync_scope(self.clone(), work)
     }
 
-    /// Checks something that the call needs.
+    /// Checks one need of the call.
     ///
     /// # Errors
     /// [`AccessError::Denied`].
@@ -150,7 +152,7 @@ impl Permit {
         self.with(|call| call.rules.lacks(&call.subject, need).is_none()).unwrap_or(true)
     }
 
-    /// Checks that the caller still owns a session, whatever else it has lost (A7).
+    /// Checks that the caller still owns a session, even if it has lost other rights (A7).
     ///
     /// # Errors
     /// [`AccessError::Denied`], [`AccessError::Key`].
@@ -179,7 +181,7 @@ impl Permit {
         self.with(|call| call.mode() != AccessMode::Enforced || call.rules.is_root(&call.subject)).unwrap_or(true)
     }
 
-    /// Counts a change of a space. Each one goes into the history, which a caller without `root` must not flood.
+    /// Counts a change of a space. Each change goes into the history, which a caller without `root` must not flood.
     ///
     /// # Errors
     /// [`AccessError::Limit`].
@@ -190,7 +192,7 @@ impl Permit {
         self.with(|call| call.gate.usage.space_change(&call.subject.account)).unwrap_or(Ok(()))
     }
 
-    /// Decides again under the current rules, which have at least this revision.
+    /// Checks the call again under the current rules, of at least revision `least`.
     ///
     /// # Errors
     /// [`AccessError`].
@@ -204,7 +206,7 @@ impl Permit {
         lock(call).review(rules)
     }
 
-    /// The paths that the caller may see.
+    /// Returns the paths that the caller may see.
     #[must_use]
     pub fn sight(&self) -> Sight {
         let sight =
@@ -240,7 +242,7 @@ impl Permit {
         self.with(|call| bind_secret(secret, &call.subject.account)).unwrap_or(secret)
     }
 
-    /// The decision, for a request to the primary.
+    /// Returns the access decision to attach to a request to the primary.
     #[must_use]
     pub fn permission(&self) -> Option<Permission> {
         self.with(|call| {
@@ -258,31 +260,31 @@ impl Permit {
         }
     }
 
-    /// The decision, for an entry of the log.
+    /// Returns the author and the revision of the rules, to attach to a log entry.
     #[must_use]
     pub fn signature(&self) -> Option<pb::Author> {
         self.with(|call| pb::Author { rules_revision: call.rules.revision, ..records::author_out(&call.author()) })
     }
 
-    /// The caller.
+    /// Returns the caller as an author.
     #[must_use]
     pub fn author(&self) -> Author {
         self.with(|call| call.author()).unwrap_or_default()
     }
 
-    /// What the caller has shown.
+    /// Returns the credentials that the caller has presented.
     #[must_use]
     pub fn credentials(&self) -> Arc<Credentials> {
         self.with(|call| call.credentials.clone()).unwrap_or_default()
     }
 
-    /// Records what the caller did.
+    /// Records an action of the caller in the audit trail.
     pub fn audit(&self, text: String) {
         self.with(|call| call.gate.audit.action(call.author(), text));
     }
 
-    /// The caller for the level above `site`. There it shows only its account here: users, keys and certificates of
-    /// different sites have nothing to do with each other.
+    /// Returns the caller's credentials for the level above `site`. They show only the caller's account in this site:
+    /// users, keys and certificates of different sites are unrelated.
     #[must_use]
     pub fn passed(&self, site: &str) -> Vouched {
         let passed = self.with(|call| {
@@ -299,7 +301,7 @@ impl Permit {
 }
 
 impl Call {
-    /// Returns the mode that holds for the caller.
+    /// Returns the mode that applies to the caller.
     fn mode(&self) -> AccessMode {
         self.subject.mode(self.gate.mode(&self.rules), &self.credentials)
     }
@@ -338,7 +340,7 @@ impl Call {
         self.on_lack(&self.rules.clone(), &self.subject.clone(), need, &lack)
     }
 
-    /// Notes what a call lacks, and refuses the call if the mode says so.
+    /// Adds an unmet need to the report, and refuses the call if the mode requires it.
     fn on_lack(&mut self, rules: &AccessState, subject: &Subject, need: &Need, lack: &Need) -> Result<(), AccessError> {
         let (author, mode) = (self.gate.author(&self.credentials, subject), self.gate.mode(rules));
         self.gate.report.note((author.clone(), &self.method.name, lack.to_string()), &self.credentials, need);
@@ -380,7 +382,7 @@ impl Call {
         why.into()
     }
 
-    /// Local root has no limits, so that it can always change them.
+    /// Returns the caller's limits. Local root has none, so that it can always change the limits.
     fn limits(&self) -> quorate_core::access::AccountLimits {
         if self.subject.superuser { <_>::default() } else { self.rules.limits(&self.subject.account) }
     }

@@ -1,4 +1,4 @@
-//! Questions about access between agents.
+//! Sends and answers access control requests between agents.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ use crate::{
     requests::{RequestError, Response},
 };
 
-/// How long an agent may take to answer.
+/// Timeout for another agent's response.
 pub const PATIENCE: Duration = Duration::from_secs(2);
 
 fn request(question: Question, for_node: String) -> AccessRequest {
@@ -29,7 +29,7 @@ pub(super) async fn ask_leader(handle: &Handle, question: Question) -> Option<Ac
     ask(handle, None, question).await
 }
 
-/// Asks all members of the view.
+/// Sends a request to all members of the view.
 pub async fn ask_members(
     handle: &Handle,
     question: Question,
@@ -38,7 +38,7 @@ pub async fn ask_members(
     members::ask_members(handle, |for_node| request(question, for_node), patience).await
 }
 
-/// Answers the questions of other agents, and of this one.
+/// Answers the requests of all agents, including this one.
 pub(super) async fn serve(gate: Arc<Gate>, mut questions: Questions<AccessRequest>) {
     while let Some((request, reply)) = questions.recv().await {
         let gate = gate.clone();

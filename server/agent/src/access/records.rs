@@ -1,4 +1,4 @@
-//! Access rules and authors as protobuf, both ways.
+//! Converts access rules and authors to and from protobuf.
 
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ pub fn space(from: v1::Space) -> Result<(Path, Space), String> {
     Ok((path, Space { owner: from.owner, group: from.group, others }))
 }
 
-/// Rules as a message.
+/// Converts rules to protobuf.
 #[must_use]
 pub fn rules_out(rules: &AccessRules) -> v1::AccessRules {
     let accounts = rules.accounts().iter().map(|(name, Account { shows, groups, may, limits })| {
@@ -80,13 +80,13 @@ pub fn rules_out(rules: &AccessRules) -> v1::AccessRules {
 /// Reads a mode.
 ///
 /// # Errors
-/// A text for a number that is no mode.
+/// A text if the number is not a mode.
 pub fn mode(number: i32) -> Result<AccessMode, String> {
     let all = [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced];
     all.into_iter().find(|mode| mode_out(*mode) == number).ok_or_else(|| format!("{number} is not an access mode"))
 }
 
-/// The number of a mode.
+/// Converts a mode to its protobuf number.
 #[must_use]
 pub fn mode_out(mode: AccessMode) -> i32 {
     i32::from(match mode {
@@ -129,7 +129,7 @@ pub fn state(from: pb::Access) -> Result<AccessState, String> {
     })
 }
 
-/// The whole state as a message.
+/// Converts the whole state to protobuf.
 #[must_use]
 pub fn state_out(AccessState { revision, mode, trial, rules, keys }: &AccessState) -> pb::Access {
     let trial = trial.map(|Trial { before, end, length }| pb::Trial {
@@ -159,14 +159,14 @@ pub fn author(pb::Author { account, credential, address, node, .. }: pb::Author)
     Author { account: account.into(), credential: credential.into(), address: address.into(), node: node.into() }
 }
 
-/// An author for the log.
+/// Converts an author to protobuf for the log.
 #[must_use]
 pub fn author_out(author: &Author) -> pb::Author {
     let v1::Caller { account, credential, address, node_name } = caller(author);
     pb::Author { account, credential, address, node: node_name, rules_revision: 0 }
 }
 
-/// An author for the public API.
+/// Converts an author to protobuf for the public API.
 #[must_use]
 pub fn caller(Author { account, credential, address, node }: &Author) -> v1::Caller {
     v1::Caller {
@@ -177,7 +177,7 @@ pub fn caller(Author { account, credential, address, node }: &Author) -> v1::Cal
     }
 }
 
-/// Reads what a caller did or tried.
+/// Reads an audit text as an action or a refusal.
 #[must_use]
 pub fn audited(pb::AuditText { text, refused }: pb::AuditText) -> RecordKind {
     if refused == 0 { RecordKind::Action(text) } else { RecordKind::Refused { text, count: refused } }

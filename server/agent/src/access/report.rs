@@ -1,4 +1,4 @@
-//! The calls that the rules refuse at this agent, or would refuse if they were enforced (A4).
+//! Access report: the calls that the rules refuse at this agent, or would refuse if they were enforced (A4).
 
 use std::{
     collections::HashMap,
@@ -15,10 +15,10 @@ use quorate_proto::v1::{GetAccessReportResponse, RefusedCalls};
 use super::{lock, records};
 use crate::clock::wall;
 
-/// Most kinds of calls in a report.
+/// Maximum number of kinds of calls in a report.
 pub const MAX_KINDS: usize = 1000;
 
-/// The noted calls.
+/// The calls recorded for the report.
 #[derive(Debug)]
 pub(super) struct Report {
     since: WallTime,
@@ -27,7 +27,7 @@ pub(super) struct Report {
 
 #[derive(Debug, Default)]
 struct Noted {
-    /// By caller, method, and what the caller lacked.
+    /// Calls by caller, method and unmet need.
     calls: HashMap<(Author, &'static str, String), Calls>,
     truncated: bool,
 }
@@ -58,7 +58,7 @@ impl Report {
         }
     }
 
-    /// The calls that these rules refuse. The others are forgotten, which makes room.
+    /// Returns the recorded calls that these rules refuse. Removes the other calls, to free space.
     pub(super) fn under(&self, rules: &AccessState) -> GetAccessReportResponse {
         let time = |time: WallTime| Some((UNIX_EPOCH + Duration::from_millis(time.0)).into());
         let (mut noted, mut refused) = (lock(&self.noted), Vec::new());

@@ -1,7 +1,7 @@
-//! The access rules as this agent has them, and how it gets newer ones.
+//! This agent's copy of the access rules, and the logic that keeps it up to date.
 //!
-//! A voter takes them from its copy of the cluster database. Every member learns their revision from the coordination
-//! log, and fetches them from the leader when it lacks them.
+//! A voter takes the rules from its copy of the cluster database. Every member learns the current revision from the
+//! coordination log, and fetches the rules from the leader if it lacks that revision.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -15,26 +15,26 @@ use tokio::{
 use super::{error::AccessError, file, questions, records};
 use crate::driver::Handle;
 
-/// How long a call waits for rules that exist.
+/// Maximum time that a call waits for rules that are known to exist.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// How long a call waits to hear whether newer rules exist.
+/// Maximum time that a call waits to learn whether newer rules exist.
 const QUESTION: Duration = Duration::from_secs(1);
 /// Pause after a failed fetch.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// The access rules as this agent has them.
+/// This agent's copy of the access rules.
 #[derive(Debug)]
 pub struct Rulebook {
     handle: Handle,
     rules: watch::Sender<Arc<AccessState>>,
     /// The copy on disk was damaged, so rules exist.
     is_lost: bool,
-    /// When the last question to the leader began, and whether it was answered. Many callers share one question.
+    /// Start time of the last request to the leader, and whether it was answered. Many callers share one request.
     asked: Mutex<Option<(Instant, bool)>>,
 }
 
 impl Rulebook {
-    /// Starts with the copy in this folder.
+    /// Creates a rulebook from the stored copy in this folder.
     pub(super) fn new(handle: Handle, folder: Option<&Path>) -> Self {
         let read = folder.map_or_else(|| Ok(AccessState::default()), file::read);
         if let Err(why) = &read {
@@ -44,18 +44,18 @@ impl Rulebook {
         Self { handle, rules: watch::Sender::new(Arc::new(read.unwrap_or_default())), is_lost, asked: Mutex::default() }
     }
 
-    /// The newest rules that this node has.
+    /// Returns the newest rules that this node has.
     pub fn get(&self) -> Arc<AccessState> {
         self.offer(&self.handle.database_access());
         self.rules.borrow().clone()
     }
 
-    /// The rules as they change.
+    /// Subscribes to changes of the rules.
     pub(super) fn watch(&self) -> watch::Receiver<Arc<AccessState>> {
         self.rules.subscribe()
     }
 
-    /// Takes these rules of the cluster, if they are newer.
+    /// Adopts these rules if they are newer.
     pub fn offer(&self, offered: &Arc<AccessState>) {
         if offered.revision > self.rules.borrow().revision {
             self.rules.send_if_modified(|known| {
@@ -68,7 +68,7 @@ impl Rulebook {
         }
     }
 
-    /// The rules for a call, of at least this revision. Without quorum, those that this node has are good enough.
+    /// Returns the rules for a call, of at least revision `least`. Without quorum, this node's copy is sufficient.
     ///
     /// # Errors
     /// [`AccessError::NoRules`] when they do not arrive in time.
@@ -112,7 +112,7 @@ impl Rulebook {
         }
     }
 
-    /// Returns whether the leader has answered a question that began after this call.
+    /// Returns whether the leader has answered a request that began after this call.
     async fn ask(&self) -> bool {
         let wanted = Instant::now();
         let mut asked = self.asked.lock().await;

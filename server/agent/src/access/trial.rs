@@ -14,7 +14,7 @@ use crate::{clock::wall, consensus::Proposal};
 /// Pause between two attempts.
 const RETRY: Duration = Duration::from_millis(500);
 
-/// Every agent times each trial, so that the next leader can end it.
+/// Times each trial. Every agent does so, so that the next leader can end the trial.
 pub(super) async fn run(gate: &Gate) {
     let mut rules = gate.rules.watch();
     while let Ok(Some(trial)) = rules.wait_for(|rules| rules.trial.is_some()).await.map(|rules| rules.trial) {

@@ -19,7 +19,8 @@ pub(super) fn hosts(config: &Config) -> Vec<String> {
     Vec::from_iter(hosts.chain(config.api_allowed_hosts.iter().cloned()).filter(is_host).collect::<BTreeSet<_>>())
 }
 
-/// Asks the leader for a certificate, unless the present one has these hosts, is of the current CA, and is not due.
+/// Asks the leader for a certificate, unless the present one has these hosts, is from the current CA, and is not due
+/// for renewal.
 pub(super) async fn renew(issuer: &Issuer, handle: &Handle, hosts: &[String]) -> Result<(), Refusal> {
     let credentials = &issuer.credentials;
     let is_current = credentials.api_certified().is_some_and(|own| match own.cert.as_slice() {

@@ -1,4 +1,4 @@
-//! Sends requests about admission to members, over the links.
+//! Sends admission requests to members over the links.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::{
 /// The result of a request.
 pub type Outcome = Result<AdmissionAnswer, Refusal>;
 
-/// Asks a member, or else the leader, once.
+/// Sends one request to the member `to`, or to the leader if `to` is none.
 ///
 /// # Errors
 /// Why the request was refused, or has no answer.
@@ -56,12 +56,12 @@ impl TypedRequest for Kind {
     }
 }
 
-/// Reads an answer.
+/// Converts an answer to an outcome.
 pub(super) fn outcome_of(answer: AdmissionAnswer) -> Outcome {
     if answer.refusal == 0 { Ok(answer) } else { Err(answer.refusal()) }
 }
 
-/// Writes an answer.
+/// Converts an outcome to an answer.
 #[must_use]
 pub fn answer_of(outcome: Outcome) -> AdmissionAnswer {
     outcome.unwrap_or_else(|refusal| AdmissionAnswer { refusal: refusal.into(), ..AdmissionAnswer::default() })

@@ -1,4 +1,4 @@
-//! The key of the CA on a voter, in a file of its own: it is in no log, snapshot or backup.
+//! Stores the CA's private key on a voter, in a separate file. The key is in no log, snapshot or backup.
 
 use std::{
     fmt, fs, io,
@@ -26,13 +26,13 @@ impl AuthorityKeys {
         Self { folder: folder.into(), keys: Mutex::new(read.unwrap_or_default().keys) }
     }
 
-    /// The key of the registry's current CA.
+    /// Returns the key of the registry's current CA.
     pub(super) fn current(&self, registry: &Registry) -> Option<Vec<u8>> {
         let certificate = registry.authorities.first()?;
         self.lock().iter().find(|key| x509::fits(key, certificate)).cloned()
     }
 
-    /// Keeps exactly these keys. Without keys there is no file.
+    /// Stores exactly these keys. Without keys there is no file.
     pub(super) async fn keep(&self, keys: Vec<Vec<u8>>) -> Result<(), String> {
         if *self.lock() == keys {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The key and the certificate of this node, its copy of the registry, and the evictions that it knows.
+//! Stores this node's key and certificate, its copy of the registry, and the known evictions.
 
 use std::{
     collections::BTreeSet,
@@ -22,12 +22,12 @@ use crate::{error::AgentError, store::error::StoreError};
 /// The file in the data folder.
 pub(super) const FILE: &str = "credentials.quorate";
 
-/// What a node needs for TLS under the cluster's own CA; clones share it.
+/// A node's TLS credentials under the cluster's own CA. Clones share them.
 #[derive(Clone)]
 pub struct Credentials {
     folder: Arc<Path>,
     state: Arc<Mutex<State>>,
-    /// The core keeps these durable.
+    /// The evicted nodes. The core persists this set.
     evicted: watch::Sender<Arc<BTreeSet<String>>>,
 }
 
@@ -64,7 +64,7 @@ impl Credentials {
         Ok(Self { folder: folder.into(), state, evicted: watch::Sender::default() })
     }
 
-    /// The certificate with its key; none before the node was admitted.
+    /// Returns the certificate with its key; none before the node is admitted.
     #[must_use]
     pub fn certified(&self) -> Option<Arc<CertifiedKey>> {
         self.lock().certified.clone()
@@ -90,12 +90,12 @@ impl Credentials {
     /// Checks the certificate of another node.
     ///
     /// # Errors
-    /// Why it is not trusted.
+    /// The reason why the certificate is not trusted.
     pub fn check(&self, certificate: &CertificateDer<'_>, between: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         trust::as_node(&self.registry(), &self.evicted(), certificate, between)
     }
 
-    /// Takes all evictions that the node knows. They apply at once, also without quorum (A11).
+    /// Sets all evictions that the node knows. They apply at once, even without quorum (A11).
     pub fn set_evictions(&self, evictions: &[Eviction]) {
         let names = evictions.iter().filter(|entry| entry.evicted).map(|entry| entry.name.to_string());
         let names = Arc::new(names.collect::<BTreeSet<_>>());
@@ -137,7 +137,7 @@ impl Credentials {
         Ok(self.save()?)
     }
 
-    /// Takes a registry if it is newer than the copy.
+    /// Adopts a registry if it is newer than the local copy.
     pub(super) fn learn(&self, registry: Arc<Registry>) {
         let mut state = self.lock();
         if registry.revision > state.registry.revision {
@@ -181,7 +181,7 @@ impl Credentials {
     }
 }
 
-/// A chain with its key, if they fit.
+/// Combines a certificate chain with its key. Fails if they do not match.
 pub(super) fn certified(key: &[u8], chain: Vec<Vec<u8>>) -> Result<Arc<CertifiedKey>, rustls::Error> {
     let chain = chain.into_iter().map(CertificateDer::from).collect();
     CertifiedKey::from_der(chain, PrivatePkcs8KeyDer::from(key.to_vec()).into(), &provider()).map(Arc::new)

@@ -1,4 +1,5 @@
-//! Keeps the key of the CA on the voters and only there. On the leader it also creates and rotates the CA.
+//! Distributes the CA's private key to the voters, and to no other node. On the leader, also creates and rotates the
+//! CA.
 
 use std::time::Duration;
 
@@ -10,14 +11,14 @@ use tokio::time::{Instant, sleep};
 use super::{Issuer, ask, refusal, registry, x509};
 use crate::{api::Context, dns::Dns, driver::Handle, problems::Subject, tls::PeerTls, transport::ask_admission};
 
-/// Time between two rounds, and between two rounds after a failure.
+/// Time between two rounds: normally, and after a failure.
 const EVERY: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_millis(250);
 /// How long a leader tries to fetch the key before it makes a new CA.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How long rounds must fail before that is a problem.
+/// How long rounds must fail before a problem is reported.
 const QUIET: Duration = Duration::from_secs(10);
-/// The name of the problem.
+/// Key of the reported problem.
 const PROBLEM: &str = "authority";
 
 /// Runs a round after each change of quorum or the registry, and at intervals.
@@ -94,7 +95,7 @@ impl Custody<'_> {
         Ok(())
     }
 
-    /// The key of the current CA, from another holder if this node lacks it.
+    /// Returns the key of the current CA. Fetches it from another holder if this node lacks it.
     async fn key(&self, registry: &Registry) -> Result<Vec<u8>, String> {
         if let Some(key) = self.issuer.keys.current(registry) {
             return Ok(key);
@@ -127,7 +128,7 @@ impl Custody<'_> {
         None
     }
 
-    /// Installs a new CA. The previous one signs it, for nodes that are switched off now.
+    /// Installs a new CA. The previous CA signs it, so that nodes that are currently off can trust it.
     async fn rotate(&self, registry: &Registry, previous: Option<Vec<u8>>) -> Result<(), String> {
         // A new leader may not have applied the last rotation yet, and must not overwrite its key.
         if !self.issuer.latest().await.is_ok_and(|latest| latest.generation == registry.generation) {

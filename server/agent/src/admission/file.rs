@@ -1,4 +1,5 @@
-//! One message in a file of the data folder, with a checksum. Only the owner can read the file. All calls block.
+//! Reads and writes a protobuf message as a checksummed file in the data folder. Only the owner can read the file. All
+//! calls block.
 
 use std::{fs, io, path::Path};
 

@@ -1,4 +1,4 @@
-//! The leader's part: changes the registry, and signs certificates for recorded keys.
+//! The leader's side of admission: changes the registry, and signs certificates for recorded keys.
 
 use std::sync::Arc;
 
@@ -25,14 +25,14 @@ use crate::{
     consensus::Keeper,
 };
 
-/// Answers requests about admission while this node leads.
+/// Answers admission requests while this node leads.
 #[derive(Debug)]
 pub struct Issuer {
     pub(super) me: NodeName,
     pub(super) mode: PeerMode,
     pub(super) credentials: Credentials,
     pub(super) keys: AuthorityKeys,
-    /// The registry as this node's log has it; old or empty unless the node votes.
+    /// The registry from this node's log; old or empty unless the node votes.
     pub(super) logged: watch::Receiver<Arc<Registry>>,
     consensus: WeakConsensus<Keeper>,
 }
@@ -52,7 +52,7 @@ impl Issuer {
     /// Serves a request of a member.
     ///
     /// # Errors
-    /// Why it is refused.
+    /// The reason for the refusal.
     pub async fn serve(&self, request: AdmissionRequest) -> Outcome {
         let with = |registry: &Registry| AdmissionAnswer { registry: Some(registry.clone()), ..Default::default() };
         let AdmissionRequest { kind, author } = request;
@@ -90,7 +90,7 @@ impl Issuer {
         self.certify(&request.node, &key, None, 0)
     }
 
-    /// A certificate is useless without its private key, so it does not matter which member asks for it.
+    /// Renews a node's certificate. Any member may ask, since a certificate is useless without its private key.
     async fn renew(&self, request: RenewRequest) -> Outcome {
         let RenewRequest { node, signing_request, certificate, revision } = request;
         let key = PublicKey::of_request(&signing_request).ok_or(Refusal::BadRequest)?;
@@ -104,7 +104,8 @@ impl Issuer {
         self.certify(&node, &key, Claims::of(&certificate), revision)
     }
 
-    /// Answers a node that has this certificate and this revision. Only the leader's clock counts (A10).
+    /// Issues a certificate if the node's present one (`has`) is missing or due. Adds the registry if it is newer than
+    /// `revision`. Only the leader's clock counts (A10).
     fn certify(&self, node: &str, key: &PublicKey, has: Option<Claims>, revision: u64) -> Outcome {
         let (registry, now) = (self.registry(), wall().0 / 1000);
         registry::may_certify(&registry, node, &key.fingerprint(), self.credentials.evicted().contains(node))?;
@@ -147,14 +148,14 @@ impl Issuer {
         self.logged.borrow().clone()
     }
 
-    /// The registry with all acknowledged changes. Fails unless this node leads.
+    /// Returns the registry with all acknowledged changes. Fails unless this node leads.
     pub(super) async fn latest(&self) -> Result<Arc<Registry>, Refusal> {
         let consensus = self.consensus.upgrade().ok_or(Refusal::Unavailable)?;
         consensus.confirm().await.map_err(|_| Refusal::Unavailable)?;
         Ok(self.registry())
     }
 
-    /// Makes a change. A request that is refused, or changes nothing, costs no entry of the log.
+    /// Changes the registry. A request that is refused, or changes nothing, adds no log entry.
     pub(super) async fn change(&self, kind: Kind, author: Option<Author>) -> Result<(), Refusal> {
         let evicted = self.credentials.evicted();
         if !registry::check(&self.registry(), &kind, |node| evicted.contains(node))? {

@@ -46,7 +46,7 @@ use crate::{
     transport::AdmissionCall,
 };
 
-/// Admission on a node whose driver does not run yet.
+/// Admission state of a node before its driver starts.
 #[derive(Debug)]
 pub struct Prepared {
     issuer: Arc<Issuer>,

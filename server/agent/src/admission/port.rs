@@ -12,7 +12,7 @@ use crate::{
     transport::AdmissionCall,
 };
 
-/// Most requests that are served at once (L1). Anyone who reaches the port can send one.
+/// Maximum number of concurrent requests (L1). Anyone who reaches the port can send a request.
 const AT_ONCE: usize = 4;
 
 /// Serves calls until the transport ends.

@@ -1,4 +1,4 @@
-//! Refusals, as a node that joins or renews reports them.
+//! Classifies and describes the refusals that a node gets when it joins or renews its certificate.
 
 use quorate_proto::store::v1::AdmissionRefusal as Refusal;
 
@@ -7,7 +7,7 @@ pub(super) fn may_pass(refusal: Refusal) -> bool {
     matches!(refusal, Refusal::Unavailable | Refusal::Uncertain | Refusal::NotReady | Refusal::NotConfigured)
 }
 
-/// What is wrong, and what to do.
+/// Returns the error text of a refusal: the cause and the remedy.
 pub(super) fn text(refusal: Refusal, node: &str) -> String {
     let invite = format!("run `quorate node invite {node}`, and `quorated join` with the new invitation");
     match refusal {

@@ -4,16 +4,16 @@ use quorate_proto::store::v1::{
     AdmissionRefusal as Refusal, NewAuthority, OpenInvitation, RecordedKey, Registry, registry_change::Kind,
 };
 
-/// Most keys and invitations together (L1).
+/// Maximum number of keys and invitations together (L1).
 const MOST: usize = 10_000;
-/// Most certificates of CAs that are kept: webpki follows no longer chain.
+/// Maximum number of stored CA certificates: webpki follows no longer chain.
 const AUTHORITIES: usize = 6;
-/// How far the clock of a leader may be behind that of the leader that made an invitation.
+/// Maximum time by which a leader's clock may lag behind the clock of the leader that made an invitation.
 const SKEW_MILLIS: u64 = 5 * 60 * 1000;
 /// How many revisions a forced new cluster skips, so that its registry replaces every copy.
 const REVISIONS_SKIPPED: u64 = 1_000_000_000;
 
-/// The recorded key of a node.
+/// Returns the recorded key of a node.
 #[must_use]
 pub fn key_of<'a>(registry: &'a Registry, node: &str) -> Option<&'a RecordedKey> {
     registry.keys.binary_search_by(|key| key.node.as_str().cmp(node)).ok().map(|place| &registry.keys[place])
@@ -28,7 +28,7 @@ pub fn records(registry: &Registry, node: &str, fingerprint: &[u8]) -> bool {
 /// Checks that a node may get a certificate for this key.
 ///
 /// # Errors
-/// Why it may not.
+/// The reason for the refusal.
 pub fn may_certify(registry: &Registry, node: &str, fingerprint: &[u8], is_evicted: bool) -> Result<(), Refusal> {
     if is_evicted {
         return Err(Refusal::Evicted);
@@ -36,7 +36,7 @@ pub fn may_certify(registry: &Registry, node: &str, fingerprint: &[u8], is_evict
     if records(registry, node, fingerprint) { Ok(()) } else { Err(Refusal::UnknownKey) }
 }
 
-/// When an invitation expires, in milliseconds of Unix time.
+/// Returns the expiry time of an invitation, in milliseconds of Unix time.
 #[must_use]
 pub fn expiry(invitation: &OpenInvitation) -> u64 {
     invitation.unix_millis.saturating_add(invitation.ttl_millis)
@@ -48,7 +48,8 @@ pub fn is_valid(invitation: &OpenInvitation, unix_millis: u64) -> bool {
     (invitation.unix_millis.saturating_sub(SKEW_MILLIS)..expiry(invitation)).contains(&unix_millis)
 }
 
-/// Whether a change would alter the registry. A change that was made already does not, so each may be repeated.
+/// Returns whether a change would alter the registry. A change that was already made does not, so changes are
+/// idempotent.
 ///
 /// # Errors
 /// Why the change is refused.
@@ -119,7 +120,7 @@ pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) ->
             registry.authorities.truncate(AUTHORITIES);
             (registry.generation, registry.holders, registry.exposed) = (generation, vec![holder], false);
             registry.least_revision = registry.revision;
-            // They name a CA whose key may be in the wrong hands.
+            // The invitations name a CA whose key may be compromised.
             registry.invitations.clear();
         }
         Kind::Share(node) => registry.holders.push(node),
@@ -139,12 +140,12 @@ pub fn revoke(registry: &mut Registry, is_evicted: impl Fn(&str) -> bool) {
     remove(registry, is_evicted);
 }
 
-/// Continues from a copy that may lack the last changes.
+/// Skips revisions when a cluster continues from a copy that may lack the last changes.
 pub fn skip_revisions(registry: &mut Registry) {
     if registry.generation > 0 {
         registry.revision += REVISIONS_SKIPPED;
         registry.least_revision = registry.revision;
-        // They may have been spent (A9), and the CA may have holders that this copy does not name.
+        // The invitations may have been spent (A9), and the CA key may have holders that this copy does not name.
         registry.invitations.clear();
         registry.exposed = true;
     }

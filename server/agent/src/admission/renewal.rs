@@ -19,13 +19,14 @@ use crate::{api::Context, clock::wall, config::PeerMode, problems::Subject};
 const EVERY: Duration = Duration::from_secs(300);
 /// First and longest pause after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
-/// How long requests must fail before that is a problem: they also fail just after the start, and during an election.
+/// How long requests must fail before a problem is reported. They also fail just after the start, and during an
+/// election.
 const QUIET: Duration = Duration::from_secs(3);
-/// The requests of all members are spread over this time for each member.
+/// Jitter per member. Requests are spread over this time multiplied by the number of members.
 const SPREAD: Duration = Duration::from_millis(5);
-/// Seconds before expiry from which a failed renewal is a problem: it has failed for a day then.
+/// Seconds before expiry from which a failed renewal is reported. By then, renewal has failed for a day.
 const WARN_AHEAD: u64 = 19 * DAY;
-/// The names of the problems.
+/// Keys of the reported problems.
 const RENEWAL: &str = "issued";
 const SAVING: &str = "issued file";
 
@@ -59,7 +60,7 @@ pub(super) async fn run(issuer: &Issuer, context: &Context, api_hosts: Option<&[
     }
 }
 
-/// Asks once, and returns the time until the certificate is due.
+/// Sends one renewal request, and returns the time until the certificate is due.
 async fn renew(issuer: &Issuer, context: &Context) -> Result<Duration, Refusal> {
     let credentials = &issuer.credentials;
     let request = RenewRequest {

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use super::{answer_of, hex, registry};
 
-/// The registry on a node with a log, and a way to read it without waiting for the disk.
+/// The registry on a node with a log. Readers get a published copy, and do not wait for the disk.
 #[derive(Clone, Debug, Default)]
 pub struct Replica {
     registry: Arc<Registry>,
@@ -24,7 +24,7 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// The registry, as it changes.
+    /// Subscribes to changes of the registry.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Arc<Registry>> {
         self.published.subscribe()
@@ -55,18 +55,18 @@ impl Replica {
         }
     }
 
-    /// An operator forms a new cluster from this copy.
+    /// Skips revisions when an operator forces a new cluster from this copy.
     pub fn skip_revisions(&mut self) {
         self.edit(registry::skip_revisions);
     }
 
-    /// The registry for a snapshot; none in a cluster without its own CA.
+    /// Returns the registry for a snapshot; none in a cluster without its own CA.
     #[must_use]
     pub fn snapshot(&self) -> Option<Registry> {
         (self.registry.revision > 0).then(|| (*self.registry).clone())
     }
 
-    /// Takes the registry of a snapshot.
+    /// Restores the registry from a snapshot.
     pub fn restore(&mut self, snapshot: Option<Registry>) {
         self.edit(|registry| *registry = snapshot.unwrap_or_default());
     }
@@ -78,7 +78,7 @@ impl Replica {
     }
 }
 
-/// What the history says about a change.
+/// Returns the history text for a change.
 fn summary(change: &Kind) -> Option<String> {
     Some(match change {
         Kind::Invite(open) => format!("node {} invited", open.node),

@@ -1,4 +1,4 @@
-//! The registry in the state machine of the log, and the decisions about real certificates.
+//! Tests of the registry in the log's state machine, and of trust decisions about real certificates.
 
 #![allow(clippy::unwrap_used)]
 

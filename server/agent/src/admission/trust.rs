@@ -1,4 +1,4 @@
-//! Decides whether a certificate is that of a node of this cluster. Reads no clock (A10).
+//! Decides whether a certificate belongs to a node of this cluster. Reads no clock (A10).
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use super::{
     x509::{self, Claims, sha256},
 };
 
-/// The decision of a node with this copy of the registry, which knows of these evictions.
+/// Checks a peer's certificate against this node's copy of the registry and its known evictions.
 pub(super) fn as_node(
     registry: &Registry,
     evicted: &BTreeSet<String>,
@@ -33,13 +33,13 @@ pub(super) fn as_node(
     signed_by(authority(registry, evicted).ok_or(CertificateError::UnknownIssuer)?)
 }
 
-/// The certificate of the current CA, unless a node that had its key is evicted or revoked (A11).
+/// Returns the certificate of the current CA, unless a node that had its key is evicted or revoked (A11).
 pub(super) fn authority<'a>(registry: &'a Registry, evicted: &BTreeSet<String>) -> Option<&'a Vec<u8>> {
     let exposed = registry.exposed || registry.holders.iter().any(|holder| evicted.contains(holder));
     registry.authorities.first().filter(|_| !exposed)
 }
 
-/// The decision of a new node, which has only its invitation.
+/// Checks a peer's certificate for a new node, which has only its invitation.
 pub(super) fn as_invited(
     invitation: &Invitation,
     certificate: &CertificateDer<'_>,

@@ -31,7 +31,7 @@ pub(super) const DAY: u64 = 24 * 3600;
 const LIFETIME: u64 = 30 * DAY;
 /// Seconds after which a certificate is renewed.
 const RENEW_AFTER: u64 = 10 * DAY;
-/// Seconds by which a certificate begins before it was issued: clocks differ.
+/// Seconds by which a certificate is backdated, to allow for clock skew.
 const BACKDATE: u64 = 3600;
 
 /// SHA-256.
@@ -46,12 +46,12 @@ pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// A new private key.
+/// Generates a private key.
 pub(super) fn new_key() -> Result<Vec<u8>, Error> {
     Ok(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?.serialize_der())
 }
 
-/// A signing request for a private key.
+/// Creates a signing request for a private key.
 pub(super) fn signing_request(key: &[u8]) -> Result<Vec<u8>, Error> {
     Ok(CertificateParams::default().serialize_request(&KeyPair::try_from(key)?)?.der().to_vec())
 }
@@ -61,7 +61,8 @@ pub(super) fn signing_request(key: &[u8]) -> Result<Vec<u8>, Error> {
 pub(super) struct PublicKey(Vec<u8>);
 
 impl PublicKey {
-    /// The key of a signing request, if its signature is good. The names and extensions in the request are ignored.
+    /// Returns the key of a signing request, if its signature is valid. The names and extensions in the request are
+    /// ignored.
     pub(super) fn of_request(request: &[u8]) -> Option<Self> {
         let (_, request) = X509CertificationRequest::from_der(request).ok()?;
         let info = &request.certification_request_info;
@@ -85,14 +86,14 @@ impl PublicKeyData for PublicKey {
     }
 }
 
-/// What the certificate of a node claims.
+/// The claims in a node's certificate.
 #[derive(Debug)]
 pub(super) struct Claims {
     pub(super) node: String,
     pub(super) fingerprint: Vec<u8>,
-    /// The revision of the registry at which it was issued; 0 if it does not say.
+    /// The registry revision at which the certificate was issued; 0 if absent.
     pub(super) revision: u64,
-    /// Its validity, in seconds of Unix time.
+    /// Validity period, in seconds of Unix time.
     pub(super) from: u64,
     pub(super) until: u64,
 }
@@ -112,13 +113,13 @@ impl Claims {
         })
     }
 
-    /// Seconds until the certificate is due for renewal. One that is not valid yet is due, too.
+    /// Returns the seconds until the certificate is due for renewal. A certificate that is not valid yet is due, too.
     pub(super) fn renew_after(&self, now: u64) -> u64 {
         if now < self.from { 0 } else { self.until.saturating_sub(LIFETIME - RENEW_AFTER).saturating_sub(now) }
     }
 }
 
-/// The description of the CA with this key. A CA does not expire (A10).
+/// Returns the certificate parameters of the CA with this key. A CA does not expire (A10).
 fn authority(key: &KeyPair) -> CertificateParams {
     let id = hex(&sha256(key.der_bytes())[..8]);
     let mut params = named(&format!("Quorate CA {id}"));
@@ -141,7 +142,7 @@ fn issuer(key: &[u8]) -> Result<Issuer<'static, KeyPair>, Error> {
     Ok(Issuer::new(authority(&key), key))
 }
 
-/// The certificate of the CA with this key, signed by the previous CA or else by itself.
+/// Creates the certificate of the CA with this key, signed by the previous CA or else by itself.
 pub(super) fn authority_certificate(key: &[u8], previous_key: Option<&[u8]>) -> Result<Vec<u8>, Error> {
     let (issuer, key) = (issuer(previous_key.unwrap_or(key))?, KeyPair::try_from(key)?);
     Ok(authority(&key).signed_by(&key, &issuer)?.der().to_vec())
@@ -153,7 +154,8 @@ pub(super) fn fits(key: &[u8], certificate: &[u8]) -> bool {
     both.is_some_and(|(key, (_, certificate))| key.subject_public_key_info() == certificate.public_key().raw)
 }
 
-/// The certificate of a node, at `now` seconds of Unix time. Its serial number is 1, the revision, and random bytes.
+/// Issues the certificate of a node at `now`, in seconds of Unix time. The serial number consists of 1, the revision,
+/// and random bytes.
 pub(super) fn issue(
     authority_key: &[u8],
     node: &str,
@@ -213,7 +215,7 @@ fn sign(
     Ok(params.signed_by(key, &issuer(authority_key)?)?.der().to_vec())
 }
 
-/// Returns whether the certificate of an API is due for renewal. One that is not valid yet is due, too.
+/// Returns whether the certificate of an API is due for renewal. A certificate that is not valid yet is due, too.
 pub(super) fn is_due(certificate: &CertificateDer<'_>, now: u64) -> bool {
     let now = i64::try_from(now).unwrap_or(i64::MAX);
     validity(certificate)

@@ -1,5 +1,5 @@
-//! Notices when a network's interface has no carrier, or no interface has its address: services that need that network move at
-//! once, and not when peers have been silent for long enough.
+//! Detects a network whose interface has no carrier, or whose address is on no interface. Services that need this
+//! network then move at once, without waiting for peers to time out.
 
 use std::{
     collections::BTreeSet,
@@ -13,18 +13,18 @@ use tokio::{sync::watch, time::sleep};
 
 use crate::config::NetworkConfig;
 
-/// How often interfaces are looked at.
+/// Time between two checks of the interfaces.
 const EVERY: Duration = Duration::from_millis(250);
 
-/// The address by which the interface of a network is known.
+/// The local address that identifies the interface of a network.
 struct Own {
     network: Network,
     ip: IpAddr,
-    /// Whether it must be an address of this machine: behind address translation it is not.
+    /// Whether the address must belong to this machine. Behind address translation it does not.
     bound: bool,
 }
 
-/// Keeps `dead` up to date until nobody wants to know any more.
+/// Keeps `dead` up to date until it has no receivers.
 pub async fn run(networks: Vec<NetworkConfig>, dead: watch::Sender<BTreeSet<Network>>) {
     let own: Vec<Own> = networks.into_iter().filter_map(own).collect();
     while !own.is_empty() && !dead.is_closed() {

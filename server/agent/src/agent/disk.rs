@@ -1,4 +1,4 @@
-//! How the disk does under the data folder: what it refuses, and what it takes too long for.
+//! Monitors the disk of the data folder, and reports failed and slow writes.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -15,15 +15,15 @@ use crate::{
     store::Store,
 };
 
-/// A write that takes longer keeps others waiting.
+/// Duration from which a write counts as slow, since it delays other work.
 const SLOW: Duration = Duration::from_secs(2);
 
-/// The disk, as the rest of the agent sees it; clones share it.
+/// Status of the disk, for the rest of the agent. Clones share it.
 #[derive(Clone, Debug)]
 pub(super) struct Disk {
     metrics: Metrics,
     problems: Problems,
-    /// Since when a write has been under way.
+    /// Start time of the write in progress.
     since: Arc<Mutex<Option<Instant>>>,
 }
 
@@ -32,7 +32,7 @@ impl Disk {
         Self { metrics, problems, since: Arc::default() }
     }
 
-    /// The way to the data folder.
+    /// Starts the writer for the data folder. Failed writes are reported as problems.
     pub(super) fn writer(&self, store: Arc<Store>) -> Writer {
         let (disk, metrics) = (self.clone(), self.metrics.clone());
         let write = move |durable: &Durable| {
@@ -52,7 +52,7 @@ impl Disk {
         Writer::start(write, move |took| metrics.persisted(took))
     }
 
-    /// Notices writes that take too long.
+    /// Reports writes that take too long.
     pub(super) fn look(&self, database: DiskUse) {
         let folder = *self.since.lock().unwrap_or_else(PoisonError::into_inner);
         let slow = [

@@ -1,4 +1,5 @@
-//! File descriptors: every connection needs one, and what the agent itself has to open must never wait for a client to go.
+//! Divides the limit of open files among the listeners. Each connection needs a descriptor, and clients must never use
+//! up those that the agent itself needs.
 
 use quorate_processes::file_limit;
 use rustix::process::{Resource, getrlimit};
@@ -8,25 +9,25 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// What the agent itself opens: data folder, log, timers, look-ups, HTTP.
+/// Descriptors reserved for the agent itself: data folder, log, timers, look-ups, HTTP.
 const OWN: usize = 512;
-/// The same where few files are allowed: nothing beyond what it has open all the time, and what it writes.
+/// Minimum reserve under a low limit: only the files that are always open, and the files being written.
 const OWN_AT_LEAST: usize = 40;
-/// Most connections to HTTP.
+/// Maximum number of HTTP connections.
 const HTTP: usize = 256;
 
-/// How many connections each listener takes.
+/// Connection limit of each listener.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Room {
-    /// Of clients.
+    /// Limit for clients.
     pub(super) clients: usize,
-    /// Of peers, on each network.
+    /// Limit for peers, on each network.
     pub(super) peers: usize,
-    /// For metrics and health.
+    /// Limit for metrics and health.
     pub(super) http: usize,
 }
 
-/// Raises the soft limit of open files to the hard one, and makes room for what may come in.
+/// Raises the soft limit of open files to the hard limit, and returns the connection limits that fit.
 pub(super) fn make_room(config: &Config, problems: &Problems) -> Room {
     if let Err(error) = file_limit::raise() {
         tracing::warn!(%error, "the limit of open files cannot be raised");
@@ -60,7 +61,8 @@ impl Room {
     }
 }
 
-/// Clients, and on each network who dials in and who is dialled.
+/// Returns the number of descriptors needed: for clients, for incoming and outgoing peers on each network, and for the
+/// agent itself.
 fn needed(config: &Config) -> usize {
     let listeners = 1 + config.networks.len();
     config.limits.max_connections * listeners + config.limits.max_nodes * config.networks.len() + OWN

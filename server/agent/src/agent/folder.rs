@@ -1,4 +1,4 @@
-//! The state of the data folder. The agent sets damaged files aside, and waits for a failing disk.
+//! Opens the data folder. Sets damaged files aside, and waits for a failing disk.
 
 use std::{
     io,
@@ -23,15 +23,15 @@ use crate::{
     store::{self, Store, error::StoreError},
 };
 
-/// How often a disk is tried that refuses everything.
+/// Retry interval for a disk that refuses all writes.
 const RETRY: Duration = Duration::from_secs(1);
-/// What the problem of a folder that was set aside is known by. It is over when the node has quorum.
+/// Key of the problem that reports data set aside. The problem ends when the node has quorum.
 pub(super) const SET_ASIDE: &str = "set aside";
 
-/// Name of the file that marks the data of a cluster that a forced one has replaced.
+/// Name of the file that marks the data as replaced by a forced cluster.
 const SUPERSEDED: &str = "superseded";
 
-/// All that the folder has.
+/// The contents of an opened data folder.
 pub(super) struct Opened {
     pub(super) store: Store,
     pub(super) identity: Identity,
@@ -60,8 +60,8 @@ impl Damage {
     }
 }
 
-/// Waits while the disk cannot be written for a reason that may pass. A folder that is not there is made later, when all else is
-/// in order.
+/// Waits while the disk cannot be written for a possibly temporary reason. A missing folder is created later, after all
+/// other checks have passed.
 pub(super) async fn until_usable(folder: &Path) {
     if !folder.exists() {
         return;
@@ -87,7 +87,8 @@ fn may_pass(why: &io::Error) -> bool {
     kinds.contains(&why.kind()) || why.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
 }
 
-/// Opens it. What is damaged or half there is set aside, and the node joins as a new one, as if the disk had been lost.
+/// Opens the data folder. Damaged or incomplete data is set aside, and the node joins as a new node, as if the disk had
+/// been lost.
 pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems) -> Result<Opened, AgentError> {
     if config.data_dir.join(SUPERSEDED).exists() {
         return Err(AgentError::Superseded);

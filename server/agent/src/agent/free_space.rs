@@ -17,7 +17,7 @@ use crate::{
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Time between two checks of the local disk while no value changes. Other programs may fill it.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
-/// Bytes of values whose deletion gives a disk no space to speak of.
+/// Size of all values up to which deleting them would free no significant space.
 const FEW_BYTES: u64 = 4 * 1024 * 1024;
 const PROBLEM: &str = "nearly full";
 const TEXT: &str = "the disk of the data folder is nearly full, so the cluster may refuse new values, and this node may fail to start services: delete values, or free disk space";

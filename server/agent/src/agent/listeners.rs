@@ -1,7 +1,7 @@
-//! The agent's listeners: bound before anything else, so that a port in use is named before anything was changed.
+//! Binds the agent's listeners. This happens first, so that a port in use is reported before anything is changed.
 //!
-//! What the cluster can do without for a while does not keep the agent from starting: HTTP, and a network whose address comes
-//! later, if another one has its own.
+//! Two failures do not prevent the start, since the cluster can tolerate them for a while: the HTTP address is in use,
+//! or a network has no address yet while another network has one.
 
 use std::{
     io,
@@ -19,24 +19,24 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// How often an address that was taken is tried again.
+/// Retry interval for an unavailable address.
 const RETRY: Duration = Duration::from_secs(2);
-/// What the problem of HTTP's address is known by; no network has such a name.
+/// Key of the problem with the HTTP address. No network can have this name.
 const HTTP: &str = "(http)";
-/// Connections that wait to be accepted, as of the other listeners.
+/// Length of the accept queue, the same as for the other listeners.
 pub(super) const BACKLOG: i32 = 1024;
 
 /// A listener that may have to wait for its address.
 #[derive(Debug)]
 pub enum Door {
-    /// It is there.
+    /// The listener is bound.
     Open(TcpListener),
-    /// Somebody else has the address.
+    /// The address is in use.
     Taken(SocketAddr, Problems),
 }
 
 impl Door {
-    /// Waits until the address can be had.
+    /// Waits until the address can be bound, and returns the listener.
     pub async fn listener(self) -> TcpListener {
         let (address, problems) = match self {
             Self::Open(listener) => return listener,
@@ -59,15 +59,15 @@ pub struct Listeners {
     pub api: TcpListener,
     /// Metrics and health.
     pub http: Option<Door>,
-    /// Peers, one a network.
+    /// Peers, one listener for each network.
     pub peers: Vec<(Network, TcpListener)>,
 }
 
 impl Listeners {
-    /// Binds what `config` names: on `serving` what clients call, on this runtime what peers do.
+    /// Binds the addresses in `config`: client listeners on `serving`, peer listeners on the current runtime.
     ///
     /// # Errors
-    /// [`AgentError::Listen`] for the first address that cannot be had.
+    /// [`AgentError::Listen`] for the first address that cannot be bound.
     pub async fn bind(config: &Config, serving: &Runtime, problems: &Problems) -> Result<Self, AgentError> {
         let there = async |what: &str, address| {
             serving.spawn(listen(what.into(), address)).await.map_err(|why| AgentError::Runtime(why.to_string()))?
@@ -119,7 +119,7 @@ fn is_missing(why: &AgentError) -> bool {
     matches!(why, AgentError::Listen { source, .. } if source.kind() == io::ErrorKind::AddrNotAvailable)
 }
 
-/// Notices when an interface has the address.
+/// Waits until an interface has the address, then ends the network's problem.
 async fn until_there(address: SocketAddr, network: String, problems: Problems) {
     let any_port = SocketAddr::new(address.ip(), 0);
     while StdListener::bind(any_port).is_err() {

@@ -1,4 +1,4 @@
-//! Reports of database files that were deleted, replaced or cut short while they are open (D2).
+//! Reports database files that were deleted, replaced or truncated while they are open (D2).
 //! The agent can use a deleted or replaced file until it ends, so a backup still saves its data.
 
 use std::{
@@ -78,7 +78,7 @@ fn is_short_journal(path: &Path) -> bool {
     path.ends_with(quorate_consensus::JOURNAL) && path.metadata().is_ok_and(|file| file.len() < length)
 }
 
-/// Returns whether this process has a file open; true if the system does not tell.
+/// Returns whether this process has a file open; true if that cannot be determined.
 fn is_open(file: FileId) -> bool {
     let Ok(descriptors) = fs::read_dir("/proc/self/fd") else { return true };
     descriptors.flatten().any(|descriptor| file_id(&descriptor.path()).is_ok_and(|open| open == file))

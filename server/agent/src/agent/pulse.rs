@@ -1,4 +1,4 @@
-//! Whether the agent lives and is ready, and samples of what has no events: for metrics and health over HTTP.
+//! Checks liveness and readiness, and samples values that have no events, for the HTTP metrics and health endpoints.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -22,7 +22,7 @@ use crate::{
     transport::Traffic,
 };
 
-/// How often the driver is asked whether it is alive.
+/// Time between two liveness checks of the driver.
 const PULSE: Duration = Duration::from_secs(1);
 /// Silence of the driver after which the agent counts as dead.
 const DEAD_AFTER: Duration = Duration::from_secs(10);
@@ -32,12 +32,12 @@ const LAG_LIMIT: Duration = Duration::from_secs(15);
 const COPY_FAILURE_TIME: Duration = Duration::from_secs(30);
 const SET_ASIDE_EARLIER: &str = "set aside earlier";
 
-/// When the driver answered last.
+/// Time of the driver's last response.
 #[derive(Clone, Debug)]
 pub(super) struct Alive(Arc<Mutex<Instant>>);
 
 impl Alive {
-    /// It counts as alive at the start.
+    /// Creates the record. The driver counts as alive at the start.
     pub(super) fn new() -> Self {
         Self(Arc::new(Mutex::new(Instant::now())))
     }
@@ -51,7 +51,7 @@ impl Alive {
     }
 }
 
-/// Asks the driver again and again whether it is alive, and takes samples of what has no events.
+/// Task that periodically checks that the driver is alive, and samples values that have no events.
 #[derive(Debug)]
 pub(super) struct Pulse {
     pub(super) handle: Handle,
@@ -67,7 +67,7 @@ pub(super) struct Pulse {
 
 impl Pulse {
     pub(super) async fn run(self, cancel: CancellationToken) {
-        // It ends with the agent.
+        // The task ends with the agent.
         let _ = cancel.run_until_cancelled(self.beat()).await;
     }
 
@@ -99,7 +99,7 @@ impl Pulse {
         Ok(())
     }
 
-    /// Reports a copy of the database and the values that stays behind, whatever the cause.
+    /// Reports this node's copy of the database and the values if it lags, whatever the cause.
     fn check_copy(&self, current_at: &mut Instant) {
         if self.handle.readiness().stale != Some(StaleReason::Database) {
             *current_at = Instant::now();
@@ -117,7 +117,7 @@ impl Pulse {
     }
 }
 
-/// What the HTTP endpoint answers from.
+/// Returns the data sources of the HTTP endpoint.
 pub(super) fn sources(
     handle: Handle,
     alive: Alive,

@@ -1,7 +1,7 @@
-//! Where the other members were reached last, kept in the data folder: nodes find each other again after all were stopped, also
-//! when every machine that the seeds name has been replaced by then.
+//! Stores the last known addresses of the other members in the data folder. Nodes then find each other after all were
+//! stopped, even if every seed machine has been replaced.
 //!
-//! The file may be deleted at any time, and one that cannot be read is no reason not to start.
+//! The file may be deleted at any time. An unreadable file does not prevent the start.
 
 use std::{collections::BTreeSet, path::PathBuf};
 
@@ -15,7 +15,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{discovery::Sink, driver::Handle, store::peers};
 
-/// Tells what was remembered until this node is in a view with others, and remembers who is in it from then on.
+/// Offers the stored addresses to discovery until this node is in a view with others. From then on, stores the
+/// addresses of the view's members.
 pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink, cancel: CancellationToken) {
     cancel.run_until_cancelled(remember(folder, me, handle, sink)).await;
 }
@@ -33,7 +34,7 @@ async fn remember(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
             (view.state, view.view.as_ref().map_or(0, |view| view.members.len()))
         };
         if state == ViewState::Stable && members > 1 {
-            // Whoever is lost from now on, the core looks for by itself.
+            // From here on, the core searches for lost members by itself.
             if std::mem::take(&mut told) && sink.send((REMEMBERED.into(), Vec::new())).await.is_err() {
                 return;
             }
@@ -47,7 +48,7 @@ async fn remember(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
             if found != known || all != owners {
                 (known, owners) = (found, all);
                 let (folder, known, owners) = (folder.clone(), known.clone(), owners.clone());
-                // What keeps the file from being written keeps the agent from writing what it cannot do without, too: it says so.
+                // A failure is ignored: its cause also fails the agent's essential writes, and those are reported.
                 drop(spawn_blocking(move || peers::save(&folder, &known, &owners)).await);
             }
         }

@@ -1,4 +1,4 @@
-//! The signals that end an agent, and those that must not.
+//! Signal handling: the signals that stop an agent, and those that must not.
 
 use std::io::{IsTerminal, stderr};
 
@@ -16,7 +16,7 @@ pub(super) struct Signals {
 }
 
 impl Signals {
-    /// Takes them over: from now on they no longer end the process by themselves.
+    /// Installs the handlers. From then on, the signals do not end the process by themselves.
     pub(super) fn new() -> Result<Self, AgentError> {
         let terminate = signal(SignalKind::terminate()).map_err(AgentError::runtime)?;
         let interrupt = signal(SignalKind::interrupt()).map_err(AgentError::runtime)?;

@@ -19,7 +19,7 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// Its name in the data folder.
+/// File name of the socket in the data folder.
 const FILE: &str = "api.sock";
 
 /// Removes the socket when the agent stops.
@@ -28,7 +28,7 @@ pub(super) struct SocketFile(PathBuf);
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        // The next start replaces one that is left.
+        // If the removal fails, the next start replaces the socket.
         let _ = fs::remove_file(&self.0);
     }
 }
@@ -62,7 +62,7 @@ fn bind(path: &Path, mode: u32) -> io::Result<(UnixListener, SocketFile)> {
     let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
     socket.bind(&SockAddr::unix(path)?)?;
     let file = SocketFile(path.into());
-    // Nobody can connect before it listens.
+    // No client can connect before the socket listens.
     fs::set_permissions(path, Permissions::from_mode(mode))?;
     socket.listen(BACKLOG)?;
     Ok((UnixListener::from_std(socket.into())?, file))

@@ -1,5 +1,6 @@
-//! Calls for another level: with `quorate-at: NAME` in its metadata, a call is about the cluster of clusters with this name. The seat of
-//! this cluster answers it, wherever it is. All other calls are about the agent's own cluster.
+//! Routes calls to higher levels. A call with `quorate-at: NAME` in its metadata is for the cluster of clusters with
+//! this name. The seat of this cluster answers it, on whichever agent the seat runs. All other calls are for the
+//! agent's own cluster.
 
 use std::{
     convert::Infallible,
@@ -22,15 +23,15 @@ use super::{
     staleness::StalenessLayer,
 };
 
-/// Answers calls of the API.
+/// A boxed service that answers API calls.
 pub type Calls = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
 /// The metadata that names the level.
 pub const AT: &str = "quorate-at";
-/// Only calls of these services go to another level: health and the schema are those of the agent.
+/// Path prefix of the calls that can go to another level. Health and reflection always refer to this agent.
 const OWN: &str = "/quorate.v1.";
 
-/// Passes calls for higher levels on.
+/// Tower layer that forwards calls for higher levels.
 #[derive(Clone, Debug)]
 pub struct AtLayer {
     own: Arc<str>,
@@ -38,13 +39,14 @@ pub struct AtLayer {
 }
 
 impl AtLayer {
-    /// For the level with this name. `above` has the names of all higher ones, and answers for them.
+    /// Creates the layer for the level `own`. `above` has the names of all higher levels, and the service that answers
+    /// for them.
     #[must_use]
     pub fn new(own: &str, above: Option<(Vec<String>, Calls)>) -> Self {
         Self { own: own.into(), above: above.map(|(names, calls)| (names.into(), calls)) }
     }
 
-    /// Who answers a call: this level when there is none.
+    /// Returns the higher level's service for a call; none if this level answers the call.
     fn way(&self, request: &Request<Body>) -> Result<Option<&Calls>, ApiError> {
         let Some(wanted) = request.headers().get(AT).filter(|_| request.uri().path().starts_with(OWN)) else {
             return Ok(None);
@@ -71,7 +73,7 @@ impl<S> Layer<S> for AtLayer {
     }
 }
 
-/// A level's services, behind that.
+/// The services of a level, wrapped by the layer that forwards calls for higher levels.
 #[derive(Clone, Debug)]
 pub struct At<S> {
     inner: S,
@@ -99,7 +101,7 @@ where
     }
 }
 
-/// The API of a higher level, and of those above it.
+/// Builds the API of a higher level, including the levels above it.
 pub fn level_calls(context: &Arc<Context>, above: Option<(Vec<String>, Calls)>) -> Calls {
     let at = AtLayer::new(&context.about.cluster, above);
     BoxCloneSyncService::new(

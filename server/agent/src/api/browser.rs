@@ -1,4 +1,4 @@
-//! What the page of the HTTP endpoint may call by gRPC-Web: what only reads, and with a key the control of services.
+//! The gRPC-Web calls that the browser page may make: read-only methods and, with a key, the control of services.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::access::{Method, PageVisitor};
 
-/// The agent's own services, as far as the page may call them.
+/// Builds the agent's own services, restricted to the calls that the page may make.
 pub fn page_calls(context: &Arc<Context>, intake: IntakeLayer, at: AtLayer) -> Calls {
     let layers = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(intake).layer(StalenessLayer(context.clone()));
     let all = layers.layer(PermitLayer(context.clone())).layer(at).service(services(context));
@@ -36,7 +36,7 @@ pub fn page_calls(context: &Arc<Context>, intake: IntakeLayer, at: AtLayer) -> C
     }))
 }
 
-/// Whether the page may make a call. Marks one that changes something.
+/// Returns whether the page may make a call. Marks a call that changes something.
 fn admit<B>(request: &mut Request<B>) -> bool {
     let (right, has_key) =
         (Method::at(request.uri().path()).map(|method| method.right), request.headers().contains_key(AUTHORIZATION));

@@ -1,4 +1,4 @@
-//! The configuration file of a node that joins: checked if it exists, written otherwise.
+//! Checks the configuration file of a joining node, or writes one if none exists.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -25,7 +25,7 @@ pub(super) struct Configuration<'a> {
 }
 
 impl<'a> Configuration<'a> {
-    /// Finds mistakes before the invitation is spent.
+    /// Checks the configuration, so that mistakes are found before the invitation is spent.
     pub(super) fn check(args: &'a JoinArgs, invitation: &'a Invitation) -> Result<Self, AgentError> {
         if !args.file.exists() {
             let config = Config::parse(&text(args, invitation, Ipv4Addr::LOCALHOST.into()))?;
@@ -49,7 +49,7 @@ impl<'a> Configuration<'a> {
         Err(AgentError::Setup(format!("{} does not have {needed}: correct or remove the file", args.file.display())))
     }
 
-    /// Writes the file unless it exists, for a machine with this address. Returns whether it did.
+    /// Writes the file for a machine with this address, unless the file exists. Returns whether it was written.
     pub(super) fn write(&self, own: IpAddr) -> Result<bool, AgentError> {
         if self.is_new {
             init::write(&self.args.file, false, &text(self.args, self.invitation, own)).map_err(AgentError::Setup)?;

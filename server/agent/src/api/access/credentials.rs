@@ -1,4 +1,5 @@
-//! New access keys. A client certificate of the cluster's own CA is a key whose hash is that of its public key.
+//! Creates and renews access keys. A client certificate of the cluster's own CA is an access key whose hash is that of
+//! its public key.
 
 use std::time::Duration;
 
@@ -82,7 +83,7 @@ pub(super) async fn renew_certificate(context: &Context, request: &str) -> Resul
         require(Need::Right(Right::Root))?;
     }
     let lifetime = key.lifetime.unwrap_or(keys::DEFAULT_LIFETIME);
-    // Each new end costs a record of the history.
+    // Each extension adds a record to the history.
     if key.expires <= end_of(lifetime / 3 * 2) {
         key.expires = end_of(lifetime);
         let extend = |state: &mut AccessState| {

@@ -1,4 +1,4 @@
-//! The one way to change the mode, the rules or the keys.
+//! Applies changes to the access mode, the rules and the keys. All such changes go through this module.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,11 +16,11 @@ use crate::{
     clock::wall,
 };
 
-/// How often a change is tried when other clients make changes at the same time.
+/// Maximum number of attempts when other clients make concurrent changes.
 const TRIES: usize = 5;
-/// How long a change waits for each member. A frozen one must not prevent a revocation.
+/// How long a change waits for each member. A frozen member must not prevent a revocation.
 const MEMBERS: Duration = Duration::from_millis(500);
-/// Most bytes of all accounts and spaces.
+/// Maximum bytes of all accounts and spaces.
 const MAX_BYTES: usize = 512 * 1024;
 
 impl Context {
@@ -78,14 +78,14 @@ impl Context {
         let mut logged = self.handle.watch_rules_revision();
         let committed = async {
             logged.wait_for(|logged| *logged >= revision).await.map(drop).ok()?;
-            // A look returns when everything that it saw is committed.
+            // `look` returns only when everything that it read is committed.
             let seen = self.look(false, |access| access.state().map(|state| state.rules_revision()));
             Permit::default().scope(seen).await.ok()?.0.filter(|seen| *seen >= revision)
         };
         in_time(PATIENCE, committed).await.flatten().map(drop).ok_or(ApiError::OutcomeUnknown)
     }
 
-    /// A caller cannot lock itself out (A5).
+    /// Checks that the caller does not lock itself out (A5).
     fn check_root_stays(&self, before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
         let credentials = Permit::current().credentials();
         let has_root = |state: &AccessState| {
@@ -106,7 +106,8 @@ impl Context {
     }
 }
 
-/// A restore may have left more than is allowed. Changes that add nothing to that, such as a revocation, must still work.
+/// Checks the size limits. A restore may have exceeded them, so changes that add nothing, such as a revocation, must
+/// still work.
 fn check_size(before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
     type Size = fn(&AccessState) -> usize;
     let sizes: [(_, Size, _); 3] = [

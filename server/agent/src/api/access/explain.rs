@@ -1,4 +1,4 @@
-//! Explains a decision step by step.
+//! Explains an access decision step by step.
 
 use quorate_core::{
     access::{ANONYMOUS, AccessState, Credentials, Need, Reach, Right, Subject},
@@ -15,7 +15,7 @@ use crate::{
     clock::wall,
 };
 
-/// Whether enforced rules allow a call, and why.
+/// Returns whether enforced rules allow a call, and why.
 pub(super) fn explain(state: &AccessState, request: &ExplainAccessRequest) -> Result<(bool, Vec<String>), ApiError> {
     let method = Method::named(&request.method);
     let method =

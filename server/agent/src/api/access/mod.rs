@@ -31,12 +31,12 @@ use crate::{
 };
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The length of a trial when the client says nothing.
+/// Default length of a trial.
 const TRIAL: Duration = Duration::from_secs(600);
-/// Most characters of an error about rules. Clients limit the size of the trailers that carry it.
+/// Maximum characters of an error about rules. Clients limit the size of the trailers that carry it.
 const MAX_FAULTS: usize = 600;
 
-/// The service.
+/// Implements `AccessService`.
 #[derive(Clone, Debug)]
 pub struct Accesses(pub Arc<Context>);
 
@@ -47,7 +47,7 @@ fn faulty(field: &'static str, faults: &str) -> ApiError {
     }
 }
 
-/// Reads a time of 1 s to so many days.
+/// Reads a duration between 1 s and the given number of days.
 fn time(
     field: &'static str,
     given: Option<prost_types::Duration>,

@@ -1,4 +1,4 @@
-//! Joins the reports of all members, and drafts rules from them.
+//! Merges the access reports of all members, and drafts rules from them.
 
 use std::collections::{BTreeMap, btree_map::Entry};
 

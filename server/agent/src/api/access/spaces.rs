@@ -10,7 +10,7 @@ use crate::{
     api::shared::{error::ApiError, request::require},
 };
 
-/// Most bytes of all spaces inside the outermost space of an account.
+/// Maximum bytes of all spaces inside the outermost space of an account.
 const MAX_BYTES: usize = 64 * 1024;
 /// Bytes that a space takes beside its path.
 const OVERHEAD: usize = 64;

@@ -21,14 +21,14 @@ use crate::{
     values::read_blocking,
 };
 
-/// Bytes of a backup that one message has.
+/// Bytes of a backup in one message.
 const CHUNK: usize = 64 * 1024;
 /// Time for which a caller may read nothing. The space of replaced values returns only after a backup (D5).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The error that sends the caller to another agent. A store that fails reports its cause itself.
 const STALE: ApiError = ApiError::Stale(StaleReason::Database);
 
-/// Streams a backup. It has every change that was confirmed before the call, or says that it may not.
+/// Streams a backup. The backup has every change that was confirmed before the call, or is marked as stale.
 ///
 /// # Errors
 /// Those of [`Context::database`]; [`ApiError::ClusterState`] when there are values, and no copy of them here.

@@ -23,7 +23,7 @@ fn problem(problem: Problem) -> AgentProblem {
     AgentProblem { subject: problem.subject.name().to_owned(), text: problem.text }
 }
 
-/// After a loss of state nobody is granted a name for a while.
+/// Returns the problem which reports that no name is granted for a while after a loss of state.
 fn names_reserved(left: Duration) -> AgentProblem {
     let text = format!(
         "locks, elections and names are reserved for {} s more: most voters restarted, and former holders may \
@@ -38,7 +38,7 @@ fn only_copy() -> AgentProblem {
     AgentProblem { subject: "data_folder".to_owned(), text: text.to_owned() }
 }
 
-/// The service.
+/// Implements `AdminService`.
 #[derive(Clone, Debug)]
 pub struct Admin(pub Arc<Context>);
 
@@ -87,7 +87,7 @@ impl AdminService for Admin {
 
     async fn get_agent(&self, _: Request<GetAgentRequest>) -> Result<Response<GetAgentResponse>, Status> {
         let about = &self.0.about;
-        // An agent that is stopping tells nothing of names.
+        // A stopping agent does not report reserved names.
         let reserved = self.0.handle.look(|access| access.all_reserved()).await.ok().flatten().map(names_reserved);
         let alone = self.0.handle.look(|access| access.awaits_copies()).await.unwrap_or_default().then(only_copy);
         let agent = Agent {
@@ -106,7 +106,7 @@ impl AdminService for Admin {
             config_toml: about.config_toml.clone(),
             min_protocol_version: MIN_VERSION,
             max_protocol_version: MAX_VERSION,
-            // While the agent stops there is nobody left to ask, and nothing to distrust.
+            // While the agent stops, the driver cannot be asked, and the distrust is 0.
             self_distrust: self.0.handle.distrust().await.unwrap_or(0),
             problems: self.0.problems.list().into_iter().map(problem).chain(reserved).chain(alone).collect(),
         };

@@ -1,4 +1,5 @@
-//! Restores. The values are staged as they arrive, and nothing takes effect before the whole file is checked (D3).
+//! Restores a backup. The values are staged as they arrive, and nothing takes effect before the whole file is checked
+//! (D3).
 
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ const SPACE_CHECK: u64 = 4;
 /// Bytes of values that a dry run accepts on any disk, since a restore stages them before its first check.
 const UNCHECKED_BYTES: u64 = 1024 * 1024;
 
-/// A restore that comes in.
+/// An incoming restore stream.
 #[derive(Debug)]
 pub struct Restore {
     messages: Streaming<RestoreRequest>,
@@ -196,7 +197,7 @@ impl Drop for Staging<'_> {
     }
 }
 
-/// Fails if this voter has no room for so many bytes of values, or another one is nearly full already.
+/// Fails if this voter has no space for `bytes` of values, or another voter is nearly full already.
 async fn check_space(context: &Context, bytes: u64) -> Result<(), ApiError> {
     let spare = match context.handle.store().await? {
         Some(store) => read_blocking(&store, Store::spare_bytes).await,

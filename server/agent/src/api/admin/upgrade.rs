@@ -1,4 +1,4 @@
-//! The programs and features of the members, and restarts.
+//! Upgrade calls: reports the programs and features of the members, and restarts agents.
 
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ pub(super) async fn restart(
     let RestartAgentRequest { node_name, boot_id, .. } = asked;
     let boot = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?;
     let name = member(&context, &node_name)?;
-    // A repeated request names a run that is over, and restarts nothing.
+    // A repeated request names a boot that has ended, and restarts nothing.
     let view = context.handle.view().view;
     let is_over = view.and_then(|view| Some(view.member(&name)?.identity.boot.id)) != Some(boot.into_bytes());
     let turn = context.await_departure(&name, DepartureKind::Leave, accepts_end || is_over).await?;

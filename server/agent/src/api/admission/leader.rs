@@ -1,4 +1,4 @@
-//! Takes a call about admission to the leader, and turns refusals into errors of the API.
+//! Forwards an admission call to the leader, and converts refusals to API errors.
 
 use quorate_proto::store::v1::{AdmissionAnswer, AdmissionRefusal as Refusal, Registry, admission_request::Kind};
 
@@ -10,7 +10,7 @@ pub(super) const NOT_READY: ApiError = ApiError::ClusterState {
     text: "the cluster's CA is not ready: retry; if this lasts, `quorate status` says what the leader waits for",
 };
 
-/// Asks the leader something about this node, and returns the registry of its answer.
+/// Sends a request about `node` to the leader, and returns the registry in the answer.
 pub(super) async fn ask(context: &Context, node: &str, kind: Kind) -> Result<Registry, ApiError> {
     registry_of(answer(context, node, kind).await?)
 }
@@ -20,7 +20,7 @@ pub(super) fn registry_of(answer: AdmissionAnswer) -> Result<Registry, ApiError>
     answer.registry.ok_or(ApiError::Internal("the leader sent no registry"))
 }
 
-/// Asks the leader something about this node, and returns its answer.
+/// Sends a request about `node` to the leader, and returns the answer.
 pub async fn answer(context: &Context, node: &str, kind: Kind) -> Result<AdmissionAnswer, ApiError> {
     context.check_cluster()?;
     let outcome = context.ask_leader_until(kind, |outcome| *outcome != Err(Refusal::NotReady)).await?;

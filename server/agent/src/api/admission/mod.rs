@@ -21,12 +21,12 @@ use self::leader::NOT_READY;
 use super::shared::{context::Context, error::ApiError, map, request};
 use crate::admission::{hex, invitation, pem, registry, sha256};
 
-/// How long an invitation may be valid. The end is the default.
+/// Allowed lifetime of an invitation. The maximum is the default.
 const TTL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
-/// Most addresses in an invitation.
+/// Maximum number of addresses in an invitation.
 const CONTACTS: usize = 3;
 
-/// The service.
+/// Implements `AdmissionService`.
 #[derive(Debug)]
 pub struct Admissions(pub Arc<Context>);
 
@@ -67,7 +67,7 @@ impl Admissions {
         Ok(InviteNodeResponse { header: self.0.header(), invitation, expire_time: time(registry::expiry(open)) })
     }
 
-    /// The first network of this node, and addresses on it: that of this node, and those of other members with a key.
+    /// Returns this node's first network, and addresses on it: of this node, and of other members with a recorded key.
     fn contacts(&self, members: &[NodeStatus], registry: &Registry) -> Option<(String, Vec<String>)> {
         let (network, own) = self.0.about.advertises.first()?;
         let others = members.iter().filter(|member| registry::key_of(registry, member.name.as_str()).is_some());

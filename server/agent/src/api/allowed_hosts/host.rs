@@ -1,4 +1,4 @@
-//! Host names as requests have them: in `Host`, in `:authority`, and in `Origin`.
+//! Parses the host names in a request: in `Host`, in `:authority`, and in `Origin`.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -16,7 +16,7 @@ impl Host {
     pub(super) fn parse(text: &str) -> Option<Self> {
         if let Some(rest) = text.strip_prefix('[') {
             let (address, port) = rest.split_once(']')?;
-            // An address of the local link may have a zone, as in `fe80::1%eth0`.
+            // A link-local address may have a zone, as in `fe80::1%eth0`.
             let address = address.split_once('%').map_or(address, |(address, _zone)| address);
             let is_port = port.is_empty() || port.strip_prefix(':').is_some_and(is_port);
             return (is_port && address.parse::<Ipv6Addr>().is_ok()).then_some(Self::Address);
@@ -38,14 +38,14 @@ fn is_port(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The hosts in an `Origin`, which may be a list; none for one that has no host, such as `null`.
+/// Returns the hosts in an `Origin`, which may be a list. Yields none for an origin without a host, such as `null`.
 pub(super) fn origins(text: &str) -> impl Iterator<Item = Option<Host>> {
     // An empty text is no origin either.
     let words = text.split(' ');
     words.map(|origin| origin.split_once("://").and_then(|(_scheme, host)| Host::parse(host)))
 }
 
-/// Whether a name is the one of a pattern, or below its domain, as in `*.example.org`.
+/// Whether a name equals a pattern, or is below the domain of a pattern such as `*.example.org`.
 pub(super) fn matches(pattern: &str, name: &str) -> bool {
     match pattern.strip_prefix("*.") {
         Some(domain) => name.strip_suffix(domain).is_some_and(|rest| rest.len() > 1 && rest.ends_with('.')),
@@ -70,7 +70,7 @@ mod tests {
         assert_eq!(Host::parse("N1.Example.org.:7401"), name("n1.example.org"));
         assert_eq!(Host::parse("localhost"), name("localhost"));
         assert_eq!(Host::parse("localhost:"), name("localhost"));
-        // These are no addresses for a browser either, or it writes them as such.
+        // A browser does not treat these as addresses either, or rewrites them to a regular address.
         assert_eq!(Host::parse("1.2.3"), name("1.2.3"));
         assert_eq!(Host::parse("evil.example@127.0.0.1"), name("evil.example@127.0.0.1"));
         for text in ["", ":7401", ".", "a:b", "a:1:2", "[::1", "[a]", "[::1]x", "[::1]:x"] {

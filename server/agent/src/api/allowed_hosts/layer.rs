@@ -1,4 +1,4 @@
-//! The check in front of a service.
+//! Tower layer that checks the host of each request before it reaches a service.
 
 use std::{
     convert::Infallible,

@@ -1,20 +1,20 @@
-//! The names of this machine, as its own files have them.
+//! Finds the host names of this machine in its local files.
 //!
-//! Nobody is asked: a look-up could take long, and its answer would come from the servers that DNS rebinding abuses.
+//! There is no DNS look-up: it could take long, and its answer would come from the servers that DNS rebinding abuses.
 
 use std::{collections::BTreeSet, fs::File, io::Read};
 
-/// Most bytes of a file that are read: some hosts files list all advertisers of the world.
+/// Maximum bytes read from a file: hosts files that block advertisers can be huge.
 const MAX_FILE: u64 = 64 * 1024;
 
-/// The host name, alone, with each domain of the resolver, and with that of the local network; and what the hosts file has
-/// beside it, or beside the node name.
+/// Returns the host name: alone, with each domain of the resolver, and with `.local`. Adds the hosts file's aliases of
+/// the host name and of the node name.
 pub(super) fn names(node: &str) -> BTreeSet<String> {
     let host = rustix::system::uname().nodename().to_string_lossy().to_lowercase();
     collect(&host, node, &read("/etc/hosts"), &read("/etc/resolv.conf"))
 }
 
-/// The beginning of a file; nothing when it cannot be read.
+/// Returns the beginning of a file; empty if the file cannot be read.
 fn read(path: &str) -> String {
     let mut bytes = Vec::new();
     let _ = File::open(path).and_then(|file| file.take(MAX_FILE).read_to_end(&mut bytes));
@@ -35,7 +35,7 @@ fn collect(host: &str, node: &str, hosts: &str, resolver: &str) -> BTreeSet<Stri
     own.iter().copied().chain(beside).map(str::to_owned).chain(full).collect()
 }
 
-/// The lines of a file without their comments.
+/// Returns the lines of a file without their comments.
 fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(|line| line.split('#').next().unwrap_or(line))
 }

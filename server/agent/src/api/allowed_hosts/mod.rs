@@ -1,4 +1,4 @@
-//! Which host names may be used to call this agent, so that no web page can call it under a name of its own.
+//! Protection against DNS rebinding: restricts the host names under which this agent may be called.
 //!
 //! The owner of a web page can make the page's host name resolve to an address of this agent (DNS rebinding). The browser
 //! then takes the agent for the server of that page, and the page may call the agent and read its responses. But the browser
@@ -30,7 +30,7 @@ use crate::{
 
 const GRPC: &[u8] = b"application/grpc";
 const GRPC_WEB: &[u8] = b"application/grpc-web";
-/// No host name is longer.
+/// Maximum length of a host name in an error. No valid host name is longer.
 const MAX_SHOWN: usize = 253;
 const TEXT: &str = "text/plain; charset=utf-8";
 
@@ -43,14 +43,14 @@ struct Inner {
     configured: Vec<String>,
     /// The node name, which is often a name of the machine, too.
     node: String,
-    /// The certificate for clients of the API names the hosts it is for.
+    /// The API's certificate. The hosts that it names are allowed.
     certificate: Option<ApiTls>,
     metrics: Metrics,
     warned: Throttle,
 }
 
 impl AllowedHosts {
-    /// The names of this node, those of its certificate, and those that its configuration adds.
+    /// Allows the names of this node, the names in its certificate, and the configured names.
     #[must_use]
     pub fn new(config: &Config, certificate: Option<ApiTls>, metrics: &Metrics) -> Self {
         let advertised = config.networks.iter().map(|network| network.advertise.as_str());
@@ -71,7 +71,7 @@ impl AllowedHosts {
         Self(Arc::new(Inner { configured, node, certificate, metrics, warned }))
     }
 
-    /// The response to a request that is refused; none when it may go on.
+    /// Returns the response for a refused request; none if the request is allowed.
     #[must_use]
     pub fn refusal<B>(&self, request: &Request<B>) -> Option<Response<Body>> {
         let error = self.check(request).err()?;
@@ -86,8 +86,8 @@ impl AllowedHosts {
             return Ok(());
         }
         let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
-        // A request with a whole URI, or in HTTP/2, may have a host in both places. A browser always sends one: what has
-        // none, such as a health check in HTTP/1.0, comes from no web page.
+        // A request with a full URI, or in HTTP/2, may have a host in both places. A browser always sends a host, so a
+        // request without one, such as a health check in HTTP/1.0, is not from a web page.
         let whole = request.uri().authority().map(|authority| authority.host().to_owned());
         let hosts = whole.into_iter().chain(request.headers().get_all(HOST).iter().map(text));
         for host in hosts.filter(|host| !host.is_empty()) {
@@ -112,20 +112,20 @@ impl AllowedHosts {
             || name == node
             || configured.iter().any(|pattern| host::matches(pattern, name))
             || certificate.as_ref().is_some_and(|tls| tls.names().iter().any(|pattern| host::matches(pattern, name)))
-            // Read each time, for the machine may learn its names after the agent has started.
+            // Read each time, since the machine may get its names after the agent has started.
             || machine::names(node).contains(name)
     }
 }
 
-/// Whether this is native gRPC, which no web page can send, so that programs may call a node by any name: that of a load
-/// balancer, a Kubernetes service or an entry in somebody's hosts file.
+/// Whether a request is native gRPC, which no web page can send. Programs may therefore call a node by any name, such
+/// as that of a load balancer, a Kubernetes service or an entry in a hosts file.
 ///
 /// - Native gRPC needs HTTP/2. Browsers speak HTTP/2 only over TLS, and there the certificate of this agent is not for the
 ///   host name of a foreign page.
 /// - Browsers add `Origin` to every POST request, and a page cannot remove it. It also stays when a proxy turns the request
 ///   into HTTP/2 in plain text.
 ///
-/// `te: trailers` is not looked at: Firefox sends it, too, and some proxies remove it.
+/// `te: trailers` is not checked: Firefox sends it, too, and some proxies remove it.
 fn is_native_grpc<B>(request: &Request<B>) -> bool {
     let kind = request.headers().get(CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
     request.version() == Version::HTTP_2
@@ -134,7 +134,7 @@ fn is_native_grpc<B>(request: &Request<B>) -> bool {
         && !request.headers().contains_key(ORIGIN)
 }
 
-/// The beginning of a text that the client made as long as it liked.
+/// Truncates a text whose length the client controls.
 fn shown(mut text: String) -> String {
     if let Some((end, _)) = text.char_indices().nth(MAX_SHOWN) {
         text.truncate(end);
@@ -142,7 +142,7 @@ fn shown(mut text: String) -> String {
     text
 }
 
-/// The refusal in the protocol of the request: a gRPC status, or a plain text.
+/// Builds the refusal in the protocol of the request: a gRPC status, or plain text.
 fn response(headers: &HeaderMap, error: ApiError) -> Response<Body> {
     let kind = headers.get(CONTENT_TYPE).filter(|kind| kind.as_bytes().starts_with(GRPC));
     let Some(kind) = kind else {

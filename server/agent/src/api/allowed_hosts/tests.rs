@@ -1,4 +1,4 @@
-//! Which requests are refused, and how they are told.
+//! Tests of the host check: the refused requests, and their responses.
 
 #![allow(clippy::unwrap_used)]
 

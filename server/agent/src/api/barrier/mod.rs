@@ -30,12 +30,12 @@ use super::shared::{
 };
 use crate::{access::Permit, audience::Interest, driver::Access};
 
-/// The time of a session that is a call.
+/// TTL of an implicit session, which lasts for one call.
 const TTL: Duration = Duration::from_secs(5);
-/// How many barriers a page has when the client says nothing.
+/// Default number of barriers in a page.
 const PAGE: usize = 100;
 
-/// The service.
+/// Implements `BarrierService`.
 #[derive(Clone, Debug)]
 pub struct Barriers(pub Arc<Context>);
 
@@ -81,7 +81,8 @@ fn seen(access: Access<'_>, path: &Path) -> Option<v1::Barrier> {
 }
 
 impl Barriers {
-    /// Refuses a new barrier that stays open to an account with a limit of names. It would outlast the sessions that the limit counts.
+    /// Refuses a new barrier with `stays_open` if the account has a limit of names. The barrier would outlast the
+    /// sessions that the limit counts.
     async fn check_latch(&self, act: &Act) -> Result<(), ApiError> {
         let Act::Enter { path, plan: Plan { stays_open: true, .. }, .. } = act else { return Ok(()) };
         let (path, is_limited) = (path.clone(), Permit::current().permission().is_some_and(|one| one.names > 0));
@@ -106,7 +107,7 @@ impl Barriers {
         let implicit;
         let needs_session = |plan: &Plan| plan.double || matches!(plan.parties, Parties::Group { .. });
         let proof = if request.session.is_empty() {
-            // Whoever is to leave together, or belongs to a group, must last longer than a call.
+            // A participant of a double barrier, or of a group, needs a session that outlasts the call.
             if matches!(&act, Act::Enter { plan, .. } if needs_session(plan)) {
                 return Err(ApiError::Denied(Denial::NoSession));
             }
@@ -212,7 +213,7 @@ impl BarrierService for Barriers {
         let name = wanted.clone();
         let concerns = move |news: &News| match &news.what {
             What::Barrier { path, .. } => *path == name,
-            // A barrier that nobody remembers is forgotten with the last session that came to it.
+            // A barrier that is not retained disappears with the last session that entered it.
             What::Ended { .. } => true,
             _ => false,
         };

@@ -27,7 +27,7 @@ use crate::{
 /// The method whose calls each get a permit of their own.
 pub const STREAM_CALLS: &str = "CallService/StreamCalls";
 
-/// The service.
+/// Implements `CallService`.
 #[derive(Clone, Debug)]
 pub struct CallStreams(pub Arc<Context>);
 
@@ -46,7 +46,7 @@ impl Caller {
     }
 
     fn route(&self, call: Call, requires_quorum: bool) -> BoxFuture<'_, Result<Answer, Status>> {
-        // Only this method asks where a call comes from: it may open a session.
+        // Only this method needs the origin of a call, since it may open a session.
         let from = if matches!(call, Call::EnterBarrier(_)) { self.from.clone() } else { Extensions::new() };
         macro_rules! route {
             ($($method:ident => $service:literal, $server:ident::$function:ident;)*) => {
@@ -73,7 +73,7 @@ impl Caller {
         }
     }
 
-    /// Executes a call under the access rules of this moment, as the method at this path (A1).
+    /// Executes a call as the method at this path, under the current access rules (A1).
     async fn permitted<T>(
         &self,
         path: &str,

@@ -26,11 +26,11 @@ use super::shared::{
 };
 use crate::{access::Permit, audience::Interest, driver::Access};
 
-/// The service.
+/// Implements `ElectionService`.
 #[derive(Clone, Debug)]
 pub struct Elections(pub Arc<Context>);
 
-/// The leader of an election.
+/// Returns the leader of an election.
 fn leader(state: Option<&State>, path: &Path) -> Result<Option<Binding>, ApiError> {
     match state.and_then(|state| state.name(path.as_str())) {
         Some(name) if name.kind != NameKind::Election => Err(ApiError::Denied(Denial::OtherKind { kind: name.kind })),

@@ -1,4 +1,5 @@
-//! Sessions, names and barriers in a stream of events: the present state, then each change, as far as the client asked for it.
+//! The coordination part of an event stream: a snapshot of the requested sessions, names and barriers, then each
+//! change.
 //!
 //! This part begins as soon as this agent has a copy of the state, and starts over when the agent gets another copy. The rest of
 //! the stream does not wait for it.
@@ -28,18 +29,19 @@ use crate::{
     driver::{Access, Committed},
 };
 
-/// What is wanted of sessions, names and barriers.
+/// Filter for events of sessions, names and barriers.
 #[derive(Clone, Debug)]
 pub struct Wanted {
     sessions: bool,
     names: bool,
     barriers: bool,
-    /// What paths begin with.
+    /// Prefix of the wanted paths.
     prefix: String,
 }
 
 impl Wanted {
-    /// What these kinds of events say, all when there are none; nothing when they say nothing of these.
+    /// Builds the filter for these event kinds. An empty list selects all kinds. Returns none if no kind concerns
+    /// sessions, names or barriers.
     #[must_use]
     pub fn of(kinds: &[EventKind], prefix: String) -> Option<Self> {
         let has = |kind| kinds.is_empty() || kinds.contains(&kind);
@@ -63,7 +65,7 @@ impl Wanted {
         }
     }
 
-    /// What changed, as events tell it; none when that is not wanted.
+    /// Converts a change to an event; none if the filter excludes it.
     #[must_use]
     pub fn event(&self, News { revision, what }: &News, sight: &Sight) -> Option<event::Kind> {
         let revision = revision.0;
@@ -124,7 +126,7 @@ fn barrier_step(revision: u64, path: &str, generation: u64, step: &BarrierStep) 
     }
 }
 
-/// The present state.
+/// The current state of sessions, names and barriers.
 #[derive(Clone, Default, Debug)]
 pub struct Standing {
     sessions: Vec<v1::Session>,
@@ -133,7 +135,7 @@ pub struct Standing {
 }
 
 impl Standing {
-    /// The messages of a snapshot: one at least.
+    /// Splits the state into snapshot messages. Returns at least one.
     #[must_use]
     pub fn snapshot(self, at: Point, reason: SnapshotReason) -> Vec<CoordinationSnapshot> {
         let sessions = pack(self.sessions, Message::encoded_len);
@@ -153,24 +155,24 @@ impl Standing {
     }
 }
 
-/// The changes for one reader, who may have to wait for the first.
+/// Feed of changes for one reader. The reader may have to wait for the first snapshot.
 #[derive(Debug)]
 pub struct StandingFeed {
     wanted: Wanted,
-    /// Where the reader is; nowhere before the first snapshot.
+    /// The reader's position; none before the first snapshot.
     at: Option<Point>,
     feed: Option<NewsFeed<Standing>>,
     committed: watch::Receiver<Committed>,
 }
 
 impl StandingFeed {
-    /// The changes after `cursor`, or from when this agent has a copy.
+    /// Creates a feed of the changes after `cursor`, or from the time when this agent has a copy.
     #[must_use]
     pub fn new(context: &Context, wanted: Wanted, cursor: Option<Point>) -> Self {
         Self { wanted, at: cursor, feed: None, committed: context.handle.watch_committed() }
     }
 
-    /// Where the reader is after all that was told.
+    /// Returns the reader's position after all delivered messages.
     #[must_use]
     pub fn at(&self) -> Option<Point> {
         self.at
@@ -186,7 +188,7 @@ impl StandingFeed {
         self.feed.as_ref().map(|feed| feed.sight().clone()).unwrap_or_default()
     }
 
-    /// The next that is to be told, as messages with the point after each. Nothing is lost when the call is given up.
+    /// Returns the next snapshot or events, with the position after each. Cancel-safe.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
@@ -194,7 +196,7 @@ impl StandingFeed {
         let step = loop {
             match self.step(context).await {
                 Ok(step) => break step,
-                // There is no copy now. The next one goes on from here, if it can.
+                // This agent has no copy at present. The next copy continues from here, if it can.
                 Err(ApiError::NotServed) => {
                     self.feed = None;
                     self.committed.changed().await.map_err(|_| ApiError::Stopping)?;
@@ -228,19 +230,20 @@ impl StandingFeed {
             .await
             .map_err(|_| ApiError::Stopping)?;
         let wanted = self.wanted.clone();
-        // The cursor of each event of the other sources has the place in this one, which must not get old.
+        // Follow all changes: the cursors of the other sources' events include the position in this log, which must
+        // stay current.
         let all = Interest::paths("").and_sessions();
         let feed = NewsFeed::open(context, all, self.at, move |access, sight| wanted.standing(access, sight)).await?;
         self.feed.insert(feed).next(context).await
     }
 }
 
-/// What a reader is told.
+/// The next output of the feed.
 #[derive(Debug)]
 pub enum Told {
-    /// The present state of everything.
+    /// The complete current state.
     Snapshot(Vec<CoordinationSnapshot>),
-    /// What changed, with the point after each change.
+    /// The changes, with the position after each change.
     Events(Vec<(Point, event::Kind)>),
 }
 

@@ -1,4 +1,4 @@
-//! What the cluster database remembers.
+//! `ListHistory`: lists the history records of the cluster database.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -26,7 +26,7 @@ use crate::{
     },
 };
 
-/// Records of a page unless told.
+/// Default number of records in a page.
 const PAGE: usize = 100;
 
 /// Lists the records asked for.
@@ -147,7 +147,7 @@ fn record(record: &Record, sight: &Sight, sees_rules: bool) -> HistoryRecord {
     }
 }
 
-/// How voters are chosen, in plain words.
+/// Describes the voter policy in plain words.
 fn chosen(policy: &VoterPolicy) -> String {
     match policy {
         VoterPolicy::Auto { most } => format!("auto, at most {most}"),

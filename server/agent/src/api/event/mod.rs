@@ -1,4 +1,4 @@
-//! `EventService`: what happened in the cluster, in one order, without gaps.
+//! `EventService`: the events of the cluster, in one order, without gaps.
 
 mod coordination;
 mod history;
@@ -26,14 +26,14 @@ use super::shared::{
 };
 use crate::driver::{ClusterEvent, What};
 
-/// Events of a page unless told.
+/// Default number of events in a page.
 const PAGE: usize = 100;
 
-/// The service.
+/// Implements `EventService`.
 #[derive(Clone, Debug)]
 pub struct Events(pub Arc<Context>);
 
-/// Checks a filter.
+/// Parses a filter of event kinds.
 fn kinds(asked: &[i32]) -> Result<Vec<EventKind>, ApiError> {
     let known = |number: &i32| match EventKind::try_from(*number) {
         Ok(EventKind::Unspecified) | Err(_) => {
@@ -53,7 +53,7 @@ impl Events {
         let after: Option<ViewId> = pages.view(&request.page_token)?;
         let mut listing = self.0.handle.history(cursor.clone()).await?;
         if listing.dropped && cursor.is_some() {
-            // The node may merely be behind the cursor, between two views: that is waited for.
+            // The node may merely be behind the cursor, between two views. Wait until it catches up.
             subscribe(&self.0, cursor.clone()).await?;
             listing = self.0.handle.history(cursor).await?;
         }
