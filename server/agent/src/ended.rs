@@ -36,30 +36,30 @@ use crate::{
     wire,
 };
 
-/// The word by which this program reports an end.
+/// The subcommand that reports the end of a service.
 pub const ENDED: &str = "ended";
-/// How long the report is tried. By then the lock is free in any case.
+/// Timeout of the report. By then the lock is free in any case.
 const LIMIT: Duration = Duration::from_secs(5);
-/// Pause between two tries, and between two looks whether the agent has ended.
+/// Pause between two tries, and between two checks whether the agent has ended.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How many agents are asked at once: some may have ended too.
 const AT_ONCE: usize = 3;
 
-/// What a report needs to know of the agent.
+/// The facts about the agent that a report needs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Reporter {
-    /// Its process.
+    /// The process of the agent.
     pub agent: ProcessId,
-    /// Its node.
+    /// The node name.
     pub node: String,
     /// The identity in its data folder.
     #[serde(default)]
     pub node_id: Vec<u8>,
-    /// Its data folder, which has the addresses of the other agents.
+    /// The data folder, which has the addresses of the other agents.
     pub data_dir: PathBuf,
-    /// How agents speak with each other.
+    /// The TLS files for connections between agents.
     pub tls: Option<PeerTlsConfig>,
-    /// Whether they still speak plain text.
+    /// Whether agents still use plain text between each other.
     #[serde(default)]
     pub peer_mode: PeerMode,
     /// Whether the data folder has a certificate of the cluster's own CA.
@@ -70,7 +70,7 @@ pub struct Reporter {
     pub dns_servers: Vec<SocketAddr>,
 }
 
-/// What `quorated ended` reads.
+/// The input of `quorated ended`.
 #[derive(Debug, Serialize, Deserialize)]
 struct Input {
     reporter: Reporter,
@@ -79,7 +79,7 @@ struct Input {
 }
 
 impl Reporter {
-    /// For services that this process starts.
+    /// Creates the reporter for services that this process starts.
     ///
     /// # Errors
     /// When `/proc` or the working folder cannot be read.
@@ -107,7 +107,7 @@ impl Reporter {
         })
     }
 
-    /// The hook that has this request made once the agent and the instance have ended.
+    /// Returns the hook that sends this request once the agent and the instance have ended.
     #[must_use]
     pub fn hook(&self, request: &Request) -> Option<Hook> {
         let input = Input { reporter: self.clone(), request: STANDARD.encode(wire::encode_request(request)) };
@@ -153,7 +153,7 @@ impl Reporter {
     }
 }
 
-/// Reports what standard input says. Whoever reads the runner's log sees why that failed.
+/// Sends the report that standard input describes. The reason for a failure goes to the runner's log.
 #[must_use]
 pub fn main() -> ExitCode {
     match run() {

@@ -1,4 +1,4 @@
-//! How the agent ends: the errors of a run, and the exit code of each.
+//! The errors that end the agent, and the exit code of each.
 
 use std::{io, net::SocketAddr, process::ExitCode};
 
@@ -32,13 +32,13 @@ pub enum AgentError {
     /// The cluster knows a newer start of this node than that of its data folder.
     #[error("the data folder is an old copy: start {newest} of this node is known")]
     Outdated {
-        /// Its number.
+        /// The number of the newer start.
         newest: u64,
     },
     /// The data folder was an old copy and is set aside: start the program again.
     #[error("the data folder was an old copy: start the agent again")]
     Renewed,
-    /// An operator has the agent restart: start the installed program.
+    /// An operator has requested a restart: start the installed program.
     #[error("the agent was asked to restart: start it again")]
     Restart,
     /// An operator has shut the cluster down. The exit code tells a supervisor not to start the agent again.
@@ -53,7 +53,7 @@ pub enum AgentError {
     /// The files for TLS cannot be used.
     #[error("{key}: {source}")]
     Tls {
-        /// The section they are in.
+        /// The configuration section that names the files.
         key: &'static str,
         /// Which file, and why.
         source: FileError,
@@ -61,11 +61,11 @@ pub enum AgentError {
     /// An address cannot be listened on.
     #[error("cannot listen on {address} for {what}: {source}")]
     Listen {
-        /// What it is for: "the API", "peers on network 'default'", "HTTP".
+        /// The purpose of the listener: "the API", "peers on network 'default'", "HTTP".
         what: String,
         /// The address.
         address: SocketAddr,
-        /// Why not.
+        /// The cause.
         source: io::Error,
     },
     /// The node is not set up as it must be, or `quorated init` cannot write a configuration.
@@ -80,7 +80,7 @@ pub enum AgentError {
 }
 
 impl AgentError {
-    /// Anything that ends the agent and has no variant of its own.
+    /// Wraps an error that ends the agent and has no variant of its own.
     pub fn runtime(error: impl std::fmt::Display) -> Self {
         Self::Runtime(error.to_string())
     }

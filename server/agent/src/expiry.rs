@@ -1,10 +1,11 @@
-//! The time from which the expiry of a credential is announced (A16).
+//! Decides when to warn that a credential expires (A16).
 
 use crate::clock::wall;
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
-/// How long before it expires a certificate should have been renewed; for one that is valid for a short time, a fifth of it.
+/// How long before its expiry a certificate is due for renewal. A short-lived one is due a fifth of its lifetime
+/// before.
 const AHEAD: i64 = 21 * DAY;
 
 /// Returns the time before its end at which a credential with this lifetime should have been renewed, in seconds.

@@ -1,4 +1,4 @@
-//! `quorated init`: the configuration of one machine, out of the addresses of all of them.
+//! `quorated init`: generates the configuration of one machine from the addresses of all machines.
 
 use std::{
     fs,
@@ -14,15 +14,16 @@ pub(crate) const PEER_PORT: u16 = 7501;
 /// The end of a configuration with the cluster's own CA.
 pub(crate) const OWN_AUTHORITY: &str = "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n\n\
      # So do clients on other machines.\n[tls.api]\nauthority = \"cluster\"\n";
-/// Most nodes that `bootstrap_expect` can wait for.
+/// Maximum number of nodes that `bootstrap_expect` can wait for.
 const MOST_EXPECTED: usize = 7;
-/// Nodes that may vote when so many are expected: fewer than half of them are missing then.
+/// Maximum number of nodes that may vote, so that the expected nodes are a majority of them.
 const MOST_VOTERS: usize = 2 * MOST_EXPECTED - 1;
 
 /// Writes the configuration of this machine, and says what to do next.
 ///
 /// # Errors
-/// [`AgentError::Setup`] when the addresses do not say which machine this is, or the file is there already or cannot be written.
+/// [`AgentError::Setup`] if the addresses do not identify this machine, or if the file already exists or cannot be
+/// written.
 pub fn run(args: &InitArgs) -> Result<(), AgentError> {
     if args.tls && args.machines.len() > 1 {
         let text = "with --tls, name only this machine: the others join by invitation (quorate node invite NODE)";
@@ -32,7 +33,7 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
     let text = machines.configuration(args) + if args.tls { OWN_AUTHORITY } else { "" };
     let config = Config::parse(&text)?;
     if args.print {
-        // A reader that has seen enough is no failure.
+        // A reader that closes the pipe early is not an error.
         drop(io::stdout().write_all(text.as_bytes()));
         return Ok(());
     }
@@ -65,7 +66,7 @@ fn machines_in_words(count: usize) -> String {
 /// The machines of a cluster, as this one sees them.
 struct Machines<'a> {
     all: &'a [String],
-    /// The address by which the others reach this machine, and its place in the list.
+    /// The address by which the others reach this machine, and its index in the list.
     own: IpAddr,
     place: usize,
 }
@@ -148,7 +149,7 @@ fn addresses(machine: &str) -> io::Result<Vec<IpAddr>> {
     Ok((machine, PEER_PORT).to_socket_addrs()?.map(|address| address.ip()).collect())
 }
 
-/// Whether it is an address of this machine: only then a socket can have it.
+/// Whether the address belongs to this machine. Only then can a socket bind to it.
 fn is_here(address: &IpAddr) -> bool {
     !address.is_unspecified() && UdpSocket::bind((*address, 0)).is_ok()
 }
@@ -160,7 +161,7 @@ fn with_port(machine: &str) -> String {
     }
 }
 
-/// Writes a file that is not there yet, or in the place of one that may go.
+/// Writes a new file. Replaces an existing file only with `force`.
 pub(crate) fn write(file: &Path, force: bool, text: &str) -> Result<(), String> {
     let named = |why: io::Error| format!("{}: {why}", file.display());
     if let Some(folder) = file.parent().filter(|folder| !folder.as_os_str().is_empty()) {

@@ -1,6 +1,6 @@
-//! What an agent has on every level: a node with its driver, its connections to peers and what looks for them, and what its API
-//! answers from. The first level is the agent's own cluster; on each further one the agent may have the seat of the cluster
-//! below.
+//! Starts the parts that an agent has on every level: a node with its driver, connections to peers, discovery, and the
+//! context of the API. The first level is the agent's own cluster. On each further level, the agent may have the seat
+//! of the cluster below.
 
 use std::sync::Arc;
 
@@ -41,69 +41,70 @@ use crate::{
 
 /// Version of the program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// Most findings of discovery that wait for the driver.
+/// Maximum number of discovery results queued for the driver.
 const FINDINGS: usize = 64;
 
-/// What a level begins with.
+/// The inputs for the start of a level.
 #[derive(Debug)]
 pub struct Beginning<'a> {
-    /// Its configuration.
+    /// The configuration of the level.
     pub config: &'a Config,
     /// The node.
     pub node: Node,
-    /// Who it is.
+    /// The identity of the node.
     pub identity: Identity,
-    /// How often it was started.
+    /// How often the node was started.
     pub starts: u64,
-    /// Where it keeps what it must not forget.
+    /// Storage for the durable state of the node.
     pub keep: Keep,
-    /// Its consensus.
+    /// The interface to consensus.
     pub council: Council,
-    /// What runs its services.
+    /// The channels to the supervisor of services.
     pub services: Ways,
     /// The keys of these services.
     pub service_keys: ServiceKeys,
-    /// Where clients are served.
+    /// The runtime that serves clients.
     pub serving: &'a Runtime,
     /// The networks without a carrier.
     pub carriers: watch::Receiver<std::collections::BTreeSet<Network>>,
-    /// Where it listens for peers.
+    /// The listeners for peers.
     pub listeners: Vec<(Network, TcpListener)>,
-    /// What is demanded of them.
+    /// The requirements for incoming connections of peers.
     pub entrance: Entrance,
-    /// Opens its connections to peers.
+    /// Opens connections to peers.
     pub connector: Connector,
-    /// Its figures.
+    /// The metrics of the level.
     pub metrics: Metrics,
-    /// What is wrong with it.
+    /// The current problems of the level.
     pub problems: Problems,
 }
 
-/// A level at work.
+/// A running level.
 #[derive(Debug)]
 pub struct Level {
-    /// The way to its driver.
+    /// The handle to the driver.
     pub handle: Handle,
     /// The driver.
     pub driver: JoinHandle<Ended>,
-    /// What its API answers from.
+    /// The state from which the API responds.
     pub context: Arc<Context>,
     /// The counters of frames.
     pub traffic: Arc<Traffic>,
-    /// Services that have ended whose agents were killed.
+    /// Reports of ended services whose agents were killed.
     pub ended: Option<mpsc::Receiver<EndedHolder>>,
-    /// Those who ask for a way to the seat of this cluster.
+    /// Requests for a tunnel to the seat of this cluster.
     pub tunnels: Option<mpsc::Receiver<Tunnel>>,
     /// Requests about admission at the peer listeners.
     pub admissions: Option<mpsc::Receiver<AdmissionCall>>,
-    /// Takes more addresses of peers.
+    /// Accepts more addresses of peers.
     pub findings: Sink,
-    /// Cancelled when an operator has the agent restart.
+    /// Cancelled when an operator requests a restart of the agent.
     pub restart: CancellationToken,
 }
 
 impl Level {
-    /// Starts it. All but what `context` serves ends with `cancel`; streams end with `stopping`.
+    /// Starts the level. Everything except the calls that `context` serves ends with `cancel`. Streams end with
+    /// `stopping`.
     #[must_use]
     pub fn start(from: Beginning<'_>, cancel: &CancellationToken, stopping: &CancellationToken) -> Self {
         let Beginning { config, node, identity, problems, metrics, .. } = from;
@@ -156,7 +157,7 @@ impl Level {
             name: config.node_name.clone(),
             endpoints: config.networks.iter().map(|one| (one.name.clone(), one.advertise.clone())).collect(),
         };
-        // Its tasks end with `cancel`, or when the driver no longer takes their findings.
+        // The discovery tasks end with `cancel`, or when the driver no longer accepts their results.
         discovery::spawn(&config.discovery, me, findings.clone(), cancel.clone(), &problems);
         let (cluster, own) = (handle.clone(), config.node_name.clone());
         let trust =

@@ -1,4 +1,4 @@
-//! The log on stderr: text lines, or JSON. Nobody who logs waits for the reader.
+//! Logging to stderr, as text lines or JSON. Logging never waits for the reader of stderr.
 
 mod queue;
 mod throttle;
@@ -22,7 +22,7 @@ pub use self::throttle::Throttle;
 pub(crate) use self::throttle::warn_if;
 use crate::config::{LogConfig, LogFormat, filter};
 
-/// How long the last lines may take when the process ends.
+/// Timeout for writing the last lines when the process ends.
 const LAST_LINES: Duration = Duration::from_secs(1);
 
 /// The number of lines that were dropped because stderr did not take them.
@@ -51,7 +51,7 @@ pub fn init(config: &LogConfig) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes a line to stderr, after the log.
+/// Writes a line to stderr, after the queued log lines.
 pub fn print(line: &str) {
     match QUEUE.get() {
         Some(mut queue) => drop(queue.write_all(format!("{line}\n").as_bytes())),

@@ -1,4 +1,4 @@
-//! `quorated`: reads the command line and hands over.
+//! The entry point of `quorated`: parses the command line, and runs the subcommand.
 
 use std::{io::Write, os::unix::process::CommandExt, path::Path, process::ExitCode, time::Duration};
 
@@ -26,9 +26,9 @@ use tokio::runtime::Builder;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The word by which this program is the parent of a service instead of an agent.
+/// The subcommand that makes this program the parent of a service instead of an agent.
 const RUNNER: &str = "runner";
-/// By how much the nice value of what must not wait is below the usual one.
+/// How far the nice value of time-critical threads is below the usual one.
 const AHEAD: i32 = 10;
 /// Up to this memory limit in bytes, the allocator returns freed memory at once.
 const LOW_MEMORY: usize = 256 * 1024 * 1024;
@@ -37,8 +37,8 @@ const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 fn main() -> ExitCode {
     // A process that was started by OWN_PROGRAM has the name "exe" until here.
     let _ = std::fs::write("/proc/self/comm", env!("CARGO_BIN_NAME"));
-    // What a runner is told comes over its standard input: it needs no command line, and little memory. What a runner runs
-    // has few words.
+    // A runner gets its instructions over standard input: it needs no command line, and little memory. The helper
+    // commands that a runner executes have few arguments.
     match std::env::args_os().nth(1) {
         Some(word) if word == RUNNER => return quorate_processes::runner::main(),
         Some(word) if word == UNIT => return unit(),
@@ -65,9 +65,9 @@ fn main() -> ExitCode {
     done.map_or_else(|why| why.exit_code(), |()| ExitCode::SUCCESS)
 }
 
-/// Does something with a unit of systemd, and says why when it fails, to people and to the runner.
+/// Runs a command on a systemd unit. Reports a failure to stderr and to the runner.
 fn unit() -> ExitCode {
-    // By hand it is run without a runner.
+    // When run by hand, there is no runner to notify.
     let begun = || match quorate_processes::notify("BEGUN=1") {
         Err(why) if why.kind() != std::io::ErrorKind::NotFound => Err(why),
         _ => Ok(()),
@@ -124,9 +124,9 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     // needs: a request that moves between more threads than there are processors waits for them to wake up.
     let spare = std::thread::available_parallelism().map_or(1, |all| all.get().saturating_sub(1).max(1));
     let (serving, services) = (following(workers(spare))?, start(workers(1))?);
-    // This thread, and those that it starts from here on, go first: services that start by the hundred, or any other program
-    // that takes all processors, must not keep heartbeats waiting. Services are started by threads with the usual priority,
-    // and inherit that.
+    // Raise the priority of this thread, and of the threads that it starts from here on. Services that start by the
+    // hundred, or any other program that takes all processors, must not delay heartbeats. Services are started by
+    // threads with the usual priority, and inherit that.
     let usual = getpriority_process(None).unwrap_or_default();
     if config.timing.priority {
         let _ = setpriority_process(None, usual - AHEAD);
@@ -135,11 +135,11 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     let (node, consensus) = (following(Builder::new_current_thread())?, following(workers(1))?);
     let runtimes = Runtimes { serving: serving.handle(), consensus: consensus.handle(), services: services.handle() };
     let ended = node.block_on(agent::run(config, runtimes));
-    // A look-up of a name may still wait for its answer; nobody needs it any more.
+    // A DNS look-up may still be pending, but its result is no longer needed.
     for runtime in [serving, consensus, services, node] {
         runtime.shutdown_timeout(Duration::from_secs(1));
     }
-    // What starts again starts with the usual one.
+    // A restarted program begins with the usual priority.
     let _ = setpriority_process(None, usual);
     scheduling::reset();
     quorate_processes::file_limit::restore(std::process::id());
@@ -153,7 +153,7 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     }
 }
 
-/// A program takes the place of this one, with the same arguments; returns why it could not.
+/// Replaces this process with `program`, with the same arguments. Returns only on failure, with the error.
 fn start_again(program: &Path) -> AgentError {
     start_again_with(program, &[])
 }
@@ -190,7 +190,7 @@ fn show(file: Option<&Path>, given: &ArgMatches) -> Result<(), AgentError> {
         Some(file) => Config::load_over(Some(file), given)?,
         None => Config::load(given)?,
     };
-    // A reader that has seen enough, such as `head`, is no failure.
+    // A reader that closes the pipe early, such as `head`, is not an error.
     drop(std::io::stdout().write_all(config.to_toml().as_bytes()));
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! Questions to the members of the cluster. In a large cluster only the leader has a link to each, so it passes them on.
+//! Sends requests to the members of the cluster. In a large cluster only the leader has a link to each member, so the
+//! leader forwards them.
 
 use std::time::Duration;
 
@@ -13,14 +14,15 @@ use crate::{
     requests::{HasSpace, LogEnd, Obstacle, RequestError, TypedRequest},
 };
 
-/// Most members that are asked at once.
+/// Maximum number of members that are asked at once.
 const AT_ONCE: usize = 32;
-/// How long a member may take to confirm that it can vote. One that has just joined needs a moment.
+/// How long a member may take to confirm that it can vote. A member that has just joined needs a moment.
 const CONFIRMATION: Duration = Duration::from_secs(5);
-/// Time between two such questions.
+/// Pause between two requests for that confirmation.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// Asks any member. `request` gets the name of the member to which the receiver must pass it on, or an empty name.
+/// Sends a request to any member. `request` gets the name of the member to which the receiver must forward it, or an
+/// empty name.
 pub async fn ask_member<R: TypedRequest>(
     handle: &Handle,
     name: &NodeName,
@@ -61,7 +63,7 @@ pub async fn can_vote(handle: &Handle, name: &NodeName) -> bool {
     timeout(CONFIRMATION, confirmed).await.is_ok()
 }
 
-/// Returns the disk space of each voter. That of a voter without an answer is unspecified.
+/// Returns the disk space of each voter. It is unspecified for a voter that does not respond.
 pub async fn voter_disks(handle: &Handle) -> Vec<DiskSpace> {
     let voters = handle.quorum().await.map(|status| status.voters).unwrap_or_default();
     let answers = join_all(voters.into_iter().map(|voter| handle.request(Some(voter.name), HasSpace))).await;
@@ -73,10 +75,11 @@ pub async fn is_any_voter_full(handle: &Handle) -> bool {
     voter_disks(handle).await.iter().any(|disk| matches!(disk, DiskSpace::Full | DiskSpace::AtCapacity))
 }
 
-/// Returns the member with the most recent log, if that is ahead of the log of `own`. Agents before 0.4.0 do not tell theirs.
+/// Returns the member with the most recent log, if that is ahead of the log of `own`. Agents before 0.4.0 do not report
+/// their logs.
 ///
 /// # Errors
-/// The name of a member that was asked, and is silent.
+/// The name of a member that did not respond.
 pub async fn member_ahead_of(handle: &Handle, own: &NodeName) -> Result<Option<NodeName>, NodeName> {
     let names = member_names(handle);
     let answers = join_all(names.iter().map(|name| handle.request(Some(name.clone()), LogEnd))).await;

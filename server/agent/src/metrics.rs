@@ -1,7 +1,7 @@
-//! The figures of one agent, for Prometheus.
+//! The Prometheus metrics of an agent.
 //!
-//! The registry is a value, so several agents in one process do not mix. What changes with events is kept up as they
-//! come; what only has a present state - links, round-trip times - is taken from a sample now and then.
+//! The registry is a value, so several agents in one process do not mix. Metrics that change with events are updated at
+//! each event. Metrics that only have a current state, such as links and round-trip times, are sampled periodically.
 
 mod access;
 mod sample;
@@ -94,17 +94,17 @@ struct Certificate {
     file: String,
 }
 
-/// The figures of one agent; clones share them.
+/// The metrics of one agent. Clones share them.
 #[derive(Clone, Debug)]
 pub struct Metrics(Arc<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// Held while a sample is taken in or given out, so that nobody sees half of one.
+    /// Locked while a sample is recorded or encoded, so that no reader sees half a sample.
     registry: Mutex<Registry>,
-    /// What the names of the figures begin with.
+    /// The prefix of the metric names.
     prefix: String,
-    /// The figures of the seat in the cluster above, while this agent has it.
+    /// The metrics of the seat in the cluster above, while this agent has the seat.
     above: Mutex<Weak<Inner>>,
     incarnation: Gauge,
     members: Gauge,
@@ -145,7 +145,7 @@ struct Inner {
     expiry: Family<Certificate, Gauge>,
 }
 
-/// Times from 0.1 ms to about 26 s.
+/// A histogram of times from 0.1 ms to about 26 s.
 #[derive(Clone, Debug)]
 struct Seconds(Histogram);
 
@@ -166,7 +166,7 @@ const LINK_STATES: [(LinkState, &str); 3] =
     [(LinkState::Down, "down"), (LinkState::Reset, "reset"), (LinkState::Up, "up")];
 
 impl Metrics {
-    /// Figures that are all zero; `version` is the program's.
+    /// Creates metrics that are all zero. `version` is that of the program.
     #[must_use]
     pub fn new(version: &str, cluster: &str, node: &str) -> Self {
         let metrics = Self::with_prefix("quorate".to_owned(), version, cluster, node);
@@ -175,7 +175,8 @@ impl Metrics {
         metrics
     }
 
-    /// Figures of the seat in the cluster above. They are encoded with these for as long as somebody has them.
+    /// Creates the metrics of the seat in the cluster above. They are encoded with these metrics until their last clone
+    /// is dropped.
     #[must_use]
     pub fn above(&self, version: &str, cluster: &str, node: &str) -> Self {
         let above = Self::with_prefix(format!("{}_above", self.0.prefix), version, cluster, node);
@@ -193,7 +194,7 @@ impl Metrics {
         Self(Arc::new(inner))
     }
 
-    /// All figures as OpenMetrics text.
+    /// Encodes all metrics as OpenMetrics text.
     #[must_use]
     pub fn encode(&self) -> String {
         let (mut out, mut level) = (String::new(), Some(self.0.clone()));
@@ -206,7 +207,7 @@ impl Metrics {
         out
     }
 
-    /// The view changed.
+    /// Records a change of the view.
     pub fn view(&self, now: &ViewStatus) {
         let Inner { incarnation, members, view_state, .. } = &*self.0;
         if let Some(view) = &now.view {
@@ -218,7 +219,7 @@ impl Metrics {
         }
     }
 
-    /// Something was published.
+    /// Records a publication of the core.
     pub fn publication(&self, publication: &Publication) {
         let mut began = self.0.began.lock().unwrap_or_else(PoisonError::into_inner);
         match publication {
@@ -242,7 +243,7 @@ impl Metrics {
         }
     }
 
-    /// The core noted something.
+    /// Counts the refused handshakes among the core's notes.
     pub fn note(&self, note: &Note) {
         let (by, reason) = match note {
             Note::Refused { reason, .. } => ("self", reason),
@@ -252,12 +253,12 @@ impl Metrics {
         self.0.refused.get_or_create(&Refused { by, reason: format!("{reason:?}") }).inc();
     }
 
-    /// Something was made durable.
+    /// Records the duration of a durable write.
     pub fn persisted(&self, took: Duration) {
         self.0.persist_seconds.0.observe(took.as_secs_f64());
     }
 
-    /// Something could not be made durable; it is tried again.
+    /// Counts a failed durable write. The write is retried.
     pub fn persist_failed(&self) {
         self.0.persist_failures.inc();
     }
@@ -274,23 +275,23 @@ impl Metrics {
         }
     }
 
-    /// A request was refused before it was read as a whole.
+    /// Counts a request that was refused before it was fully read.
     pub fn request_refused(&self, reason: &'static str) {
         self.0.requests_refused.get_or_create(&Why { reason }).inc();
     }
 
-    /// The figures of access control.
+    /// Returns the metrics of access control.
     #[must_use]
     pub fn access(&self) -> &AccessMetrics {
         &self.0.access
     }
 
-    /// A watch stream began, or ended.
+    /// Sets the number of open watch streams.
     pub fn watchers(&self, now: usize) {
         self.0.watchers.set(count(now));
     }
 
-    /// The present state of everything that has no events of its own.
+    /// Records a sample of the state that has no events of its own.
     pub fn sample(&self, nodes: &[NodeStatus], quorum: &QuorumStatus, distrust: u32, traffic: &Traffic) {
         let _whole = self.0.registry.lock().unwrap_or_else(PoisonError::into_inner);
         let inner = &*self.0;
@@ -321,7 +322,7 @@ impl Metrics {
 }
 
 impl Metrics {
-    /// What is wrong with the agent.
+    /// Sets the number of current problems of the agent, by subject.
     pub fn problems(&self, problems: &[Problem]) {
         for subject in Subject::ALL {
             let now = problems.iter().filter(|problem| problem.subject == subject).count();
@@ -329,12 +330,12 @@ impl Metrics {
         }
     }
 
-    /// When a certificate expires, in seconds of Unix time.
+    /// Sets the expiry of a certificate, in seconds of Unix time.
     pub fn expires(&self, file: &std::path::Path, at: i64) {
         self.0.expiry.get_or_create(&Certificate { file: file.display().to_string() }).set(at);
     }
 
-    /// How much there is to do, and how near that is to the limits.
+    /// Records the load, and how near it is to the limits.
     pub fn load(&self, load: &Load) {
         let _whole = self.0.registry.lock().unwrap_or_else(PoisonError::into_inner);
         let inner = &*self.0;

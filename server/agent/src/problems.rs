@@ -1,5 +1,5 @@
-//! What is wrong with this agent now, and needs somebody: told in the log when it begins and when it is over, and to whoever
-//! asks. Each part of the agent that can go on without something says here what it misses.
+//! The current problems of this agent that need an operator. A problem is logged when it begins and when it ends, and
+//! clients can list it. Each part of the agent that can continue without a resource reports here what it lacks.
 
 use std::{
     collections::BTreeMap,
@@ -9,13 +9,13 @@ use std::{
 
 use tokio::time::Instant;
 
-/// Most problems that are kept (L1).
+/// Maximum number of problems in the list (L1).
 const KEPT: usize = 256;
 
-/// What is concerned.
+/// The part of the agent that a problem concerns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Subject {
-    /// What the node has promised cannot be written to the data folder.
+    /// The node's promises cannot be written to the data folder.
     DataFolder,
     /// The copy of the cluster database cannot be written.
     Database,
@@ -25,7 +25,7 @@ pub enum Subject {
     Listener,
     /// A name among the seeds is not found.
     Discovery,
-    /// Few files may be open.
+    /// The limit on open files is low.
     OpenFiles,
     /// Peers do not accept this node.
     Refused,
@@ -38,7 +38,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// All there are.
+    /// All subjects.
     pub const ALL: [Self; 10] = [
         Self::DataFolder,
         Self::Database,
@@ -52,7 +52,7 @@ impl Subject {
         Self::AccessKey,
     ];
 
-    /// Its name for programs; it does not change.
+    /// Returns the stable, machine-readable name of the subject.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -70,51 +70,51 @@ impl Subject {
     }
 }
 
-/// Something that is wrong.
+/// A problem of the agent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Problem {
-    /// What is concerned.
+    /// The part of the agent that the problem concerns.
     pub subject: Subject,
-    /// What is wrong and what to do, in one sentence.
+    /// The problem and its remedy, in one sentence.
     pub text: String,
 }
 
 #[derive(Debug)]
 struct Known {
     text: String,
-    /// When it is over unless it is told again; none when its end is told.
+    /// When the problem expires unless it is reported again. `None` if it is ended explicitly.
     until: Option<Instant>,
 }
 
 type All = BTreeMap<(Subject, String), Known>;
 
-/// All that is wrong now; clones share it.
+/// The current problems of an agent. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct Problems {
     own: Arc<Mutex<All>>,
-    /// Those of the seat in the cluster above, while this agent has it.
+    /// The problems of the seat in the cluster above, while this agent has the seat.
     seat: Arc<Mutex<Option<Self>>>,
 }
 
 impl Problems {
-    /// It has begun, or is as it was. `which` tells several of one subject apart.
+    /// Reports a new or continuing problem. `which` distinguishes the problems of one subject.
     pub fn begin(&self, subject: Subject, which: &str, text: String) {
         self.put(subject, which, text, None);
     }
 
-    /// The same of what has no end that could be told: it is over when it has not been told again for so long.
+    /// Reports a problem whose end cannot be detected. It expires unless it is reported again within `time`.
     pub fn begin_for(&self, time: Duration, subject: Subject, which: &str, text: String) {
         self.put(subject, which, text, Some(Instant::now() + time));
     }
 
-    /// It is over, if it was there.
+    /// Ends a problem, if it exists.
     pub fn end(&self, subject: Subject, which: &str) {
         if let Some(known) = self.lock().remove(&(subject, which.to_owned())) {
             tracing::info!(subject = subject.name(), "resolved: {}", known.text);
         }
     }
 
-    /// All of a subject are over whose `which` begins with `prefix`.
+    /// Ends all problems of a subject whose `which` begins with `prefix`.
     pub fn end_all(&self, subject: Subject, prefix: &str) {
         let all = self.lock();
         let concerned = all.keys().filter(|(other, which)| *other == subject && which.starts_with(prefix));
@@ -123,7 +123,7 @@ impl Problems {
         concerned.iter().for_each(|which| self.end(subject, which));
     }
 
-    /// What is wrong now.
+    /// Returns the current problems.
     #[must_use]
     pub fn list(&self) -> Vec<Problem> {
         let of_seat = self.seat.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(Self::list);

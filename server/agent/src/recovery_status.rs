@@ -1,4 +1,4 @@
-//! The state of recovery as messages of the public API.
+//! Converts the status of recovery to messages of the public API.
 
 mod fencing;
 
@@ -15,13 +15,13 @@ use quorate_proto::{store::v1 as pb, v1};
 
 use crate::consensus;
 
-/// One number for a grant's revisions: rises with the grant, and within it.
+/// Combines an epoch and a revision into one number, which rises with the grant and within it.
 #[must_use]
 pub fn revision(epoch: Epoch, revision: u64) -> u64 {
     (epoch.0 << 32) | (revision & 0xffff_ffff)
 }
 
-/// A question what would be, as it is asked.
+/// Decodes a what-if request about failed or drained nodes.
 #[must_use]
 pub fn question(bytes: &[u8]) -> Option<Question> {
     let request = v1::ExplainRecoveryRequest::decode(bytes).ok()?;
@@ -29,7 +29,7 @@ pub fn question(bytes: &[u8]) -> Option<Question> {
     Some(Question { gone: names(request.failed_nodes), drained: names(request.drained_nodes), catalog: None })
 }
 
-/// The question what would be with these changes; none when they cannot be read.
+/// Returns the what-if question for these changes to the catalog, or `None` if they are invalid.
 #[must_use]
 pub fn plan(catalog: &Catalog, change: pb::CatalogChange) -> Option<Question> {
     let mut catalog = catalog.clone();
@@ -38,7 +38,7 @@ pub fn plan(catalog: &Catalog, change: pb::CatalogChange) -> Option<Question> {
     catalog.faults().is_empty().then(|| Question { catalog: Some(catalog), ..Question::default() })
 }
 
-/// What would run elsewhere.
+/// Converts the predicted moves and restarts of instances to a response.
 #[must_use]
 pub fn shifts_out(shifts: Vec<Shift>) -> v1::ExplainRecoveryResponse {
     let name = |node: Option<NodeName>| node.map(|node| node.to_string()).unwrap_or_default();
@@ -54,7 +54,7 @@ pub fn shifts_out(shifts: Vec<Shift>) -> v1::ExplainRecoveryResponse {
     v1::ExplainRecoveryResponse { header: None, shifts, restarts }
 }
 
-/// The state of recovery.
+/// Converts the status of recovery to its message.
 #[must_use]
 pub fn recovery_out(status: &RecoveryStatus, leader: String) -> v1::Recovery {
     let (stage, level) = match status.stage {
@@ -137,7 +137,7 @@ fn participant_out(program: &ParticipantReport) -> v1::ParticipantStatus {
     }
 }
 
-/// A phase.
+/// Converts a phase to its API value.
 #[must_use]
 pub fn phase_out(phase: Phase) -> v1::Phase {
     match phase {

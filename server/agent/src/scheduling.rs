@@ -1,4 +1,4 @@
-//! Under many calls at once, the agent's threads do not interrupt each other.
+//! Switches the agent's threads to batch scheduling under load, so that they do not preempt each other.
 //!
 //! A thread that wakes up usually takes the processor at once. Each request then goes alone from thread to thread, with a system
 //! call at each step. With the policy `SCHED_BATCH`, a thread waits for its turn and finds many requests. That would delay a single
@@ -19,11 +19,12 @@ use thread_priority::{
 };
 use tokio::runtime::Builder;
 
-/// How often a thread decides.
+/// How often a thread chooses its policy.
 const PERIOD: Duration = Duration::from_millis(50);
-/// So many calls are many.
+/// Minimum number of concurrent calls that counts as load.
 const MANY: usize = 8;
-/// How often a thread must wake up in a period while there are many. Calls that only wait for a lock wake nobody up.
+/// How often a thread must wake up under load in a period to switch to batching. Calls that only wait for a lock wake
+/// no thread.
 const OFTEN: u32 = 15;
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
@@ -33,7 +34,7 @@ thread_local! {
     static PACE: Cell<Pace> = Cell::new(Pace::new(Instant::now(), false));
 }
 
-/// A call of a client that is under way, until this is dropped.
+/// A guard that counts a client call as under way, until it is dropped.
 #[derive(Debug)]
 pub struct Call(());
 
@@ -52,20 +53,20 @@ impl Drop for Call {
     }
 }
 
-/// Lets threads change their policy, unless the operator has chosen another one than the usual.
+/// Lets threads change their policy, unless the operator has chosen a policy other than the default.
 pub fn enable() {
     IS_ENABLED.store(thread_schedule_policy() == Ok(Normal(Other)), Ordering::Relaxed);
 }
 
-/// Whether this thread can poll without harm. It cannot with a real-time policy, under which it yields to no ordinary program, nor
-/// with less than two processors or a quota of less.
+/// Whether this thread can poll without harm. It cannot with a real-time policy, under which it yields to no ordinary
+/// program. Nor can it with fewer than two processors, or with a quota below two.
 #[must_use]
 pub fn may_poll() -> bool {
     matches!(thread_schedule_policy(), Ok(Normal(_)))
         && std::thread::available_parallelism().is_ok_and(|all| all.get() > 1)
 }
 
-/// Has the threads of a runtime follow the load.
+/// Makes the threads of a runtime adapt their policy to the load.
 pub fn follow_load(builder: &mut Builder) -> &mut Builder {
     builder.on_thread_start(reset).on_thread_unpark(|| {
         let before = PACE.get();
@@ -89,7 +90,7 @@ fn set_policy(is_batch: bool) {
     // The library sets the nice value too, from a scale of its own.
     let mut scale = (0..100).filter_map(|step: u8| step.try_into().ok()).map(ThreadPriority::Crossplatform);
     if let Some(same) = scale.find(|priority| priority.to_posix(policy).ok() == nice) {
-        // Where the system refuses, the agent is only slower.
+        // If the system refuses, the agent is only slower.
         let _ = set_thread_priority_and_policy(thread_native_id(), same, policy);
     }
 }
@@ -98,7 +99,7 @@ fn set_policy(is_batch: bool) {
 #[derive(Clone, Copy, Debug)]
 struct Pace {
     since: Instant,
-    /// How often it woke up while many calls were under way.
+    /// How often the thread woke up while many calls were under way.
     crowded: u32,
     is_batch: bool,
 }

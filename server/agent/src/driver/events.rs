@@ -1,8 +1,8 @@
-//! The event stream of this node: what was published, to all who watch, each with the point it brings them to.
+//! The event stream of this node: sends each published event to all subscribers, with the cursor after that event.
 //!
-//! A watcher gets its start and its place in the live stream in one step of the driver, so there is neither a gap nor a
-//! duplicate between what is replayed and what comes live (E1). Readers that lag are told so by the channel; nobody
-//! waits for them.
+//! A subscriber gets its initial state and its position in the live stream in one step of the driver. So there is
+//! neither a gap nor a duplicate between replayed and live events (E1). The channel reports to a reader that it lags.
+//! The driver waits for no reader.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use super::{
     seen::{Acquaintance, Known, Seen, replay},
 };
 
-/// What the driver gives for a subscription; [`Raw::finish`] does the rest of the work in the reader's own task.
+/// The driver's response to a subscription. [`Raw::finish`] does the rest of the work in the reader's own task.
 #[derive(Debug)]
 pub(super) struct Raw {
     beginning: Beginning,
@@ -28,7 +28,7 @@ pub(super) struct Raw {
     changes: broadcast::Receiver<NodeName>,
 }
 
-/// The views that are kept, for a listing.
+/// The retained views, for a listing.
 #[derive(Debug)]
 pub(super) struct RawListing {
     pub(super) from: Seen,
@@ -43,7 +43,7 @@ pub(super) struct EventLog {
     seen: Seen,
     head: Option<ViewId>,
     known: Acquaintance,
-    /// The last `TransitionStarted` or `Stable`, as long as nothing came after it.
+    /// The last `TransitionStarted` or `Stable` event, until a view is installed.
     in_force: Option<ClusterEvent>,
     quorum: QuorumNews,
     live: broadcast::Sender<Arc<ClusterEvent>>,
@@ -51,7 +51,7 @@ pub(super) struct EventLog {
 }
 
 impl EventLog {
-    /// An empty stream; a reader may lag `buffer` events behind.
+    /// Creates an empty stream. A reader may lag `buffer` events behind.
     pub(super) fn new(buffer: usize) -> Self {
         let buffer = buffer.max(1);
         Self {
@@ -65,12 +65,12 @@ impl EventLog {
         }
     }
 
-    /// Takes in what the core published; `history` holds it already.
+    /// Adds a publication of the core to the stream. `history` already contains it.
     pub(super) fn publish(&mut self, publication: Publication, observed: WallTime, history: &History) {
         let what = match publication {
             Publication::Coordination(_) | Publication::Recovery(_) => return,
             Publication::NodeChanged { name } => {
-                // Nobody may be watching.
+                // There may be no subscribers.
                 let _ = self.changes.send(name);
                 return;
             }
@@ -103,7 +103,7 @@ impl EventLog {
         let _ = self.live.send(Arc::new(event));
     }
 
-    /// A place in the stream, after `cursor` or at its present end.
+    /// Subscribes to the stream, after `cursor` or at its current end.
     pub(super) fn subscribe(&self, cursor: Option<Seen>, now: ViewStatus, history: &History) -> Raw {
         let (beginning, missing, in_force) = match cursor.map(|seen| (seen.missing(history), seen)) {
             Some((Some(missing), seen)) => {
@@ -139,8 +139,8 @@ impl EventLog {
         Beginning { reason: Reason::Resumed, view, state, seen, head, quorum }
     }
 
-    /// What a resumed reader is told beyond the views it missed: that the node is between views, or that the view is
-    /// stable, unless it knows that.
+    /// Returns the event that a resumed reader needs besides the missed views: that the node is between views, or that
+    /// the view is stable, unless the reader already knows that.
     fn in_force_after(&self, seen: &Seen, missed_any: bool, state: ViewState) -> Option<ClusterEvent> {
         let event = self.in_force.as_ref()?;
         let told = match &event.what {
@@ -153,7 +153,7 @@ impl EventLog {
         told.then(|| event.clone())
     }
 
-    /// The views kept, after `cursor` when there is one.
+    /// Returns the retained views, after `cursor` if there is one.
     pub(super) fn list(&self, cursor: Option<Seen>, history: &History) -> RawListing {
         let (from, views, dropped) = match cursor.map(|seen| (seen.missing(history), seen)) {
             Some((Some(missing), seen)) => (seen, missing, false),
@@ -170,7 +170,7 @@ impl EventLog {
     }
 }
 
-/// Views of the past as events that a reader sees from `from` on.
+/// Converts past views to events for a reader that starts at `from`.
 fn past(from: &Seen, recalled: Vec<(Arc<ViewRecord>, Known)>, head: Option<&ViewId>) -> Vec<ClusterEvent> {
     let (views, known): (Vec<_>, Vec<_>) = recalled.into_iter().unzip();
     let points = replay(from, &views);

@@ -1,4 +1,4 @@
-//! A driver without a core, for tests of those who use a [`Handle`]: it publishes what the test says.
+//! A fake driver without a core, for tests of code that uses a [`Handle`]. The test decides what it publishes.
 
 #![allow(clippy::unwrap_used)]
 
@@ -21,12 +21,12 @@ use super::{
     handle::{Departure, Handle, HandleError, Request},
 };
 
-/// The driver, in the hands of a test.
+/// A driver that a test controls.
 #[derive(Debug)]
 pub(crate) struct Fake {
     state: Arc<Mutex<State>>,
     view: watch::Sender<ViewStatus>,
-    /// Kept: who waits for a copy of the log waits on.
+    /// Keeps the channel open, so that callers that wait for a copy of the log continue to wait.
     _committed: watch::Sender<Committed>,
     pub(crate) readiness: watch::Sender<Readiness>,
     pub(crate) handle: Handle,
@@ -84,7 +84,7 @@ pub(crate) fn node(text: &str, standing: Standing) -> NodeStatus {
 }
 
 impl Fake {
-    /// A fake of node `n1` that keeps 16 views and `buffer` events.
+    /// Creates a fake of node `n1` that keeps 16 views and `buffer` events.
     pub(crate) fn new(buffer: usize) -> Self {
         let now = ViewStatus { view: None, state: ViewState::Forming };
         let (ask, requests) = mpsc::channel(16);
@@ -126,7 +126,7 @@ impl Fake {
         }
     }
 
-    /// Publishes something and takes on the state that comes with it.
+    /// Publishes an event, and updates the state to match.
     pub(crate) fn publish(&self, publication: Publication) {
         let mut state = self.state.lock().unwrap();
         let State { log, history, now, .. } = &mut *state;
@@ -158,18 +158,18 @@ impl Fake {
         self.publish(Publication::View { view: view(incarnation, members, parents), installed: false });
     }
 
-    /// The view becomes stable.
+    /// Marks the view as stable.
     pub(crate) fn stable(&self, incarnation: u64) {
         self.publish(Publication::Stable { id: view_id(incarnation), install: Some(Duration::from_millis(2)) });
     }
 
-    /// The node leaves its view.
+    /// Starts a transition out of the view `left`.
     pub(crate) fn transition(&self, left: u64) {
         let summary = "n2 was lost".to_owned();
         self.publish(Publication::TransitionStarted { left: Some(view_id(left)), controller: None, summary });
     }
 
-    /// Sets what is known of a node, and says that it changed; `None` forgets it.
+    /// Sets the status of a node, and publishes the change. `None` removes the node.
     pub(crate) fn change(&self, text: &str, standing: Option<Standing>) {
         let mut state = self.state.lock().unwrap();
         state.nodes.retain(|node| node.name != name(text));
@@ -200,7 +200,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             | Request::Tickets(_)
             | Request::Site(_)
             | Request::Look(_) => unreachable!("nothing of quorum is faked"),
-            // Nobody leads.
+            // There is no leader.
             Request::Ask { .. } => {}
             Request::Nodes { names: None, reply } => drop(reply.send(state.nodes.clone())),
             Request::Nodes { names: Some(names), reply } => {
@@ -223,7 +223,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
     }
 }
 
-/// The outcome that a name asks for.
+/// Returns the canned outcome for a node name.
 fn outcome(name: &NodeName) -> Result<Outcome, HandleError> {
     match name.as_str() {
         "n1" => Ok(Outcome::Myself),

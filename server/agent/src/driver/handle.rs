@@ -1,4 +1,4 @@
-//! The way to the driver for everybody else: a cheap clone that hides the channels.
+//! The handle through which other tasks call the driver. It is cheap to clone, and hides the channels.
 
 use std::{
     collections::BTreeSet,
@@ -41,19 +41,19 @@ use super::{
     seen::Seen,
 };
 
-/// What a program may be told before it has taken it: a phase after another, and that it is isolated.
+/// Maximum number of calls queued for a participant: successive phases, and the notice that it is isolated.
 const CALLS: usize = 64;
 
-/// Why a call to the driver has no answer.
+/// Error of a call to the driver.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum HandleError {
     /// The driver has stopped, or is stopping.
     #[error("the agent is stopping")]
     Stopping,
-    /// Too many commands wait for their end.
+    /// Too many commands are pending.
     #[error("{limit} commands wait for their end")]
     Busy {
-        /// How many may.
+        /// The maximum number.
         limit: usize,
     },
 }
@@ -61,11 +61,11 @@ pub enum HandleError {
 /// Whether the node stays in the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Departure {
-    /// It stays.
+    /// The node stays.
     Staying,
-    /// It was asked to leave.
+    /// The node was asked to leave.
     Leaving,
-    /// It has left.
+    /// The node has left.
     Departed(DepartureResult),
 }
 
@@ -78,41 +78,41 @@ pub struct DepartureResult {
     pub failed_stops: u32,
 }
 
-/// What the driver is asked.
+/// A request to the driver.
 pub(super) enum Request {
-    /// All nodes, or those of these names that are known.
+    /// Get the status of all nodes, or of the known nodes with these names.
     Nodes { names: Option<Vec<NodeName>>, reply: oneshot::Sender<Vec<NodeStatus>> },
-    /// How far the node distrusts its own timers.
+    /// Get the level of the node's distrust of its own timers.
     Distrust { reply: oneshot::Sender<u32> },
-    /// How quorum stands, and the database here.
+    /// Get the status of quorum and of the local database.
     Quorum { reply: oneshot::Sender<QuorumStatus> },
-    /// What would happen to quorum if these nodes failed, and those left.
+    /// Predict the effect on quorum if the `failing` nodes failed and the `leaving` nodes left.
     Explain { failing: BTreeSet<NodeName>, leaving: BTreeSet<NodeName>, reply: oneshot::Sender<Explanation> },
-    /// A request to a node, or to the one that leads.
+    /// Send a request to a node, or to the leader.
     Ask { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
-    /// The database, when this node has a copy that is kept up to date, or with `allows_stale` any copy.
+    /// Get the database, if this node keeps its copy up to date. With `allows_stale`, any copy will do.
     Database { allows_stale: bool, reply: oneshot::Sender<Option<Database>> },
-    /// Whether the cluster could be formed anew.
+    /// Check whether the cluster could be formed anew.
     MayRefound { reply: oneshot::Sender<Result<(), NotRefounded>> },
     /// Form the cluster anew.
     Refound { reply: oneshot::Sender<Result<Outcome, HandleError>> },
-    /// The history, after a point.
+    /// Get the history of views after a cursor.
     History { cursor: Option<Seen>, reply: oneshot::Sender<RawListing> },
-    /// A place in the event stream.
+    /// Subscribe to the event stream.
     Subscribe { cursor: Option<Seen>, reply: oneshot::Sender<Raw> },
-    /// Something about sessions, names or barriers.
+    /// Execute a request about sessions, names or barriers.
     Coordinate { ticket: u64, request: Box<quorate_core::wire::Request>, patience: Patience, line: Line },
-    /// A look at sessions, names and barriers.
+    /// Inspect sessions, names and barriers.
     Look(Box<dyn FnOnce(Access<'_>) + Send>),
-    /// A program takes part in recovery; it is told what to do over `calls`.
+    /// Register a participant in recovery. It receives its instructions over `calls`.
     Join { about: About, calls: mpsc::Sender<RecoveryCall>, reply: oneshot::Sender<Result<u64, HandleError>> },
-    /// It has done what it was told.
+    /// A participant has completed a phase.
     Acknowledge { id: u64, epoch: Epoch, phase: Phase },
-    /// It takes part no more.
+    /// Unregister a participant.
     Part { id: u64 },
-    /// The cluster has these tickets, and no others.
+    /// Set all tickets that the cluster holds.
     Tickets(TicketRights),
-    /// The site of this seat has this state.
+    /// Report the state of this seat's site.
     Site(SiteState),
     /// Leave the cluster.
     Leave,
@@ -131,14 +131,14 @@ pub struct Participation {
 }
 
 impl Participation {
-    /// What it is told next; none when the agent stops.
+    /// Waits for the next call to the participant. Returns `None` when the agent stops.
     pub async fn next(&mut self) -> Option<RecoveryCall> {
         self.calls.recv().await
     }
 
-    /// It has done what it was told.
+    /// Reports that the participant has completed a phase.
     pub async fn acknowledge(&self, epoch: Epoch, phase: Phase) {
-        // A driver that has stopped waits for nobody.
+        // A stopped driver needs no acknowledgement.
         let _ = self.requests.send(Request::Acknowledge { id: self.id, epoch, phase }).await;
     }
 }
@@ -147,13 +147,13 @@ impl Drop for Participation {
     fn drop(&mut self) {
         let (requests, id) = (self.requests.clone(), self.id);
         if requests.try_send(Request::Part { id }).is_err() {
-            // The driver has much to do, or has stopped.
+            // The driver's queue is full, or the driver has stopped.
             tokio::spawn(async move { requests.send(Request::Part { id }).await });
         }
     }
 }
 
-/// The way to the driver.
+/// A handle for calls to the driver.
 #[derive(Clone, Debug)]
 pub struct Handle {
     pub(super) requests: mpsc::Sender<Request>,
@@ -225,7 +225,7 @@ impl Handle {
         }
     }
 
-    /// The durable values as this node has them, when it keeps them up to date: when it votes.
+    /// Returns this node's store of durable values, if the node keeps it up to date. Only voters do.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -234,7 +234,7 @@ impl Handle {
         Ok(self.values.as_ref().filter(|_| keeps).map(|values| values.store().clone()))
     }
 
-    /// Asks for something about sessions, names or barriers; nobody waits for it any more when the call is dropped.
+    /// Sends a request about sessions, names or barriers. Dropping the returned call abandons the wait.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -250,7 +250,7 @@ impl Handle {
         Ok(call)
     }
 
-    /// Looks at sessions, names and barriers as they are here, in one step of the driver.
+    /// Inspects the local state of sessions, names and barriers, in one step of the driver.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -264,13 +264,13 @@ impl Handle {
         answer.await.map_err(|_| HandleError::Stopping)
     }
 
-    /// Up to where sessions, names and barriers are sure here, as that changes.
+    /// Watches the position up to which sessions, names and barriers are committed on this node.
     #[must_use]
     pub fn watch_committed(&self) -> watch::Receiver<Committed> {
         self.committed.clone()
     }
 
-    /// Has a program take part in recovery, until what is returned is dropped.
+    /// Registers a participant in recovery, until the returned value is dropped.
     ///
     /// # Errors
     /// [`HandleError`].
@@ -280,7 +280,7 @@ impl Handle {
         Ok(Participation { id, calls: waiting, requests: self.requests.clone() })
     }
 
-    /// Tells the recovery of a seat the state of its site.
+    /// Reports the state of a site to the recovery layer of its seat.
     pub async fn report_site(&self, state: SiteState) {
         // A seat that has stopped reports nothing.
         let _ = self.requests.send(Request::Site(state)).await;
@@ -292,25 +292,25 @@ impl Handle {
         self.recovery.clone()
     }
 
-    /// Tells recovery that the cluster has these tickets, and no others. Their times are those of `Moment`.
+    /// Reports to recovery all tickets that the cluster holds. Their times use the clock of `Moment`.
     pub async fn hold_tickets(&self, tickets: TicketRights) {
         // A driver that has stopped gives no leases.
         let _ = self.requests.send(Request::Tickets(tickets)).await;
     }
 
-    /// The view and how far the node has come with it.
+    /// Returns the current view and its state on this node.
     #[must_use]
     pub fn view(&self) -> ViewStatus {
         self.view.borrow().clone()
     }
 
-    /// The view as it changes.
+    /// Watches the view and its state.
     #[must_use]
     pub fn watch_view(&self) -> watch::Receiver<ViewStatus> {
         self.view.clone()
     }
 
-    /// All nodes that are known, members first, then by name.
+    /// Returns all known nodes, members first, then by name.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -318,7 +318,7 @@ impl Handle {
         self.ask(|reply| Request::Nodes { names: None, reply }).await
     }
 
-    /// Those of the named nodes that are known.
+    /// Returns the known nodes with these names.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -326,7 +326,7 @@ impl Handle {
         self.ask(|reply| Request::Nodes { names: Some(names), reply }).await
     }
 
-    /// One node, when it is known.
+    /// Returns the status of a node, if the node is known.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -334,7 +334,7 @@ impl Handle {
         Ok(self.nodes_named(vec![name]).await?.pop())
     }
 
-    /// How far the node distrusts its own timers, 0 to 8. Also tells that the driver is alive.
+    /// Returns how far the node distrusts its own timers, 0 to 8. A response also shows that the driver is alive.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -342,7 +342,7 @@ impl Handle {
         self.ask(|reply| Request::Distrust { reply }).await
     }
 
-    /// How quorum stands at this moment.
+    /// Returns the current status of quorum.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -350,7 +350,7 @@ impl Handle {
         self.ask(|reply| Request::Quorum { reply }).await
     }
 
-    /// What would happen to quorum if these nodes failed, and those left.
+    /// Predicts the effect on quorum if the `failing` nodes failed and the `leaving` nodes left.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -378,13 +378,13 @@ impl Handle {
         self.ask(|reply| Request::Database { allows_stale: true, reply }).await
     }
 
-    /// The rules in this node's copy of the database, as they change. Only voters keep that copy up to date.
+    /// Watches the rules in this node's copy of the database. Only voters keep that copy up to date.
     #[must_use]
     pub fn watch_rules(&self) -> watch::Receiver<Rules> {
         self.rules.clone()
     }
 
-    /// The access rules among them.
+    /// Returns the access rules in this node's copy of the database.
     #[must_use]
     pub fn database_access(&self) -> Arc<AccessState> {
         self.rules.borrow().access.clone()
@@ -396,7 +396,7 @@ impl Handle {
         *self.rules_revision.borrow()
     }
 
-    /// The same, as it changes.
+    /// Watches the revision of the access rules in the coordination log.
     #[must_use]
     pub fn watch_rules_revision(&self) -> watch::Receiver<u64> {
         self.rules_revision.clone()
@@ -410,13 +410,13 @@ impl Handle {
         self.ask(|reply| Request::MayRefound { reply }).await
     }
 
-    /// Which cluster this node has become part of, as it changes.
+    /// Watches the id of the cluster that this node has joined.
     #[must_use]
     pub fn watch_cluster(&self) -> watch::Receiver<Option<ClusterUid>> {
         self.cluster.clone()
     }
 
-    /// Which cluster this node has become part of.
+    /// Returns the id of the cluster that this node has joined.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterUid> {
         *self.cluster.borrow()
@@ -430,8 +430,8 @@ impl Handle {
         self.ask(|reply| Request::Refound { reply }).await?
     }
 
-    /// For how long this node leads its cluster. That changes when it begins or ends to lead, or leads under another grant; meanwhile
-    /// the time is renewed.
+    /// Watches this node's right to lead its cluster. The receiver is notified when the node starts or stops leading,
+    /// or leads under another grant. Renewals in between only update the time.
     #[must_use]
     pub fn watch_leading(&self) -> watch::Receiver<Option<Leading>> {
         self.leading.clone()
@@ -443,7 +443,7 @@ impl Handle {
         self.values.as_ref()
     }
 
-    /// Whether this node has quorum, as it changes.
+    /// Watches whether this node has quorum.
     #[must_use]
     pub fn watch_quorum(&self) -> watch::Receiver<QuorumNews> {
         self.quorum.clone()
@@ -455,19 +455,19 @@ impl Handle {
         *self.readiness.borrow()
     }
 
-    /// The same, as it changes.
+    /// Watches the readiness of this node.
     #[must_use]
     pub fn watch_readiness(&self) -> watch::Receiver<Readiness> {
         self.readiness.clone()
     }
 
-    /// The epoch in force; 0 without quorum.
+    /// Returns the current epoch, or 0 without quorum.
     #[must_use]
     pub fn epoch(&self) -> u64 {
         self.quorum.borrow().granted.as_ref().map_or(0, |(epoch, _)| epoch.0)
     }
 
-    /// The views that are kept, after `cursor` when there is one.
+    /// Returns the retained views, after `cursor` if there is one.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -475,7 +475,7 @@ impl Handle {
         self.ask(|reply| Request::History { cursor, reply }).await.map(RawListing::finish)
     }
 
-    /// A place in the event stream, after `cursor` or at its present end.
+    /// Subscribes to the event stream, after `cursor` or at its current end.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -499,13 +499,13 @@ impl Handle {
         }
     }
 
-    /// Whether the node stays in the cluster, as it changes.
+    /// Watches whether the node stays in the cluster.
     #[must_use]
     pub fn watch_departure(&self) -> watch::Receiver<Departure> {
         self.departure.clone()
     }
 
-    /// Evicts a node; done when that is durable here.
+    /// Evicts a node. Returns when the eviction is durable on this node.
     ///
     /// # Errors
     /// [`HandleError`].
@@ -513,7 +513,7 @@ impl Handle {
         self.ask(|reply| Request::Evict { name, reason, reply }).await?
     }
 
-    /// Lifts an eviction; done when that is durable here.
+    /// Lifts an eviction. Returns when the change is durable on this node.
     ///
     /// # Errors
     /// [`HandleError`].

@@ -1,4 +1,4 @@
-//! Where a node keeps what it must not forget.
+//! Storage for the durable state of a node: the data folder or, for a seat, the values of its cluster.
 //!
 //! ```text
 //!   a node of its own        Persist --> Writer --> data folder
@@ -17,45 +17,45 @@ use tokio::sync::{mpsc, watch};
 
 use super::{Reign, Writer, coordination::Committed};
 
-/// What a seat has of its cluster.
+/// The storage and the leadership that a seat gets from its cluster.
 #[derive(Debug)]
 pub struct Site {
-    /// Holds back what depends on what is not stored yet.
+    /// Holds back the effects that depend on changes that are not stored yet.
     pub outlet: Outlet,
-    /// What is to be stored, in order.
+    /// The changes to store, in order.
     pub changes: mpsc::UnboundedSender<(u64, Change)>,
-    /// The number of the last change that is.
+    /// The number of the last stored change.
     pub stored: watch::Receiver<u64>,
-    /// For how long it is the seat.
+    /// The period of leadership during which this agent is the seat.
     pub reign: Reign,
 }
 
-/// Where a node keeps what it must not forget.
+/// Storage for the durable state of a node.
 #[derive(Debug)]
 pub enum Keep {
-    /// In the data folder of its agent.
+    /// The data folder of the agent.
     Folder(Writer),
-    /// Among the values of the cluster that it represents.
+    /// The durable values of the cluster that the node represents.
     Site(Box<Site>),
 }
 
-/// What became of that.
+/// A notification from the storage.
 #[derive(Debug)]
 pub(super) enum Told {
-    /// The folder has all up to this write.
+    /// The data folder has all writes up to this number.
     Persisted(u64),
-    /// The cluster has all up to this change.
+    /// The cluster has stored all changes up to this number.
     Stored(u64),
-    /// Nothing can be kept any more.
+    /// The storage has failed for good.
     Failed,
-    /// The node is the seat no more.
+    /// The node is no longer the seat.
     Over,
 }
 
-/// What has happened while the node could not act.
+/// An input that arrived while the node could not act.
 #[derive(Debug)]
 pub(super) enum Deferred {
-    /// Something that the core is to know.
+    /// An event for the core.
     Event(Box<Event>),
     /// As [`Told::Stored`].
     Stored(u64),
@@ -78,7 +78,7 @@ impl Keep {
         }
     }
 
-    /// What may be carried out now.
+    /// Leaves in `effects` only those that may be executed now. A seat holds back the others, and stores its changes.
     pub(super) fn pass(&mut self, now: Now, node: &Node, effects: &mut Vec<Effect>) {
         let Self::Site(site) = self else { return };
         let mut steps = Vec::new();
@@ -86,13 +86,14 @@ impl Keep {
         for step in steps {
             match step {
                 Step::Do(effect) => effects.push(effect),
-                // When nobody takes it, the next thing that is told is the end.
+                // If the receiver is gone, the next notification ends the driver.
                 Step::Store { number, change } => drop(site.changes.send((number, change))),
             }
         }
     }
 
-    /// All up to this change is stored: what waited for that, and what the node is told afterwards.
+    /// Handles the confirmation of all changes up to `number`. Adds the effects that waited for it, and returns the
+    /// event to pass to the node afterwards.
     pub(super) fn on_stored(&mut self, number: u64, effects: &mut Vec<Effect>) -> Option<Event> {
         match self {
             Self::Folder(_) => None,
@@ -100,7 +101,8 @@ impl Keep {
         }
     }
 
-    /// What readers may see of the state, when this much is committed. A seat shows only what the next one will have.
+    /// Limits the committed position to the part that readers may see. A seat shows only state that its successor will
+    /// have.
     pub(super) fn limit(&self, committed: Committed) -> Committed {
         let Self::Site(site) = self else { return committed };
         match site.outlet.stored_log() {
@@ -117,7 +119,7 @@ impl Keep {
         }
     }
 
-    /// Nothing is lost when the call is given up.
+    /// Waits for the next notification from the storage. Cancel safe.
     pub(super) async fn next(&mut self) -> Told {
         match self {
             Self::Folder(writer) => writer.persisted().await.map_or(Told::Failed, Told::Persisted),

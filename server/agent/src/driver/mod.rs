@@ -1,7 +1,7 @@
-//! The one task that owns the core.
+//! The driver: the event loop of the agent, and the only task that owns the core.
 //!
-//! It takes what happened - on connections, timers, the disk, in discovery, from callers - hands it to the core, and
-//! does what the core says, in that order. It decides nothing itself.
+//! The driver takes events from connections, timers, the disk, discovery and callers, and passes them to the core. It
+//! executes the resulting effects in their order, and decides nothing itself.
 //!
 //! ```text
 //!   transport --+                                +--> transport, timers, writer
@@ -76,37 +76,37 @@ use crate::{
     transport::Connections,
 };
 
-/// Most requests that wait for the driver.
+/// Maximum number of requests queued for the driver.
 const REQUESTS: usize = 1024;
-/// Most commands that wait for their outcome.
+/// Maximum number of commands that wait for their outcome.
 const COMMANDS: usize = 1024;
 
-/// What a driver is made of.
+/// The components of a driver.
 #[derive(Debug)]
 pub struct Parts<T> {
     /// The core.
     pub node: Node,
-    /// Who the node is.
+    /// The identity of the node.
     pub identity: Identity,
     /// The connections.
     pub transport: T,
-    /// Where the node keeps what it must not forget.
+    /// Storage for the durable state of the node.
     pub keep: Keep,
-    /// The way to consensus.
+    /// The interface to consensus.
     pub council: Council,
-    /// What discovery finds.
+    /// The addresses that discovery finds, by source.
     pub discovered: mpsc::Receiver<(String, Vec<Address>)>,
     /// The networks without a carrier.
     pub carriers: watch::Receiver<BTreeSet<Network>>,
-    /// The time.
+    /// The clock.
     pub clock: Clock,
-    /// The figures to keep.
+    /// The metrics to update.
     pub metrics: Metrics,
     /// How many events a watcher may lag behind.
     pub event_buffer: usize,
-    /// The ways to the services of this node.
+    /// The channels to the services of this node.
     pub services: Ways,
-    /// What is wrong with the agent.
+    /// The current problems of the agent.
     pub problems: Problems,
     /// Whether the driver polls while events follow each other closely.
     pub busy_poll: bool,
@@ -124,20 +124,20 @@ pub enum Ended {
     },
     /// The cluster knows a newer start of this node than that of its data folder.
     Outdated {
-        /// Its number.
+        /// The number of the newer start.
         newest: u64,
     },
     /// The cluster uses these features, which the node does not support.
     Unsupported(Features),
     /// A forced cluster has replaced the cluster of this node.
     Superseded,
-    /// It was told to stop at once.
+    /// The driver was cancelled.
     Cancelled,
     /// Nothing can be made durable any more.
     StorageFailed,
     /// A file of the database or the values is damaged.
     Damaged,
-    /// The node was the seat of a cluster, and another agent leads that now, or none.
+    /// The node was the seat of a cluster, and this agent no longer leads that cluster.
     Over,
 }
 
@@ -155,16 +155,16 @@ pub struct Driver<T> {
     requests: mpsc::Receiver<Request>,
     log: EventLog,
     notes: notes::Notes,
-    /// Since which entry of the log those vote who were told of last.
+    /// The log index at which the last logged set of voters took effect.
     voters_at: u64,
     commands: HashMap<u64, oneshot::Sender<Result<Outcome, HandleError>>>,
-    /// Requests to the node that leads.
+    /// Pending requests to other nodes, by ticket.
     asks: HashMap<u64, oneshot::Sender<Reply>>,
     recovery: Desk,
     /// Requests about sessions, names and barriers.
     lines: HashMap<u64, Line>,
     forgotten: mpsc::UnboundedReceiver<u64>,
-    /// What changes there.
+    /// The subscribers to changes of sessions, names and barriers.
     audience: Audience<Update>,
     committed: watch::Sender<Committed>,
     /// The revision of the access rules in the coordination log.
@@ -175,7 +175,7 @@ pub struct Driver<T> {
     next_ticket: u64,
     /// Why the core cannot go on.
     unfit: Option<Ended>,
-    /// What waits until the node may act again.
+    /// Inputs that are deferred until the node may act again.
     deferred: Vec<Deferred>,
     effects: Vec<Effect>,
     view: watch::Sender<ViewStatus>,
@@ -188,7 +188,7 @@ pub struct Driver<T> {
 }
 
 impl<T: Connections> Driver<T> {
-    /// A driver that has not started, and the way to it.
+    /// Creates a driver that has not started, and its handle.
     #[must_use]
     pub fn new(parts: Parts<T>) -> (Self, Handle) {
         let (ask, requests) = mpsc::channel(REQUESTS);
@@ -281,7 +281,7 @@ impl<T: Connections> Driver<T> {
                 break ended;
             }
         };
-        // Callers still waiting learn that nobody answers any more; the last frames and the last write get out.
+        // Waiting callers learn that no response will come. The last frames and the last write are flushed.
         drop((self.requests, self.commands, self.asks, self.lines));
         match ended {
             Ended::Departed { .. } | Ended::Outdated { .. } | Ended::Unsupported(_) | Ended::Superseded => {
@@ -295,7 +295,7 @@ impl<T: Connections> Driver<T> {
         ended
     }
 
-    /// Waits for one thing to happen, and handles it. Returns why the driver ends, if it does.
+    /// Waits for one event, and handles it. Returns the reason if the driver ends.
     async fn step(&mut self, cancelled: Pin<&mut WaitForCancellationFuture<'_>>) -> Option<Ended> {
         let due = self.timers.next();
         tokio::select! {
@@ -348,7 +348,7 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// The cluster has stored all up to this change of its seat.
+    /// Handles the confirmation that the cluster has stored all changes of its seat up to `number`.
     fn stored(&mut self, number: u64) {
         if self.is_paused() {
             return self.deferred.push(Deferred::Stored(number));
@@ -362,7 +362,7 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// Hands an event to the core and does what it says.
+    /// Passes an event to the core, and executes the effects.
     fn handle(&mut self, event: Event) {
         if self.is_paused() {
             return self.deferred.push(Deferred::Event(Box::new(event)));
@@ -373,7 +373,8 @@ impl<T: Connections> Driver<T> {
             self.node.note_progress(now, self.council.applied_index());
         }
         self.node.handle(now, event, &mut effects);
-        // Before the effects, so that a caller who is told of a change also sees this one.
+        // Update readiness before the effects, so that a caller that is notified of a change also sees the new
+        // readiness.
         let readiness = self.node.readiness(now, self.council.applied_epoch());
         self.readiness.send_if_modified(|known| std::mem::replace(known, readiness) != readiness);
         self.keep.pass(now, &self.node, &mut effects);
@@ -402,7 +403,7 @@ impl<T: Connections> Driver<T> {
         });
     }
 
-    /// Tells how much of the state readers may see.
+    /// Publishes how much of the state readers may see.
     fn tell_committed(&self) {
         let rules = coordination::rules_revision(&self.node);
         self.rules_revision.send_if_modified(|known| std::mem::replace(known, rules) != rules);
@@ -410,7 +411,7 @@ impl<T: Connections> Driver<T> {
         self.committed.send_if_modified(|known| std::mem::replace(known, committed) != committed);
     }
 
-    /// Tells for how long this node leads. A mere renewal wakes nobody up.
+    /// Publishes until when this node leads. A mere renewal wakes no receiver.
     fn tell_leading(&self) {
         let from = Moment::now();
         let right = self.node.reign(self.clock.now()).map(|(epoch, left)| (epoch, from.after(left)));
@@ -459,7 +460,7 @@ impl<T: Connections> Driver<T> {
                 self.receive_reply(ticket, answer);
             }
             Effect::Coordinated { ticket, reply, last } => {
-                // A line has room for all replies that a request can have.
+                // The channel has room for all replies that a request can have.
                 if let Some(line) = self.lines.get(&ticket) {
                     let _ = line.try_send(reply);
                 }
@@ -487,7 +488,7 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// Answers a request. Who no longer waits for the answer is not missed.
+    /// Handles a request. If the caller no longer waits, the response is dropped.
     fn answer(&mut self, request: Request) {
         match request {
             Request::Nodes { names, reply } => {
@@ -554,7 +555,7 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// Adds why a channel that is down could not be trusted: only the transport knows.
+    /// Adds to each channel that is down the reason why it was not trusted. Only the transport knows that reason.
     fn explain(&self, node: &mut NodeStatus) {
         let channels = node.link.iter_mut().flat_map(|link| &mut link.channels);
         for channel in channels.filter(|channel| channel.state == ChannelState::Down) {

@@ -1,5 +1,5 @@
-//! The core's notes as log lines. What an operator must look at is a warning; what tells the story of the cluster is
-//! information; what only a developer needs stays below.
+//! Writes the core's notes to the log. Notes that need an operator's attention are warnings. Normal cluster events have
+//! the level info. Details for developers have lower levels.
 
 use quorate_core::{
     Note, Publication,
@@ -14,15 +14,16 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// A peer that has not refused this node again for so long may have changed its mind: it is dialled every few seconds.
+/// How long a refusal stays listed as a problem. Peers are dialled every few seconds, so a peer that has not refused
+/// again for this long may accept the node.
 const REFUSED_FOR: Duration = Duration::from_secs(60);
 
-/// Marks refusals of an evicted node among the problems. No member refuses the node any longer once one accepts it.
+/// The prefix of the problem keys for refusals of an evicted node. Once one member accepts the node, all members do.
 const EVICTED: &str = "evicted ";
 /// The prefix of the keys of refusals because of the name of this node.
 const NAME_TAKEN: &str = "name taken at ";
 
-/// Writes notes, and what the same peers give reason for again and again once in a while only.
+/// Logs notes, and throttles the warnings that the same peers cause repeatedly.
 #[derive(Debug)]
 pub(super) struct Notes {
     told: Throttle,
@@ -32,7 +33,7 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    /// Nothing was told yet. What a peer does not like of this node is one of its problems.
+    /// Creates the logger. Refusals by peers are also recorded in `problems`.
     pub(super) fn new(problems: Problems, is_seat: bool) -> Self {
         Self { told: Throttle::default(), problems, is_seat }
     }
@@ -111,19 +112,19 @@ impl Notes {
         }
     }
 
-    /// Whether a refusal is worth a warning: it is not part of normal life, and was not told of that place a moment ago.
+    /// Whether a refusal is worth a warning: it is not routine, and was not logged for the same `place` a moment ago.
     fn is_news(&self, reason: Refusal, place: &str, text: &str) -> bool {
         !is_routine(reason) && self.told.is_news_each(place, text)
     }
 }
 
-/// Writes who votes from now on.
+/// Logs the new set of voters.
 pub(super) fn write_voters(voters: &[Voter]) {
     let voters: Vec<_> = voters.iter().map(|voter| voter.name.as_str()).collect();
     info!(?voters, "voters changed");
 }
 
-/// Writes what was published.
+/// Logs a publication of the core.
 pub(super) fn write_publication(publication: &Publication) {
     match publication {
         Publication::TransitionStarted { left, controller, summary } => {
@@ -144,7 +145,7 @@ pub(super) fn write_publication(publication: &Publication) {
     }
 }
 
-/// Writes what recovery has come to.
+/// Logs an update from recovery.
 fn write_recovery(news: &News) {
     match news {
         News::Unit(UnitReport { slot, state: UnitState::Failed, why, .. }) => warn!(%slot, why, "service failed"),
@@ -164,13 +165,14 @@ fn write_recovery(news: &News) {
     }
 }
 
-/// Refusals that are part of normal life: an address was the node's own, or the peer is on its way out.
+/// Whether a refusal is routine: the address was the node's own, or the peer is leaving.
 fn is_routine(reason: Refusal) -> bool {
     matches!(reason, Refusal::Myself | Refusal::Leaving)
 }
 
-/// Whether a peer that is refused for it comes again and again until somebody changes something there. A node that was evicted
-/// is told of as such, an old data folder is set aside by its agent, and what sends no proper Hello may be anything.
+/// Whether a peer that is refused for this reason retries until an operator changes something on it. The exceptions: an
+/// eviction is reported separately, an agent sets an old data folder aside by itself, and the sender of an invalid
+/// Hello may be any program.
 fn needs_somebody(reason: Refusal) -> bool {
     !is_routine(reason) && !matches!(reason, Refusal::Evicted | Refusal::StaleBoot | Refusal::BadHello)
 }

@@ -1,4 +1,4 @@
-//! While events follow each other closely, the driver polls for the next one instead of sleeping.
+//! Busy polling: while events follow each other closely, the driver polls for the next one instead of sleeping.
 //!
 //! To wake a processor can take longer than to handle a request, most of all in a virtual machine. A commit pays that twice: at
 //! the voter, and at the primary for the acknowledgement. A driver that polls offers its processor to other threads at each turn,
@@ -11,19 +11,19 @@ use std::{
 
 /// Longest wait for an event that is worth polling for.
 const WINDOW: Duration = Duration::from_micros(300);
-/// Polling begins after so many windows without a longer wait. A burst of heartbeats is over sooner.
+/// Polling begins after this many windows without a longer wait. A burst of heartbeats is over sooner.
 const WARM: u32 = 8;
-/// After a poll that has missed its window, the driver does not poll for so many times as long as that one took. The processor
-/// may have gone to another program, which a thread that wakes up would have interrupted.
+/// After a poll that has missed its window, polling pauses for this multiple of the poll's duration. The processor may
+/// have gone to another program, which a thread that wakes up would have interrupted.
 const REST: u32 = 16;
 /// Longest time without polling after such a poll.
 const REST_MAX: Duration = Duration::from_secs(1);
 
-/// Whether the driver polls.
+/// Decides when the driver polls.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Polling {
     window: Duration,
-    /// When polling begins if no wait is too long until then; none where it is off.
+    /// When polling begins, unless a wait is too long before then. `None` if polling is off.
     from: Option<Instant>,
 }
 
@@ -32,7 +32,7 @@ impl Polling {
         Self { window: WINDOW, from: is_enabled.then(|| Instant::now() + WINDOW * WARM) }
     }
 
-    /// Waits for an event. The other tasks of the thread run meanwhile, whether it polls or not.
+    /// Waits for an event. The other tasks of the thread run meanwhile, with or without polling.
     pub(super) async fn wait<T>(&mut self, event: impl Future<Output = T>) -> T {
         let (began, mut event) = (Instant::now(), pin!(event));
         let early = if self.polls_at(began) {
@@ -57,7 +57,7 @@ impl Polling {
         self.from.is_some_and(|from| from <= now)
     }
 
-    /// A wait has ended. It has `polled` for so long.
+    /// Records a finished wait, of which the time `polled` was spent polling.
     fn note(&mut self, began: Instant, polled: Duration, ended: Instant) {
         if ended.duration_since(began) > self.window {
             let pause = (polled * REST).min(REST_MAX).max(self.window * WARM);
@@ -66,7 +66,7 @@ impl Polling {
     }
 }
 
-/// Keeps the runtime from sleeping. It looks at its sockets and timers at each turn.
+/// Keeps the runtime from sleeping. The runtime checks its sockets and timers at each turn.
 async fn stay_awake(until: Instant) {
     while Instant::now() < until {
         tokio::task::yield_now().await;
@@ -84,8 +84,8 @@ mod tests {
 
     const MICRO: Duration = Duration::from_micros(1);
 
-    /// The share of ten seconds that is spent in polls when events come after these gaps, over and over. With `slice`, another
-    /// program takes the processor for so long at each poll.
+    /// Returns the share of ten seconds that is spent polling when events repeat with these gaps. With `slice`, another
+    /// program takes the processor for that long at each poll.
     fn polled_share(is_enabled: bool, gaps: &[Duration], slice: Option<Duration>) -> f64 {
         let (mut polling, begun) = (Polling::new(is_enabled), Instant::now());
         let (mut now, mut spent, all) = (begun, Duration::ZERO, Duration::from_secs(10));

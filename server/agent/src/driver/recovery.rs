@@ -1,5 +1,5 @@
-//! Recovery's ways out of the driver: to the services of this node, to programs that take part, and to who asks whoever
-//! leads how it stands.
+//! Connects the recovery layer to the services of this node, to participants, and to callers that ask the leader for
+//! the status of recovery.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -26,32 +26,33 @@ use crate::{
     wire::parts,
 };
 
-/// How long a question how recovery stands waits for something to have changed.
+/// Timeout of a status request that waits for a change.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Pause between two answers to those who wait, for each instance beyond the first few: how all of them stand is told each time.
+/// Pause between two responses to waiting callers, for each instance beyond the first few. Each response has the status
+/// of all instances.
 const PAUSE: Duration = Duration::from_micros(250);
-/// Instances that need no pause.
+/// Number of instances that add no pause.
 const FEW: usize = 40;
-/// Most who wait for that (L1).
+/// Maximum number of status requests that wait for a change (L1).
 const WAITING: usize = 256;
 
-/// Logs and links of services that are read at once (L1).
+/// Maximum number of concurrent reads of the logs and links of services (L1).
 const READING: usize = 4;
 
-/// Who waits, and what is under way.
+/// The driver's state for recovery: participants, waiting callers and pending directives.
 #[derive(Debug)]
 pub(super) struct Desk {
     services: Ways,
-    /// The programs that take part.
+    /// The participants, by id.
     programs: HashMap<u64, mpsc::Sender<Call>>,
     next: u64,
-    /// Who waits for another revision, which, and until when.
+    /// Waiting status requests: the caller, the revision that it knows, and its deadline.
     waiting: Vec<(Asker, u64, Instant)>,
     /// Directives under way.
     directives: HashMap<u64, Asker>,
-    /// Turns to read what services have printed.
+    /// Limits the concurrent reads of service output.
     reading: Arc<Semaphore>,
-    /// Before this, those who wait are not answered again.
+    /// Waiting callers get no further response before this time.
     quiet_until: Instant,
     failures: mpsc::Sender<(FailureKind, UnitReport)>,
     /// The revision of the status, while this node is the primary.
@@ -89,7 +90,7 @@ impl Desk {
         let _ = self.failures.try_send((kind, unit.clone()));
     }
 
-    /// One more program takes part.
+    /// Registers a participant, and returns its id. Returns `None` at the limit.
     pub fn join(&mut self, calls: mpsc::Sender<Call>) -> Option<u64> {
         if self.programs.len() >= MAX_PARTICIPANTS {
             return None;
@@ -99,12 +100,12 @@ impl Desk {
         Some(self.next)
     }
 
-    /// A program takes part no more.
+    /// Unregisters a participant.
     pub fn part(&mut self, id: u64) {
         self.programs.remove(&id);
     }
 
-    /// Tells a program. One that does not listen is dropped: its stream ends.
+    /// Sends a call to a participant. A participant that does not read its calls is dropped, and its stream ends.
     pub fn call(&mut self, id: u64, call: Call) {
         if self.programs.get(&id).is_some_and(|program| program.try_send(call).is_err()) {
             self.programs.remove(&id);
@@ -120,14 +121,15 @@ impl<T: Connections> Driver<T> {
         failures
     }
 
-    /// Tells the core what earlier starts of the agent have left. Its first report must have all of that (F1).
+    /// Reports to the core the processes that earlier starts of the agent have left. The core's first report must
+    /// include them all (F1).
     pub(super) fn take_leftovers(&mut self) {
         while let Ok(fact) = self.recovery.services.facts.try_recv() {
             self.handle(Event::Process(fact));
         }
     }
 
-    /// Has something done with processes.
+    /// Sends a process order to the supervisor of services.
     pub(super) fn process(&mut self, order: ProcessOrder) {
         let from = Moment::now();
         let (left, ended) = match &order {
@@ -141,7 +143,7 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// For how long a run may go on, as is known now.
+    /// Returns how long a run may continue, as far as is known now.
     fn left(&self, slot: &Slot, run: u64) -> Option<Duration> {
         let now = self.clock.now().at;
         let mut rights = self.node.recovers().rights();
@@ -149,7 +151,7 @@ impl<T: Connections> Driver<T> {
         known.and_then(|(_, _, until)| until).map(|until| until.since(now))
     }
 
-    /// Tells the services for how long they may go on.
+    /// Sends the services the time for which they may continue.
     pub(super) fn renew(&mut self) {
         let (from, now) = (Moment::now(), self.clock.now().at);
         let rights: Vec<_> = self
@@ -169,7 +171,8 @@ impl<T: Connections> Driver<T> {
             .send_if_modified(|known| is_busy(&std::mem::replace(known, timed)) || is_busy(known));
     }
 
-    /// The seat on this node has these tickets. The clocks are read in this order so that a pause between them shortens the rights.
+    /// Passes the tickets of the seat on this node to the core. The clocks are read in this order so that a pause
+    /// between the two reads shortens the rights.
     pub(super) fn hold_tickets(&mut self, mut tickets: TicketRights) {
         let (now, from) = (self.clock.now().at, Moment::now());
         tickets.retain(|_, right| right.until.as_nanos() > from.0);
@@ -177,13 +180,13 @@ impl<T: Connections> Driver<T> {
         self.handle(Event::Command(Command::Tickets(tickets)));
     }
 
-    /// Tells those starts that wait for their turn whose orders count.
+    /// Publishes the epoch whose orders are valid to the starts that wait for their turn.
     pub(super) fn void_orders(&self) {
         let epoch = self.node.recovers().stage().map(|(epoch, _)| epoch);
         self.recovery.services.epoch.send_if_modified(|before| std::mem::replace(before, epoch) != epoch);
     }
 
-    /// Answers what recovery is asked.
+    /// Handles a request to recovery.
     pub(super) fn serve_recovery(&mut self, request: Request, asker: Asker) {
         // The reply to a change does not pass the core, so the next request of its caller may come before the new catalog.
         if let Some(rules) = self.council.changed_rules() {
@@ -243,7 +246,7 @@ impl<T: Connections> Driver<T> {
         self.handle(Event::Command(Command::Direct { ticket, directive }));
     }
 
-    /// A directive is followed, or not.
+    /// Replies with the outcome of a directive.
     pub(super) fn directed(&mut self, ticket: u64, outcome: Result<(), NotDirected>) {
         let Some(asker) = self.recovery.directives.remove(&ticket) else { return };
         let kind = match outcome {
@@ -253,7 +256,7 @@ impl<T: Connections> Driver<T> {
         self.tell(asker, kind);
     }
 
-    /// Answers those who waited for something to have changed.
+    /// Responds to the status requests that waited for a change.
     pub(super) fn answer_recovery(&mut self) {
         let revision = self.node.recovers().revision();
         self.recovery.revision.send_if_modified(|known| std::mem::replace(known, revision) != revision);
@@ -277,13 +280,13 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// Answers what would run elsewhere, if the question makes sense.
+    /// Responds with the instances that would move, if the question is valid.
     fn tell_shifts(&mut self, asker: Asker, question: Option<Question>) {
         let shifts = question.and_then(|question| self.node.forecast(self.clock.now(), &question));
         self.tell(asker, shifts.map(|shifts| Kind::Shifts(recovery_status::shifts_out(shifts).encode_to_vec())));
     }
 
-    /// Answers what services have printed here, once that is read.
+    /// Reads the output of services on this node, and responds with it.
     fn tell_output(&self, asker: Asker, request: Vec<u8>) {
         let (place, reading) = (self.recovery.services.place.clone(), self.recovery.reading.clone());
         let answer = async move {
@@ -294,7 +297,7 @@ impl<T: Connections> Driver<T> {
         self.reply_later(asker, answer);
     }
 
-    /// Answers which storage services open here, or passes the request on to the member that it names.
+    /// Responds with the storage that services open on this node, or forwards the request to the member that it names.
     fn tell_storage(&mut self, asker: Asker, mut request: pb::StorageRequest) {
         if let Ok(member) = NodeName::new(&std::mem::take(&mut request.for_node)) {
             return self.pass_on(asker, member, Request::Storage(request));
@@ -327,7 +330,7 @@ impl<T: Connections> Driver<T> {
         self.tell(asker, kind);
     }
 
-    /// How recovery stands, if it is led here, and of how many instances that tells.
+    /// Returns the status of recovery, if this node leads it, and the number of instances in that status.
     fn standing(&self) -> (Option<Kind>, usize) {
         let recovers = self.node.recovers();
         let Some((status, (epoch, revision))) = recovers.status(self.clock.now().at).zip(recovers.revision()) else {
@@ -338,13 +341,13 @@ impl<T: Connections> Driver<T> {
         (Some(Kind::Status(snapshot)), status.units.len())
     }
 
-    /// Answers; without a kind this node does not lead.
+    /// Sends the response. `None` means that this node is not the leader.
     fn tell(&mut self, asker: Asker, kind: Option<Kind>) {
         self.reply(asker, kind.map(Response::Recovery).ok_or(RequestError::NotDone(Obstacle::NotLeader)));
     }
 }
 
-/// Why a directive is not followed; none when another node is to be asked.
+/// Returns the response for a refused directive, or `None` if the caller must ask another node.
 fn refusal(why: &NotDirected) -> Option<Kind> {
     use pb::RecoveryRefusalKind as R;
     let (kind, text) = match why {

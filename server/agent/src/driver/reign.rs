@@ -1,4 +1,4 @@
-//! The time in which one agent leads its cluster, and so has the seat in the cluster above.
+//! Tracks the period in which one agent leads its cluster, and so has the seat in the cluster above.
 //!
 //! ```text
 //!   grant 7      grant 8                 grant 9 of another agent
@@ -6,7 +6,8 @@
 //!   |------------- one reign ------------|
 //! ```
 //!
-//! Each change of the view ends a grant. The reign goes on if the next grant has the same primary, and comes soon.
+//! Each change of the view ends a grant. The leadership continues if the next grant comes soon and has the same
+//! primary.
 
 use quorate_core::{
     seat::{LONGEST_PAUSE, continues},
@@ -19,9 +20,9 @@ use tokio_util::sync::CancellationToken;
 /// The right of an agent to lead its cluster, from its first grant until it knows a grant of another agent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Leading {
-    /// The first of the grants that it has led in a row.
+    /// The first of the consecutive grants that the agent has led.
     first: Epoch,
-    /// The last of them.
+    /// The last of these grants.
     epoch: Epoch,
     /// When the right ends if it is not renewed, or when it has ended.
     until: Moment,
@@ -34,7 +35,7 @@ impl Leading {
         self.until > Moment::now()
     }
 
-    /// Takes the `right` that the node has now. Returns whether that is more than a renewal.
+    /// Updates `known` with the node's current `right`. Returns whether the change is more than a renewal.
     pub(super) fn update(known: &mut Option<Self>, right: Option<(Epoch, Moment)>, is_last_primary: bool) -> bool {
         let before = *known;
         *known = match right {
@@ -51,24 +52,24 @@ impl Leading {
     }
 }
 
-/// The time in which an agent leads its cluster while no other one does. Clones are the same one.
+/// A period of leadership: one agent leads its cluster, and no other agent does. Clones refer to the same period.
 #[derive(Clone, Debug)]
 pub struct Reign {
     leading: watch::Receiver<Option<Leading>>,
-    /// The right with which it began.
+    /// The right with which the leadership began.
     begun: Leading,
-    /// A reign that is over never goes on.
+    /// Cancelled when the leadership ends. It never resumes after that.
     ended: CancellationToken,
 }
 
 impl Reign {
-    /// Waits until the agent leads. None when it has stopped.
+    /// Waits until the agent leads. Returns `None` if the agent has stopped.
     pub async fn begin(mut leading: watch::Receiver<Option<Leading>>) -> Option<Self> {
         let begun = (*leading.wait_for(|now| now.is_some_and(|now| now.lasts())).await.ok()?)?;
         Some(Self { leading, begun, ended: CancellationToken::new() })
     }
 
-    /// The grant under which it began.
+    /// Returns the epoch of the grant under which the leadership began.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.begun.epoch
@@ -80,28 +81,29 @@ impl Reign {
         self.own(*self.leading.borrow()).is_some_and(|own| own.lasts())
     }
 
-    /// Whether it is known to be over.
+    /// Whether the leadership is known to be over.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.own(*self.leading.borrow()).is_none()
     }
 
-    /// Waits until the agent may act, and returns its grant. None when the reign is over.
+    /// Waits until the agent may act, and returns its grant. Returns `None` if the leadership is over.
     pub async fn grant(&self) -> Option<Epoch> {
         self.wait_for(Leading::lasts).await.map(|own| own.epoch)
     }
 
-    /// Waits until the agent may act under a grant after `epoch`, and returns it. None when the reign is over.
+    /// Waits until the agent may act under a grant after `epoch`, and returns that grant. Returns `None` if the
+    /// leadership is over.
     pub async fn grant_after(&self, epoch: Epoch) -> Option<Epoch> {
         self.wait_for(|own| own.epoch > epoch && own.lasts()).await.map(|own| own.epoch)
     }
 
-    /// Waits until it is over.
+    /// Waits until the leadership is over.
     pub async fn over(&self) {
         self.wait_for(|_| false).await;
     }
 
-    /// Ends it.
+    /// Ends the leadership.
     pub fn end(&self) {
         self.ended.cancel();
     }

@@ -14,13 +14,13 @@ use crate::{
     transport::Connections,
 };
 
-/// Most questions of one kind that wait.
+/// Maximum number of queued requests of one kind.
 const QUESTIONS: usize = 1024;
 const BUSY: Reply = Err(RequestError::NotDone(Obstacle::Busy));
 
-/// Questions of one kind, each with the place for its reply.
+/// Incoming requests of one kind, each with the channel for its reply.
 pub type Questions<Q> = mpsc::Receiver<(Q, oneshot::Sender<Reply>)>;
-/// The way to the task that answers them.
+/// The channel to the task that handles the requests of one kind.
 pub(super) type Answerer<Q> = mpsc::Sender<(Q, oneshot::Sender<Reply>)>;
 
 /// The sender of a request.
@@ -33,14 +33,14 @@ pub(super) enum Asker {
 }
 
 impl<T: Connections> Driver<T> {
-    /// The questions about access that this node gets from now on.
+    /// Returns the access requests that this node receives from now on.
     pub fn access_questions(&mut self) -> Questions<AccessRequest> {
         let questions;
         (self.access, questions) = mpsc::channel(QUESTIONS);
         questions
     }
 
-    /// The questions about its program that this node gets from now on.
+    /// Returns the requests about its program that this node receives from now on.
     pub fn program_questions(&mut self) -> Questions<ProgramRequest> {
         let questions;
         (self.program, questions) = mpsc::channel(QUESTIONS);
@@ -86,7 +86,8 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// Checks the names of a fenced write and gives it its turn. No name is granted in between, since the driver does both.
+    /// Checks the names of a fenced write, and queues the write. No name is granted in between, since the driver does
+    /// both.
     fn serve_values(&mut self, mut request: ValuesRequest, author: Option<Author>, asker: Asker) {
         if let ValuesRequest::Change(write) = &mut request
             && !write.held.is_empty()

@@ -1,8 +1,8 @@
-//! What a reader of the event stream has seen (E1).
+//! The position of a reader in the event stream (E1).
 //!
-//! Views form a graph, so a point in it is not a number. Normally one view says it all: everything that leads to it was
-//! seen. Between the views learned of late and the view that joins them, more than one is needed: the view installed
-//! last, and the ends of what was learned beside it.
+//! Views form a graph, so a position is not a number. Normally one view is enough: the reader has seen all its
+//! ancestors. Between views that the node learned late and the view that merges them, a position needs several views:
+//! the last installed view, and the tips of the other branches.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,19 +11,19 @@ use std::{
 
 use quorate_core::types::{History, Incarnation, NodeName, ViewId, ViewRecord, WallTime};
 
-/// A point in the history of views: all that leads to these views was seen.
+/// A position in the history of views: the reader has seen these views and all their ancestors.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Seen {
-    /// The view the reader counts as the last installed one; none when it has seen none.
+    /// The last installed view, as far as the reader knows. `None` if the reader has seen no view.
     pub base: Option<ViewId>,
-    /// Views beside it that do not lead to it.
+    /// Views on other branches, which are not ancestors of `base`.
     pub others: BTreeSet<ViewId>,
     /// Whether `base` was seen to be stable.
     pub stable: bool,
 }
 
 impl Seen {
-    /// A point in a history that is not this cluster's: what came after it cannot be told.
+    /// Returns a position in the history of another cluster. The views after it cannot be determined.
     #[must_use]
     pub fn elsewhere() -> Self {
         let controller = NodeName::new("elsewhere").expect("a name");
@@ -31,7 +31,7 @@ impl Seen {
         Self { base: Some(nowhere), ..Self::default() }
     }
 
-    /// The reader sees one more view, after those it came from.
+    /// Records that the reader has seen a view, after its parents.
     pub fn advance(&mut self, view: &ViewRecord, installed: bool) {
         for parent in &view.parents {
             self.others.remove(parent);
@@ -55,14 +55,14 @@ impl Seen {
         self.stable = false;
     }
 
-    /// The reader sees that a view is stable.
+    /// Records that the reader has seen a view become stable.
     pub fn stabilise(&mut self, id: &ViewId) {
         if self.base.as_ref() == Some(id) {
             self.stable = true;
         }
     }
 
-    /// Leaves out what the history can no longer tell of, and what leads to the base anyway.
+    /// Removes the views that the history no longer has, and the ancestors of the base.
     pub fn prune(&mut self, history: &History) {
         if self.others.is_empty() {
             return;
@@ -71,7 +71,7 @@ impl Seen {
         self.others.retain(|id| history.get(id).is_some() && !covered.contains(id));
     }
 
-    /// The views that the reader must still be told, in order; `None` when the history cannot tell.
+    /// Returns the views that the reader has missed, in order. Returns `None` if the history cannot determine them.
     #[must_use]
     pub fn missing(&self, history: &History) -> Option<Vec<Arc<ViewRecord>>> {
         if self.base.is_none() && history.has_dropped() {
@@ -91,7 +91,7 @@ impl Seen {
     }
 }
 
-/// The points after each of `views`, seen one after the other from `from`.
+/// Returns the position after each of `views`, for a reader that starts at `from`.
 pub(super) fn replay(from: &Seen, views: &[Arc<ViewRecord>]) -> Vec<Seen> {
     let mut seen = from.clone();
     let mut points = Vec::with_capacity(views.len());
@@ -102,18 +102,18 @@ pub(super) fn replay(from: &Seen, views: &[Arc<ViewRecord>]) -> Vec<Seen> {
     points
 }
 
-/// How this node came to know each view; as bounded as the history.
+/// Records how this node learned of each view. Bounded like the history.
 #[derive(Debug, Default)]
 pub(super) struct Acquaintance {
     views: BTreeMap<ViewId, Known>,
 }
 
-/// How this node came to know a view.
+/// The time and manner in which this node learned of a view.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Known {
-    /// When.
+    /// When the node learned of the view.
     pub(super) at: WallTime,
-    /// Whether it installed the view, or was only told of it.
+    /// Whether the node installed the view, rather than only learning of it.
     pub(super) installed: bool,
 }
 
@@ -174,7 +174,7 @@ mod tests {
         views.iter().map(|view| view.id.clone()).collect()
     }
 
-    /// Wherever a reader stops between two events, it gets exactly the rest, here and on the other side.
+    /// A reader that stops between any two events gets exactly the remaining ones, on either side of the partition.
     #[test]
     fn e1_a_reader_may_stop_after_any_event() {
         let history = history();

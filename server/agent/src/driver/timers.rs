@@ -1,4 +1,4 @@
-//! The timers that were armed, in order. None is ever cancelled; the same one for the same moment is kept once.
+//! The driver's queue of armed timers. A timer is never cancelled. The same timer for the same time is stored once.
 
 use std::collections::BTreeSet;
 
@@ -15,12 +15,13 @@ impl Timers {
         self.armed.insert((at, timer));
     }
 
-    /// When the first one is due.
+    /// Returns when the first timer is due.
     pub(super) fn next(&self) -> Option<Instant> {
         self.armed.first().map(|(at, _)| *at)
     }
 
-    /// Takes out those that are due. One that they arm anew comes with the next call, so this always ends.
+    /// Removes and returns the due timers. A timer that their handlers arm comes with the next call, so this always
+    /// ends.
     pub(super) fn due(&mut self, now: Instant) -> Vec<Timer> {
         let mut due = Vec::new();
         while let Some(first) = self.armed.first()

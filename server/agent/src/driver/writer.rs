@@ -1,8 +1,8 @@
-//! What must survive the loss of power, on its way to the disk.
+//! Writes the durable state of the node to disk in the background, so that it survives a power loss.
 //!
-//! One write at a time, in order, on a thread that may block. While one is under way only the newest of those behind it
-//! is kept: it holds everything the others would have written, and its number acknowledges them too. A write that fails
-//! is tried again until it succeeds, and is never acknowledged before.
+//! Writes run one at a time, in order, on a thread that may block. While a write is under way, only the newest queued
+//! write is kept. It contains everything that the others would have written, and its number acknowledges them too. A
+//! failed write is retried until it succeeds, and is never acknowledged before.
 
 use std::{
     fmt::Display,
@@ -26,7 +26,7 @@ const LAST_WRITE: Duration = Duration::from_secs(2);
 
 type Job = Option<(u64, Durable)>;
 
-/// The way to the disk.
+/// A handle to the task that writes to the disk.
 #[derive(Debug)]
 pub struct Writer {
     wanted: watch::Sender<Job>,
@@ -35,7 +35,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// A writer that makes things durable by `write`, which may block, and tells `took` how long each write took.
+    /// Starts a writer that persists state with `write`, which may block. Calls `took` with the duration of each write.
     pub fn start<W, E, T>(write: W, took: T) -> Self
     where
         W: FnMut(&Durable) -> Result<(), E> + Send + 'static,
@@ -50,7 +50,7 @@ impl Writer {
         Self::start_async(on_a_thread, took)
     }
 
-    /// The same by a `write` that does not block. Its outer error is that it panicked.
+    /// Starts a writer with a `write` that does not block. The outer error of `write` means that it panicked.
     pub fn start_async<W, F, E, T>(write: W, took: T) -> Self
     where
         W: FnMut(Durable) -> F + Send + 'static,
@@ -64,19 +64,19 @@ impl Writer {
         Self { wanted, done, task }
     }
 
-    /// Has `durable` written after all that was handed over before.
+    /// Queues `durable` to be written after all earlier writes.
     pub fn write(&self, number: u64, durable: Durable) {
         self.wanted.send_replace(Some((number, durable)));
     }
 
-    /// Waits until more is durable: the number of the newest write that is. `None` when nothing ever will be, because
-    /// a write panicked.
+    /// Waits until another write is durable, and returns the number of the newest durable write. Returns `None` if a
+    /// write panicked: no write will succeed after that.
     pub async fn persisted(&mut self) -> Option<u64> {
         self.done.changed().await.ok()?;
         *self.done.borrow_and_update()
     }
 
-    /// Waits, for a bounded time, until everything handed over is durable and `write` is dropped.
+    /// Waits, for a bounded time, until all queued writes are durable and `write` is dropped.
     pub async fn finish(mut self) {
         let last = self.wanted.borrow().as_ref().map(|(number, _)| *number);
         let reached = self.done.wait_for(|done| *done >= last);
@@ -86,8 +86,8 @@ impl Writer {
         self.abandon().await;
     }
 
-    /// Waits, for a bounded time, until the write under way has ended and `write` is dropped. What waits behind it is
-    /// lost, as in a crash.
+    /// Waits, for a bounded time, until the current write has ended and `write` is dropped. Queued writes are lost, as
+    /// in a crash.
     pub async fn abandon(self) {
         let Self { wanted, done, task } = self;
         wanted.send_replace(None);
@@ -155,10 +155,10 @@ mod tests {
         Durable { promised: Incarnation(promised), ..Durable::default() }
     }
 
-    /// What each write is let do, one after the other.
+    /// Supplies the result of each write, one after the other.
     type Gate = mpsc::Sender<Result<(), String>>;
 
-    /// A disk that writes only when it is let, and what it has written.
+    /// Returns a writer that writes only when the gate allows it, the gate, and the list of completed writes.
     fn disk() -> (Writer, Gate, Arc<Mutex<Vec<u64>>>) {
         let (let_go, gate) = mpsc::channel::<Result<(), String>>();
         let written = Arc::new(Mutex::new(Vec::new()));

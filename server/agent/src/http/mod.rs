@@ -20,16 +20,16 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 pub use self::reply::Sources;
 use crate::access::PageVisitor;
 
-/// What one client may cost.
+/// Limits on the resources that clients may use.
 #[derive(Clone, Copy, Debug)]
 struct Limits {
-    /// Connections at once; more wait in the kernel's queue.
+    /// Maximum number of connections. More wait in the kernel's queue.
     connections: usize,
-    /// Time for the head of a request, and for an idle connection.
+    /// Timeout for the head of a request, and for an idle connection.
     head: Duration,
-    /// Time after which a connection must come to an end.
+    /// Maximum lifetime of a connection.
     lifetime: Duration,
-    /// Time that requests under way get when a connection is to end.
+    /// Time that running requests get to finish when a connection is closed.
     grace: Duration,
 }
 
@@ -40,7 +40,7 @@ const LIMITS: Limits = Limits {
     grace: Duration::from_secs(5),
 };
 
-/// Serves so many connections at once until `cancel`, then lets requests under way end, for at most five seconds.
+/// Serves up to `connections` at once until `cancel`. Running requests then get at most five seconds to finish.
 pub fn serve(
     listener: TcpListener,
     sources: Sources,
@@ -61,13 +61,13 @@ async fn serve_within(listener: TcpListener, sources: Sources, cancel: Cancellat
     tasks.wait().await;
 }
 
-/// Waits for room, then for a client.
+/// Waits until a connection is allowed, then accepts a client.
 async fn accept(listener: &TcpListener, free: &Arc<Semaphore>) -> (TcpStream, OwnedSemaphorePermit) {
     let permit = Arc::clone(free).acquire_owned().await.expect("the semaphore is never closed");
     loop {
         match listener.accept().await {
             Ok((stream, _)) => return (stream, permit),
-            // Out of file handles, or the client is gone already: neither is ours to repair.
+            // Out of file handles, or the client is already gone. The agent can repair neither.
             Err(why) => {
                 tracing::debug!(error = %why, "HTTP: a connection could not be accepted");
                 sleep(Duration::from_millis(100)).await;

@@ -1,4 +1,4 @@
-//! What is answered to which request.
+//! Routes HTTP requests, and builds the responses.
 
 use std::sync::Arc;
 
@@ -23,26 +23,26 @@ const PAGE: [(&str, &str, &str); 3] = [
     ("/page.css", "text/css; charset=utf-8", include_str!("page/page.css")),
     ("/page.js", "text/javascript; charset=utf-8", include_str!("page/page.js")),
 ];
-/// The page loads nothing from elsewhere, and nobody else may have it in a frame.
+/// Content security policy: the page loads nothing from other origins, and no other page may embed it in a frame.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Where the answers come from. Each is called once for a request and must not block.
+/// The sources of the responses. Each is called once for a request and must not block.
 #[derive(Clone)]
 pub struct Sources {
     /// The host names that clients may use.
     pub allowed: AllowedHosts,
     /// All metrics as OpenMetrics text.
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
-    /// Whether the agent works at all; else why it should be started again.
+    /// Liveness check. The error says why the agent should be restarted.
     pub live: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
-    /// Whether the agent can serve clients; else why not yet.
+    /// Readiness check. The error says why the agent cannot serve clients yet.
     pub ready: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
-    /// What the page calls; none when it is off.
+    /// The API calls that the page makes. `None` if the page is off.
     pub page: Option<Calls>,
 }
 
-/// The answer to a request. For HEAD, hyper leaves the body out.
+/// Returns the response to a request. For HEAD, hyper omits the body.
 pub(super) async fn answer(request: Request<Incoming>, sources: &Sources) -> Response<Body> {
     if let Some(refusal) = sources.allowed.refusal(&request) {
         return refusal;
@@ -54,7 +54,7 @@ pub(super) async fn answer(request: Request<Incoming>, sources: &Sources) -> Res
     }
 }
 
-/// A call of the page.
+/// Serves an API call of the page.
 async fn called(request: Request<Incoming>, calls: Calls) -> Response<Body> {
     match calls.oneshot(request.map(Body::new)).await {
         Ok(answer) => answer,
@@ -83,7 +83,7 @@ fn read(request: &Request<Incoming>, sources: &Sources, page: bool) -> Response<
     }
 }
 
-/// Browsers say so; what else asks gets text.
+/// Whether the client accepts HTML, as browsers do. Other clients get text.
 fn wants_html<B>(request: &Request<B>) -> bool {
     let accepted = request.headers().get_all(ACCEPT).iter();
     accepted.filter_map(|value| value.to_str().ok()).any(|value| value.contains("text/html"))

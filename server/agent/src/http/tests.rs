@@ -1,4 +1,4 @@
-//! The HTTP endpoint over real sockets.
+//! Tests of the HTTP endpoint over real sockets.
 
 use std::{
     net::SocketAddr,
@@ -23,7 +23,7 @@ use tower::{service_fn, util::BoxCloneSyncService};
 use super::{LIMITS, Limits, Sources, serve_within};
 use crate::{api::AllowedHosts, metrics::Metrics};
 
-/// A running endpoint; what it answers to `/readyz` can be changed.
+/// A running endpoint. A test can change its response to `/readyz`.
 struct Running {
     address: SocketAddr,
     ready: Arc<AtomicBool>,

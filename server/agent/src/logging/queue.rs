@@ -1,4 +1,5 @@
-//! The queue between those who log and stderr. A thread of its own writes the lines, so a log that nobody reads blocks nothing else.
+//! The queue of log lines for stderr. A dedicated thread writes the lines, so a log that nobody reads blocks nothing
+//! else.
 //!
 //! tracing-appender has such a queue. It is not used because it limits lines instead of bytes, and because at its end it prints to
 //! stdout, which may be the same full pipe.
@@ -15,16 +16,16 @@ use std::{
 
 use prometheus_client::metrics::counter::Counter;
 
-/// Most bytes that wait. Further lines are dropped.
+/// Maximum number of queued bytes. Further lines are dropped.
 const CAPACITY: usize = 1024 * 1024;
 
 enum Item {
     Line(Vec<u8>),
-    /// Is dropped when all earlier lines are written.
+    /// A marker that is dropped when all earlier lines are written.
     Flush(#[expect(dead_code, reason = "its receiver waits for the drop")] mpsc::Sender<()>),
 }
 
-/// Takes one whole line with each write. Never blocks and never fails.
+/// A log writer that takes one whole line with each write. Never blocks and never fails.
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
     items: mpsc::Sender<Item>,
@@ -60,7 +61,7 @@ impl Queue {
     pub(super) fn wait_until_empty(&self, limit: Duration) {
         let (flush, flushed) = mpsc::channel();
         if self.items.send(Item::Flush(flush)).is_ok() {
-            // Nothing is ever sent: the wait ends with the sender, or with the time.
+            // Nothing is ever sent: the wait ends when the sender is dropped, or at the timeout.
             let _ = flushed.recv_timeout(limit);
         }
     }

@@ -1,5 +1,5 @@
-//! The same warning about the same place is told once a minute, however often it happens: a peer that is set up wrongly
-//! comes again every few seconds, and whoever sends garbage shall not fill a disk with what is said about it.
+//! Rate limit for warnings: the same warning about the same source is logged once a minute. A misconfigured peer
+//! retries every few seconds, and a sender of garbage must not fill the disk with warnings.
 
 use std::{
     collections::BTreeMap,
@@ -7,14 +7,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Most places that are kept in mind (L1).
+/// Maximum number of remembered sources (L1).
 const KEPT: usize = 1024;
-/// How many characters of a place or a thing count; others may have their part in the words.
+/// Number of significant characters of a source or a warning. Remote parties may supply part of the text.
 const LENGTH: usize = 256;
-/// Time between two warnings about the same thing at the same place.
+/// Minimum time between two equal warnings about the same source.
 const AGAIN: Duration = Duration::from_secs(60);
 
-/// What was told of which place last; clones share it.
+/// The last warning for each source (`place`). Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Throttle {
     told: Arc<Mutex<BTreeMap<String, Told>>>,
@@ -27,7 +27,8 @@ struct Told {
 }
 
 impl Throttle {
-    /// Keeps it in mind; whether it is time to tell it. While too many places are kept in mind, nothing of others is told.
+    /// Records a warning, and returns whether to log it. While the table is full, warnings about new sources are
+    /// suppressed.
     #[must_use]
     pub fn is_news(&self, place: &str, what: &str) -> bool {
         let (place, what, at) = (short(place), short(what), Instant::now());
@@ -45,19 +46,19 @@ impl Throttle {
         has_room
     }
 
-    /// The same for a place where several things go wrong in turn: each of them is told once.
+    /// Like `is_news`, for a source where several warnings alternate. Each warning is throttled separately.
     #[must_use]
     pub fn is_news_each(&self, place: &str, what: &str) -> bool {
         self.is_news(&format!("{place} {what}"), what)
     }
 
-    /// What was told of a place last.
+    /// Returns the last warning about a source.
     #[must_use]
     pub fn last(&self, place: &str) -> Option<String> {
         self.lock().get(short(place)).map(|told| told.what.clone())
     }
 
-    /// All is well there.
+    /// Forgets a source that is healthy again.
     pub fn forget(&self, place: &str) {
         self.lock().remove(short(place));
     }
@@ -67,7 +68,7 @@ impl Throttle {
     }
 }
 
-/// A warning if it is news, and for developers otherwise: `warn_if!(is_news, fields, "text")`.
+/// Logs a warning if the condition holds, and a debug line otherwise: `warn_if!(is_news, fields, "text")`.
 macro_rules! warn_if {
     ($news:expr, $($told:tt)+) => {
         if $news { ::tracing::warn!($($told)+) } else { ::tracing::debug!($($told)+) }

@@ -1,4 +1,4 @@
-//! The figures of access control.
+//! The metrics of access control.
 
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
@@ -6,20 +6,20 @@ use prometheus_client::{
 };
 use quorate_core::{access::AccessMode, types::WallTime};
 
-/// What became of a call. A later result outweighs an earlier one.
+/// The access decision about a call. A later variant takes precedence over an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Decision {
-    /// The rules allow it.
+    /// The rules allow the call.
     Allowed,
-    /// Enforced rules would refuse it.
+    /// Enforced rules would refuse the call.
     Reported,
-    /// Its account has too many calls or watches.
+    /// The caller's account has too many calls or watches.
     Limited,
-    /// It was refused.
+    /// The call was refused.
     Refused,
 }
 
-/// The figures of access control.
+/// The metrics of access control.
 #[derive(Debug, Default)]
 pub struct AccessMetrics {
     decisions: Family<[(&'static str, &'static str); 2], Counter>,
@@ -53,7 +53,7 @@ impl AccessMetrics {
         self.decisions.get_or_create(&[("right", right), ("result", result)]).inc();
     }
 
-    /// Shows exactly these keys, each with its id, its account and its end.
+    /// Replaces the expiry metrics with these keys, each with its id, its account and its expiry time.
     pub fn expiry<'a>(&self, keys: impl Iterator<Item = (&'a str, &'a str, WallTime)>) {
         self.expiry.clear();
         for (id, account, end) in keys {
@@ -62,7 +62,7 @@ impl AccessMetrics {
         }
     }
 
-    /// Shows the mode.
+    /// Sets the metric of the access mode.
     pub fn mode(&self, now: AccessMode) {
         for mode in [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced] {
             self.mode.get_or_create(&[("mode", mode.to_string())]).set(i64::from(mode == now));

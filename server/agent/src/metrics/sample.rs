@@ -1,4 +1,5 @@
-//! Samples of what has no events of its own: links, voters, and how near the agent is to its limits.
+//! Periodic sampling of the metrics that have no events of their own: links, voters, and how near the agent is to its
+//! limits.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -31,10 +32,10 @@ const STATES: [(UnitState, &str); 8] = [
     (UnitState::Failed, "failed"),
 ];
 
-/// How much there is to do.
+/// A sample of the agent's load.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Load {
-    /// Which share of each limit is used.
+    /// The used share of each limit.
     pub limits: BTreeMap<&'static str, f64>,
     /// The instances of services on this node, by state.
     pub instances: BTreeMap<&'static str, usize>,
@@ -52,7 +53,7 @@ pub struct Load {
 }
 
 impl Metrics {
-    /// Takes a sample of a node. Returns how its quorum stands.
+    /// Takes a sample of a node. Returns its quorum status.
     ///
     /// # Errors
     /// [`HandleError`] when its driver has ended.

@@ -1,4 +1,4 @@
-//! The status of fencing as messages of the public API.
+//! Converts the status of fencing to messages of the public API.
 
 use std::time::{Duration, SystemTime};
 

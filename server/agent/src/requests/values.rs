@@ -15,15 +15,15 @@ use super::{Obstacle, Request, RequestError, Response, TypedRequest, unexpected}
 pub enum ValuesRequest {
     /// Makes a change.
     Change(Change),
-    /// Reads a page with every change that was confirmed before.
+    /// Reads a page that reflects every change confirmed before the request.
     Read(Query),
     /// Reads changes.
     ChangesAfter(ChangesAfter),
     /// Reads or renews a lease.
     Lease(LeaseQuery),
-    /// Asks about the disk.
+    /// Asks whether the disk has space.
     HasSpace(HasSpace),
-    /// Asks about the log.
+    /// Asks where the log ends.
     LogEnd(LogEnd),
 }
 

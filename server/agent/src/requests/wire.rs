@@ -1,4 +1,4 @@
-//! Requests and replies as bytes, for another node.
+//! Encodes and decodes the requests and replies that agents exchange.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::wire::{WireError, values};
 
-/// Most bytes of a reply (L1). With its envelopes it fits a frame.
+/// Maximum size of a reply in bytes (L1). With its envelopes, such a reply fits in a frame.
 const MAX_REPLY: usize = quorate_proto::codec::MAX_BYTES / 2;
 /// The reply to a request of a later release, which another node may know.
 const UNKNOWN_KIND: RequestError = RequestError::NotDone(Obstacle::NotLeader);
@@ -88,7 +88,7 @@ pub fn encode_reply(reply: Reply) -> Vec<u8> {
     bytes
 }
 
-/// Decodes what the link delivered.
+/// Decodes the reply that the link delivered.
 ///
 /// # Errors
 /// The failure of the attempt.

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::definition;
 
-/// The folder of this process.
+/// The procfs folder of this process.
 const OWN_PROCESS: &str = "/proc/self";
 
 /// The major and the minor number of a device.
@@ -25,18 +25,19 @@ type Number = (u32, u32);
 /// A block device.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct BlockDevice {
-    /// Its name in the kernel, such as `dm-3`.
+    /// The kernel's name for the device, such as `dm-3`.
     name: String,
     number: Number,
 }
 
 impl BlockDevice {
-    /// Returns the device with a name as for `mount`.
+    /// Finds a device by a name in the form that `mount` accepts.
     pub fn find(name: &str) -> Option<Self> {
         Self::with_number(number_of(name)?)
     }
 
-    /// Returns the device on a mount point, unless the node had mounted it before, as it has the source of a bind mount.
+    /// Returns the device on a mount point, unless the node had mounted it elsewhere before, as with the source of a
+    /// bind mount.
     pub fn first_mounted_on(mount_point: &Path) -> Option<Self> {
         let (mounts, path) = (mounts(Path::new(OWN_PROCESS)), escape(mount_point));
         let (number, _) = mounts.iter().rfind(|(_, other)| *other == path)?;
@@ -53,7 +54,8 @@ impl BlockDevice {
         Path::new("/dev").join(&self.name)
     }
 
-    /// Returns a text about a user of its file system. Without `has_kernel`, only the mounts and processes that this process sees count.
+    /// Describes a user of the device's file system. Without `has_kernel`, only the mounts and processes that this
+    /// process sees count.
     pub fn user(&self, has_kernel: bool) -> Option<String> {
         if let Some(path) = self.own_mount_points().first() {
             return Some(format!("mounted on {path}"));
@@ -76,13 +78,13 @@ impl BlockDevice {
         }
     }
 
-    /// Returns whether the kernel has an exclusive user of it, as each file system is.
+    /// Returns whether the device has an exclusive user in the kernel. Each file system is such a user.
     pub fn is_busy(&self) -> bool {
         let flags = OFlags::RDONLY | OFlags::EXCL | OFlags::NONBLOCK | OFlags::CLOEXEC;
         open(self.path(), flags, Mode::empty()).err() == Some(Errno::BUSY)
     }
 
-    /// Returns its mount points in the namespace of this process.
+    /// Returns the mount points of the device in the namespace of this process.
     pub fn own_mount_points(&self) -> Vec<String> {
         self.mount_points(Path::new(OWN_PROCESS))
     }
@@ -91,7 +93,8 @@ impl BlockDevice {
         mounts(process).into_iter().filter(|(number, _)| *number == self.number).map(|(_, path)| path).collect()
     }
 
-    /// Returns whether sysfs lists a file system on it, which does not depend on mounts. It lists ext4, XFS, F2FS and Btrfs.
+    /// Returns whether sysfs lists a file system on the device, regardless of mounts. Sysfs lists ext4, XFS, F2FS and
+    /// Btrfs.
     fn has_superblock(&self) -> bool {
         let btrfs = entries(Path::new("/sys/fs/btrfs")).map(|folder| folder.join("devices"));
         let folders = ["ext4", "xfs", "f2fs"].map(|kind| Path::new("/sys/fs").join(kind));
@@ -108,7 +111,7 @@ impl BlockDevice {
     }
 }
 
-/// Returns the number of the block device with a name as for `mount`.
+/// Returns the number of a block device, by a name in the form that `mount` accepts.
 fn number_of(name: &str) -> Option<Number> {
     // The name of another source may be a path on a server that hangs.
     let path = Some(definition::device_path(name)).filter(|path| path.starts_with("/dev/"))?;
@@ -150,7 +153,7 @@ pub(super) fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
-/// Returns the folder of each process, and a name for users.
+/// Returns the procfs folder of each process, and a readable name for the process.
 fn processes() -> impl Iterator<Item = (PathBuf, String)> {
     entries(Path::new("/proc")).filter_map(|folder| {
         let pid: u32 = folder.file_name()?.to_str()?.parse().ok()?;

@@ -1,4 +1,5 @@
-//! Lines for the history about failures of instances. A service that keeps failing must not displace everything else.
+//! Records failures of instances in the history. They are rate-limited, so that a service that keeps failing does not
+//! displace everything else.
 
 use std::time::Duration;
 
@@ -9,9 +10,9 @@ use quorate_core::{
 use quorate_processes::CONFIRMATION_FILE;
 use tokio::{sync::mpsc, time::Instant};
 
-/// Failures of an instance that are all recorded. After them, only the 8th, the 16th and so on are.
+/// Number of first failures of an instance that are all recorded. After them, only the 8th, the 16th and so on are.
 const FIRST_FAILURES: u32 = 4;
-/// Most lines of one node in a period.
+/// Maximum number of lines of one node in a period.
 const RATE: (usize, Duration) = (64, Duration::from_secs(3600));
 
 /// Turns failures on a node into lines, until the sender is gone.

@@ -14,13 +14,13 @@ use crate::{
     own_program::OWN_PROGRAM,
 };
 
-/// The word by which this program guards a call.
+/// The subcommand that guards a call of a fence agent.
 pub const CALL_GUARD: &str = "call-guard";
 /// Time for an extension of the right to act to reach the guard.
 const GUARD_SLACK: Duration = Duration::from_millis(500);
-/// Time for an agent to describe itself.
+/// Timeout for the metadata of a fence agent.
 const DESCRIBE: Duration = Duration::from_secs(10);
-/// Most characters of an agent's complaint.
+/// Maximum number of characters of a fence agent's error message.
 const MAX_COMPLAINT: usize = 200;
 
 /// Returns the metadata of a fence agent on this node; none if they cannot be read.
@@ -101,13 +101,14 @@ async fn execute(
     })
 }
 
-/// Returns the exit of an agent with its last message, without passwords: every reader of the status sees it.
+/// Describes the exit of a fence agent, with its last message. Passwords are masked, since every reader of the status
+/// sees the text.
 fn complaint<'a>(output: &CallOutput, passwords: impl Iterator<Item = &'a String>) -> String {
     let exit = output.code.map_or("was killed".into(), |code| format!("exited with {code}"));
     let mut lines = output.stdout.lines().chain(output.stderr.lines()).map(str::trim);
     let Some(last) = lines.rfind(|line| !line.is_empty() && !line.contains("Please use '-h'")) else { return exit };
     let last = secrets::mask(last, passwords);
-    // The time before the level would make each repetition look like news.
+    // Drop the timestamp before the log level: it would make each repetition look like a change.
     let last = last.split_once("ERROR: ").map_or(last.as_str(), |(_, message)| message);
     format!("{exit}: {}", last.chars().take(MAX_COMPLAINT).collect::<String>())
 }

@@ -1,4 +1,4 @@
-//! Keeps the calls of fence agents and the watchdog in step with the work that the core wants.
+//! Executes the fencing work that the core requests: calls fence agents, and updates the watchdog.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,16 +25,16 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{fence_agent, record::folder_name};
 use crate::{definition::device, own_program::OWN_PROGRAM};
 
-/// The word by which this program feeds a watchdog.
+/// The subcommand that feeds a watchdog.
 pub const FEEDER: &str = "watchdog";
-/// Time for the feeder to answer.
+/// Timeout for a response of the feeder.
 const ANSWER: Duration = Duration::from_secs(5);
 /// Pause after the watchdog could not be armed.
 const RETRY: Duration = Duration::from_millis(200);
-/// The reason why a node that runs nothing as root takes no part.
+/// The reason why a node that runs nothing as root takes no part in fencing.
 const NOT_ROOT: &str = "this node runs nothing as root (access.service_users)";
 
-/// The work of the core, with one moment by its clock and by that of processes.
+/// The fencing work of the core, with one moment read from both the core's clock and the clock of processes.
 #[derive(Clone, Debug, Default)]
 pub struct TimedWork {
     /// The work.
@@ -90,7 +90,7 @@ impl Executor {
         result.unwrap_or_else(FenceResult::Failed)
     }
 
-    /// Passes the deadlines to the feeder, and tells the core which of them the feeder has.
+    /// Passes the deadlines to the feeder, and reports to the core which of them the feeder has.
     pub async fn run_watchdog(mut self) {
         let (mut feeder, mut last) = (None, None);
         while self.work.changed().await.is_ok() {

@@ -1,5 +1,5 @@
-//! The file that tells the commands of a resource that it requires fencing, which may have begun after its start. A file also reaches a
-//! runner whose agent is gone, and the clean-up after a killed runner.
+//! The marker file that shows the commands of a resource that it requires fencing. The requirement may begin after the
+//! resource has started. A file also reaches a runner whose agent is gone, and the clean-up after a killed runner.
 
 use std::{
     fs::{self, File},
@@ -10,7 +10,7 @@ use quorate_processes::Program;
 
 const FILE: &str = "fencing";
 
-/// Names the file of a new instance in its environment.
+/// Puts the path of the file into the environment of a new instance.
 pub(super) fn announce(folder: &Path, program: &mut Program) {
     let path = absolute(folder.join(FILE)).ok().map(|path| path.to_string_lossy().into_owned());
     program.environment.variables.extend(path.map(|path| (quorate_systemd::FENCING_FILE.to_owned(), path)));

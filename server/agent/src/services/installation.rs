@@ -1,4 +1,4 @@
-//! The check that a node has all that a resource agent needs.
+//! Checks that a node has everything that a resource agent needs.
 
 use std::time::Duration;
 
@@ -8,9 +8,9 @@ use quorate_proto::v1::service::Kind as ServiceKind;
 
 use crate::definition::{self, program};
 
-/// Exit codes of `monitor` for a resource that cannot be there: not installed, no program to run.
+/// Exit codes of `monitor` that rule out the resource on this node: not installed, or no program to run.
 pub(super) const NOT_INSTALLED: [i32; 3] = [5, 126, 127];
-/// Longest delay of a start by the check of its installation.
+/// Timeout of the installation check, which delays a start.
 const CHECK_TIME: Duration = Duration::from_secs(5);
 
 /// Fails if a resource agent with fencing lacks something on this node. Its `stop` would fail after a start, and hold the instance here.

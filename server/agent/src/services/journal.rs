@@ -1,4 +1,5 @@
-//! What units of systemd have printed, by `journalctl`: the file format of the journal is its own business.
+//! Reads the output of systemd units from the journal. It uses `journalctl`, because the file format is internal to
+//! systemd.
 
 use std::{
     process::{Command, Stdio},
@@ -9,10 +10,10 @@ use quorate_processes::output::{Line, Source};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// Most lines after a place: what is more comes with the next answer.
+/// Maximum number of lines after a cursor. The rest comes with the next response.
 const MOST: usize = 1000;
 
-/// An entry, as far as it matters.
+/// The relevant fields of a journal entry.
 #[derive(Deserialize)]
 struct Entry {
     #[serde(rename = "__CURSOR")]
@@ -23,7 +24,8 @@ struct Entry {
     message: Value,
 }
 
-/// The last lines of a unit, or those after a place, and where they end. When the journal cannot be read, the one line says why.
+/// Returns the last lines of a unit, or the lines after a cursor, and the next cursor. If the journal cannot be read, a
+/// single line says why.
 pub(super) fn read(unit: &str, of_user: bool, after: Option<&str>, lines: usize) -> (Vec<Line>, String) {
     let now = SystemTime::now();
     let mut command = Command::new("journalctl");
@@ -55,13 +57,13 @@ fn unread(why: &str, at: SystemTime) -> Line {
     Line { at, source: Source::Runner, text: format!("the journal cannot be read by journalctl: {}", why.trim()) }
 }
 
-/// A moment, as journalctl takes it.
+/// Formats a time for journalctl.
 fn since(at: SystemTime) -> String {
     let at = at.duration_since(UNIX_EPOCH).unwrap_or_default();
     format!("@{}.{:06}", at.as_secs(), at.subsec_micros())
 }
 
-/// What is no UTF-8 comes as its bytes.
+/// Converts a message to text. A message that is not UTF-8 comes as an array of bytes.
 fn message(message: Value) -> String {
     match message {
         Value::String(text) => text,

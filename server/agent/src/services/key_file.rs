@@ -1,4 +1,5 @@
-//! The file with the key by which an instance proves its service to the agent of its node. Each start has a new key.
+//! The file with the access key by which an instance authenticates as its service to the local agent. Each start has a
+//! new key.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -12,7 +13,7 @@ use quorate_processes::{Program, user_id};
 /// The variable that names the file.
 const VARIABLE: &str = "QUORATE_KEY_FILE";
 const FILE: &str = "key";
-/// Most bytes that are read. The service owns the file.
+/// Maximum number of bytes to read, since the service owns the file.
 const MAX_BYTES: u64 = 512;
 
 /// Writes the key for the program's user, and names the file in its environment unless its definition names another one.

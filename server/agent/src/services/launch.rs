@@ -1,4 +1,4 @@
-//! The launch of an instance.
+//! Prepares and launches an instance of a service.
 
 use std::{ffi::OsString, sync::Arc};
 
@@ -28,21 +28,21 @@ use crate::definition::{self, circumstances::Circumstances, ocf, program, secret
 pub(super) struct Start {
     pub about: Circumstances,
     pub record: Record,
-    /// The epoch whose orders count: those of any other are void.
+    /// The epoch whose orders are valid. Orders of any other epoch are void.
     pub epoch: watch::Receiver<Option<Epoch>>,
     pub runner: Vec<OsString>,
     /// Starts are made one after the other, so that many at once do not starve the node.
     pub turns: Arc<Semaphore>,
-    /// The command that reports its end if the agent was killed.
+    /// The command that reports the end of the instance if the agent was killed.
     pub hook: Option<Hook>,
-    /// Its access key.
+    /// The access key of the instance.
     pub key: String,
-    /// The users as which services may run on this node; all if none.
+    /// The users as which services may run on this node. `None` allows all.
     pub users: Option<Arc<[String]>>,
 }
 
 impl Unit {
-    /// Starts it and attends to it until nothing is left of it.
+    /// Starts the instance, and supervises it until none of its processes is left.
     pub async fn start(self, start: Start, mut told: Told) {
         match self.launch(start, &mut told).await {
             Ok((instance, events)) => self.attend(instance, events, false, told).await,
@@ -68,7 +68,7 @@ impl Unit {
         loop {
             let turn = told.unless_stopped(turns.acquire()).await?;
             if *epoch.borrow() != Some(Epoch(about.epoch)) {
-                // The next primary starts it at its level, or does not.
+                // The next primary decides whether to start the instance, at its level.
                 return Err(ProcessFactKind::Lapsed);
             }
             let unwritten = |why| failed(format!("cannot write into {}: {why}", self.folder.display()));
@@ -79,13 +79,13 @@ impl Unit {
                 Ok(launched) => return Ok(launched),
                 Err(LaunchError::Refused(Refusal::RightOver)) => return Err(ProcessFactKind::Lapsed),
                 Err(why @ LaunchError::Silent(_)) => {
-                    // What it may have started runs, or is killed now.
+                    // Any process that the runner has started either runs, or is killed now.
                     self.tell(ProcessFactKind::Stuck(why.to_string())).await;
                     return self.find(false).await;
                 }
                 Err(why @ (LaunchError::InUse(_) | LaunchError::Folder(_))) => {
-                    // What an earlier start of the agent has left ends still: that is no failure of this one. Nor is this
-                    // one gone before that, if it is to end.
+                    // A run from an earlier start of the agent is still ending. That is no failure of this run. If this
+                    // run is to stop, it does not count as gone before the earlier one has ended.
                     drop(turn);
                     let why = if let LaunchError::Folder(why) = why { why.to_string() } else { EARLIER.to_owned() };
                     self.tell(ProcessFactKind::Stuck(why)).await;
@@ -98,7 +98,7 @@ impl Unit {
 }
 
 impl Told {
-    /// Waits for something, but no longer than until the instance is to end.
+    /// Waits for a future, unless the instance is ordered to stop first.
     async fn unless_stopped<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, ProcessFactKind> {
         let stopped = async {
             // It is too early for all other orders.
@@ -131,7 +131,7 @@ pub(super) async fn prepare_without_secrets(
     program.map_err(|(field, why)| ProcessFactKind::Gone(format!("{field}: {why}")))
 }
 
-/// Returns that program with its secrets.
+/// Returns the program of an instance, with its secrets.
 pub(super) async fn prepare(
     service: &Service,
     about: &Circumstances,

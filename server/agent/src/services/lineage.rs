@@ -8,7 +8,7 @@ use crate::store;
 
 /// Name of the file. It has the ids without separators, the newest first.
 const FILE: &str = "node-ids";
-/// Most ids that are kept.
+/// Maximum number of stored ids.
 const MAX_IDS: usize = 8;
 
 /// Records the present id, and returns the former ones. If the file is lost, an operator must give the proof.

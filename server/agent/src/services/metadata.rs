@@ -1,4 +1,4 @@
-//! What resource agents say of themselves: what they are, their parameters, and how long their actions may take.
+//! Reads the metadata of OCF resource agents: their descriptions, parameters and action timeouts.
 
 use std::{fs, os::unix::fs::PermissionsExt, process::Stdio, time::Duration};
 
@@ -8,10 +8,10 @@ use tokio::{process::Command, time::timeout};
 
 use crate::definition::ocf::{LONGEST, Times, path, root};
 
-/// How long an agent may take to describe itself.
+/// Timeout for the metadata of a resource agent.
 const DESCRIBE: Duration = Duration::from_secs(10);
 
-/// The times that an agent of this node advises; none when it does not describe itself.
+/// Returns the times that a resource agent on this node advises. They are empty if it gives no metadata.
 ///
 /// # Errors
 /// There is no such agent here.
@@ -20,7 +20,7 @@ pub(super) async fn advice(name: &str) -> Result<Times, String> {
     Ok(described.map(|described| times(&described)).unwrap_or_default())
 }
 
-/// What an agent of this node says of itself; none when that makes no sense.
+/// Returns the metadata of a resource agent on this node, or `None` if they are invalid.
 ///
 /// # Errors
 /// There is no such agent here.
@@ -36,7 +36,7 @@ pub async fn describe(name: &str) -> Result<Option<ServiceAgent>, String> {
     Ok(told.and_then(|output| read(name, &String::from_utf8_lossy(&output.stdout))))
 }
 
-/// The names of all agents of this node, in order.
+/// Returns the sorted names of all resource agents on this node.
 #[must_use]
 pub fn installed() -> Vec<String> {
     let entries = |folder: &str| {
@@ -61,7 +61,7 @@ pub fn installed() -> Vec<String> {
     names
 }
 
-/// What is wrong with the parameters that an agent is given, by its own description.
+/// Checks the given parameters against the metadata of a resource agent, and returns the errors.
 #[must_use]
 pub fn faults(agent: &OcfAgent, described: &ServiceAgent) -> Vec<String> {
     // The library of the resource agents takes this parameter for all of them.
@@ -86,7 +86,7 @@ pub fn faults(agent: &OcfAgent, described: &ServiceAgent) -> Vec<String> {
     unknown.chain(missing).collect()
 }
 
-/// Of several monitor actions the times of the first one count: the others are for promoted roles.
+/// Returns the advised times. Only the first monitor action counts: the others are for promoted roles.
 fn times(agent: &ServiceAgent) -> Times {
     let of = |name: &str, time: fn(&AgentAction) -> Option<prost_types::Duration>| {
         let action = agent.actions.iter().find(|action| action.name == name)?;
@@ -142,7 +142,7 @@ fn text(node: Node<'_, '_>, tag: &str) -> String {
     text.unwrap_or_default().trim().to_owned()
 }
 
-/// A time as agents write it: `20`, `20s`, `500ms`, `2min`.
+/// Parses a time in the format of resource agents: `20`, `20s`, `500ms`, `2min`.
 fn time(text: &str) -> Option<Duration> {
     let text = text.trim();
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());

@@ -1,12 +1,12 @@
-//! The services of this node: what the core orders is done with processes, what happens to them is told to the core.
+//! Runs the services of this node: executes the core's orders on processes, and reports their events to the core.
 //!
 //! ```text
 //!   core  --ProcessOrder, rights-->  Supervisor  --> Unit (a task for each instance)  --> runner (a process)  --> service
 //!   core  <--ProcessFact-----------              <--                                  <--
 //! ```
 //!
-//! It decides nothing: which instance runs, and for how long without quorum, is the core's business; that nothing is left
-//! behind is the runner's.
+//! This module decides nothing. The core decides which instance runs, and for how long without quorum. The runner makes
+//! sure that no process is left behind.
 
 mod block_device;
 mod failures;

@@ -24,7 +24,7 @@ use crate::definition::{
     program::{self, Looks, Ready},
 };
 
-/// Pause before a runner that does not keep up is told again.
+/// Pause before an order is sent again to a busy runner.
 const TELL_AGAIN: Duration = Duration::from_millis(50);
 
 /// Interval of the check that a runner is not stopped. It would then neither monitor nor end its instance.
@@ -37,9 +37,9 @@ struct Watch {
     looks: Looks,
     signal: SignalName,
     ready: bool,
-    /// Whether it is in maintenance: then it is not looked at.
+    /// Whether the instance is in maintenance, which suspends its checks.
     kept: bool,
-    /// The next look, when it is due.
+    /// The next check, which runs when it is due.
     look: Option<Look>,
     failures: u32,
     /// Whether the core waits for the first success of the health check.
@@ -50,19 +50,20 @@ struct Watch {
     has_sign: bool,
     /// Failed `monitor` actions in a row.
     monitor_failures: u32,
-    /// Why it is not ready, as the core was told last.
+    /// Why the instance is not ready, as last reported to the core.
     unready: String,
 }
 
-/// A look at the instance, and what came of it. It is made beside everything else: orders do not wait for it.
+/// A pending check of the instance. It runs concurrently, so orders do not wait for it.
 type Look = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
 
 impl Unit {
-    /// Attends to it until nothing is left of it. `ready` says whether the core knows that it is ready.
+    /// Supervises the instance until none of its processes is left. `ready` says whether the core knows that the
+    /// instance is ready.
     pub async fn attend(self, mut instance: Instance, mut events: mpsc::Receiver<Event>, ready: bool, mut told: Told) {
         let message = definition::message(&self.service);
         let (Ok(looks), Ok(signal)) = (program::looks(&message), program::transition_signal(&message)) else {
-            // It was checked when it was defined.
+            // The definition was validated when the service was defined.
             let _ = instance.stop(None);
             return;
         };
@@ -113,7 +114,7 @@ impl Unit {
                     // The driver is gone, and with it the connection.
                     None => return,
                 },
-                // When the runner does not keep up, the next renewal makes that good.
+                // If the runner is busy, the next renewal makes up for this one.
                 Ok(()) = told.right.changed() => drop(instance.renew(*told.right.borrow_and_update())),
                 event = events.recv() => match event.unwrap_or(Event::Lost) {
                     Event::Gone(end) => {
@@ -219,7 +220,7 @@ impl Unit {
         }
     }
 
-    /// It was looked at whether it is ready, or well.
+    /// Handles the result of a readiness check or a health check.
     async fn on_seen(&self, watch: &mut Watch, seen: Result<(), String>) {
         match seen {
             Ok(()) if !watch.ready => return self.ready(watch).await,
@@ -251,7 +252,7 @@ impl Unit {
 }
 
 impl Watch {
-    /// Goes by another definition.
+    /// Applies a new definition.
     fn define(&mut self, service: &Service) {
         let message = definition::message(service);
         if let (Ok(looks), Ok(signal)) = (program::looks(&message), program::transition_signal(&message)) {
@@ -260,7 +261,7 @@ impl Watch {
         }
     }
 
-    /// Plans the next look: whether it is ready, and from then on whether it is well.
+    /// Schedules the next check: for readiness until the instance is ready, and for health after that.
     fn plan(&mut self) {
         let (check, limit, every) = match (&self.looks.readiness, &self.looks.health) {
             _ if self.kept => return self.look = None,
@@ -285,7 +286,8 @@ async fn result_of<F: Future + Unpin>(future: &mut Option<F>) -> F::Output {
     }
 }
 
-/// Tells the runner, as soon as it keeps up. What became of it is told by events, also that the connection is lost.
+/// Sends an order to the runner, and retries while the runner is busy. Events report the result, also a lost
+/// connection.
 async fn obey(instance: &Instance, order: Order, signal: SignalName) {
     let told = || match order {
         Order::Stop(within) => instance.stop(Some(within)),

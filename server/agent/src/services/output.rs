@@ -1,4 +1,4 @@
-//! What the services of this node have printed: from their logs, and for units of systemd from the journal, too.
+//! Reads the output of this node's services from their logs, and for systemd units also from the journal.
 
 use std::{path::Path, time::SystemTime};
 
@@ -11,12 +11,12 @@ use quorate_proto::{
 
 use super::{Place, journal, record::Record};
 
-/// Lines when the request does not say how many.
+/// Default number of lines.
 pub const LINES: u32 = 100;
-/// Bytes that are read at most, of all instances of a service together.
+/// Maximum number of bytes to read, for all instances of a service together.
 const MOST: u64 = 256 * 1024;
 
-/// Answers a `ReadServiceOutputRequest` for this node: one place for each instance that has run here. Blocks.
+/// Answers a `ReadServiceOutputRequest` for this node, with one cursor for each instance that has run here. Blocks.
 #[must_use]
 pub fn printed(place: &Place, request: &[u8]) -> ReadServiceOutputResponse {
     let Ok(request) = ReadServiceOutputRequest::decode(request) else { return ReadServiceOutputResponse::default() };
@@ -49,7 +49,7 @@ fn instances(root: &Path, request: &ReadServiceOutputRequest) -> Vec<u32> {
     instances
 }
 
-/// Reads for one request.
+/// Reads the output for one request.
 struct Reader<'a> {
     place: &'a Place,
     request: &'a ReadServiceOutputRequest,
@@ -63,7 +63,7 @@ impl Reader<'_> {
         let from = known.map(|place| Offset { file: place.file, offset: place.offset });
         let read = match from {
             Some(from) => output::after(&folder, from, self.room),
-            // It has run here only since the earlier answer.
+            // The instance first ran here after the previous response.
             None if !self.request.after.is_empty() => output::after(&folder, Offset::default(), self.room),
             None => output::last(&folder, wanted, self.room),
         };
@@ -100,7 +100,7 @@ impl Reader<'_> {
     }
 }
 
-/// The unit of systemd that an instance is.
+/// Returns the systemd unit of an instance, if it has one.
 fn unit_of(folder: &Path) -> Option<String> {
     match v1::Service::decode(Record::read(folder)?.definition().as_slice()).ok()?.kind {
         Some(Kind::Systemd(unit)) => Some(unit.unit),

@@ -56,7 +56,7 @@ pub(super) fn was_killed(end: &End, service: &v1::Service) -> bool {
             && !service.stop_signal.ends_with("KILL")
 }
 
-/// How an instance ended.
+/// Describes how an instance ended.
 fn in_words(end: &End) -> String {
     let exit = end.exit.map(|exit| exit.to_string());
     let why = match &end.why {

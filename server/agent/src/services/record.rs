@@ -1,4 +1,4 @@
-//! What an instance's folder says of it, for the next start of the agent.
+//! The record in an instance's folder, which identifies the instance to the next start of the agent.
 
 use std::{fs, io, path::Path};
 
@@ -15,42 +15,42 @@ pub(super) fn folder_name(slot: &Slot) -> String {
     format!("{}.{}", slot.service, slot.index)
 }
 
-/// What an instance is.
+/// The stored description of an instance.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Record {
     service: String,
     index: u32,
-    /// Which start of it, as the core counts them.
+    /// The number of the run, as the core counts them.
     pub run: u64,
     /// The version of the definition.
     pub version: u64,
-    /// Which restart that an operator asked for.
+    /// The number of the restart that an operator requested.
     pub generation: u64,
-    /// Its level.
+    /// The level of the service.
     pub level: u32,
     definition: String,
 }
 
 impl Record {
-    /// Of an instance that is about to be started.
+    /// Creates the record of an instance that is about to start.
     pub fn new(slot: &Slot, run: u64, version: u64, generation: u64, level: u32, definition: &[u8]) -> Self {
         let (service, index) = (slot.service.to_string(), slot.index);
         Self { service, index, run, version, generation, level, definition: STANDARD.encode(definition) }
     }
 
-    /// Which instance it is; none when the record makes no sense.
+    /// Returns the service and the index of the instance, or `None` if the record is invalid.
     pub fn slot(&self) -> Option<Slot> {
         Some(Slot { service: ServiceName::new(&self.service).ok()?, index: self.index })
     }
 
-    /// The definition by which it was started.
+    /// Returns the definition with which the instance was started.
     pub fn definition(&self) -> Vec<u8> {
         STANDARD.decode(&self.definition).unwrap_or_default()
     }
 
-    /// Writes it into the instance's folder, which is made if it is not there. Nobody else may read it: definitions may
-    /// hold passwords.
+    /// Writes the record into the instance's folder, and creates the folder if needed. No other user may read the file:
+    /// definitions may hold passwords.
     ///
     /// # Errors
     /// Those of the file system.
@@ -59,7 +59,7 @@ impl Record {
         write_whole(&folder.join(FILE), &serde_json::to_vec(self)?)
     }
 
-    /// Reads it; none when there is none that can be read.
+    /// Reads the record. Returns `None` if it is missing or unreadable.
     pub fn read(folder: &Path) -> Option<Self> {
         serde_json::from_slice(&fs::read(folder.join(FILE)).ok()?).ok()
     }

@@ -27,9 +27,9 @@ use crate::definition::{self, circumstances::Circumstances, program, secrets};
 
 /// Exit codes of `monitor` for a resource that is there: running, promoted, failed as promoted, degraded.
 const PRESENT: [i32; 5] = [0, 8, 9, 190, 191];
-/// Exit code for one that is stopped.
+/// Exit code for a stopped resource.
 const STOPPED: i32 = 7;
-/// Exit codes for one that is not there: its parameters do not suit this node, or it is stopped.
+/// Exit codes for an absent resource: its parameters do not suit this node, or it is stopped.
 const ABSENT: [i32; 2] = [2, STOPPED];
 
 /// Pause before a probe without a result is repeated.
@@ -37,7 +37,7 @@ pub(super) const PROBE_PAUSE: Duration = Duration::from_secs(5);
 /// Interval of the check that the files of secrets are still there.
 const SECRETS_CHECK: Duration = Duration::from_secs(10);
 
-/// Returns a number that agents share which see the same mounts and addresses; 0 if it is unknown.
+/// Returns a number that is the same for all agents that see the same mounts and addresses, or 0 if it is unknown.
 #[must_use]
 pub fn machine() -> u64 {
     let Ok(boot) = fs::read("/proc/sys/kernel/random/boot_id") else { return 0 };
@@ -78,7 +78,8 @@ pub(super) async fn probe(
 
 /// Returns whether the resource agent or systemd finds a resource on this node.
 ///
-/// In doubt, storage and resources with fencing are there. Their probe has no result after an error that `stop` would meet as well.
+/// In doubt, storage and resources with fencing count as present. Their probe has no result after an error that `stop`
+/// would meet as well.
 async fn ask_resource(
     service: &Service,
     about: &Circumstances,
@@ -117,12 +118,12 @@ async fn ask_resource(
     }
 }
 
-/// Returns the user of a resource's file system in a place where its probe does not look.
+/// Returns a user of a resource's file system that the probe of the resource does not detect.
 async fn hidden_user(service: Arc<Service>, root: PathBuf) -> Option<String> {
     spawn_blocking(move || unmount::hidden_user(&service, &root)).await.ok().flatten()
 }
 
-/// Waits until a secret of a service that was readable is so no longer. A failover would be the first to notice that otherwise.
+/// Waits until a readable secret of a service becomes unreadable. Otherwise, only a failover would reveal the loss.
 pub(super) async fn await_loss_of_secret(service: &Service) {
     let mut was_readable = false;
     loop {
@@ -136,7 +137,8 @@ pub(super) async fn await_loss_of_secret(service: &Service) {
 }
 
 impl Unit {
-    /// Ends the instance in the folder, and tells the core when nothing is left. The connection to its runner stays until then.
+    /// Ends the instance in the folder, and reports to the core when nothing is left. The connection to its runner
+    /// stays until then.
     pub(super) async fn end_leftover(self, _connection: Option<Instance>) {
         self.make_room().await;
         self.tell(ProcessFactKind::Gone("stopped on request".into())).await;
