@@ -1,4 +1,4 @@
-//! etcd: members with their default timers, and as much of its API as is asked for here.
+//! etcd for comparison: members with default timers, and a client for the part of its API that the benchmarks use.
 
 mod coordination;
 mod members;
@@ -16,41 +16,41 @@ use tonic_prost::ProstCodec;
 
 pub(crate) use self::{coordination::Watch, members::Members, reads::Readers};
 
-/// Time between two questions to one member.
+/// Pause between two requests to one member.
 const PAUSE: Duration = Duration::from_millis(1);
-/// How long members may take for anything.
+/// Timeout of each wait for the members.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// The API of one member.
+/// Client for the API of one member.
 #[derive(Clone)]
 pub(crate) struct Api(Grpc<Channel>);
 
 impl Api {
-    /// Connects when it is first asked for something.
+    /// Creates a client that connects at its first request.
     pub(crate) fn new(api: &str) -> Self {
         Self(Grpc::new(Endpoint::from_shared(api.to_owned()).expect("an address").connect_lazy()))
     }
 
-    /// Gives a key a value, durably.
+    /// Writes a key durably.
     ///
     /// # Errors
-    /// When it is refused or not answered.
+    /// When the request is refused or not answered.
     pub(crate) async fn put(&mut self, key: &str, value: &str) -> Result<(), Status> {
         let put = Put { key: key.into(), value: value.into(), lease: 0 };
         self.ask::<_, Nothing>("/etcdserverpb.KV/Put", put).await.map(drop)
     }
 
-    /// Gives many keys their values, in one transaction.
+    /// Writes many keys in one transaction.
     ///
     /// # Errors
-    /// When it is refused or not answered.
+    /// When the request is refused or not answered.
     pub(crate) async fn put_all(&mut self, all: impl Iterator<Item = (String, Vec<u8>)>) -> Result<(), Status> {
         let put = |(key, value): (String, Vec<u8>)| Put { key: key.into(), value, lease: 0 };
         let success = all.map(|one| RequestOp { put: Some(put(one)) }).collect();
         self.ask::<_, Nothing>("/etcdserverpb.KV/Txn", Txn { success }).await.map(drop)
     }
 
-    /// Reads a key as it is now, which a member cannot do without a majority.
+    /// Reads a key linearizably, which a member cannot do without a majority.
     pub(crate) async fn read(&mut self, key: &str) -> Result<(), Status> {
         self.ask::<_, Nothing>("/etcdserverpb.KV/Range", Range { key: key.into() }).await.map(drop)
     }
@@ -103,7 +103,7 @@ struct Range {
     key: Vec<u8>,
 }
 
-/// `etcdserverpb.StatusRequest`, and answers that are not looked at.
+/// `etcdserverpb.StatusRequest`; also stands for responses whose content is ignored.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Nothing {}
 
@@ -112,7 +112,7 @@ struct Nothing {}
 struct MemberStatus {
     #[prost(message, optional, tag = "1")]
     header: Option<Header>,
-    /// 0 when there is none.
+    /// 0 when there is no leader.
     #[prost(uint64, tag = "4")]
     leader: u64,
     #[prost(uint64, tag = "6")]

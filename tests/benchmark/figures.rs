@@ -1,4 +1,4 @@
-//! All that was measured, and the questions that the report asks of it.
+//! Results of the membership benchmark, and the queries that the report runs on them.
 
 use std::{fmt, time::Duration};
 
@@ -9,48 +9,48 @@ use crate::{
     systems::System,
 };
 
-/// What was seen in one run.
+/// Results of one run.
 #[derive(Debug)]
 pub(crate) struct Run {
-    /// Of which system.
+    /// System under test.
     pub(crate) system: System,
-    /// With how many members.
+    /// Number of members.
     pub(crate) size: usize,
-    /// What happened; nothing in runs that measure the cost while idle.
+    /// Injected fault; `None` in runs that measure the idle cost.
     pub(crate) fault: Option<Fault>,
-    /// What was seen.
+    /// Observations of the run.
     pub(crate) seen: Seen,
 }
 
 /// All runs.
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
-    /// In the order in which they were done.
+    /// The runs in chronological order.
     pub(crate) runs: Vec<Run>,
     /// Systems that are not installed.
     pub(crate) missing: Vec<System>,
-    /// What else a reader should know.
+    /// Further notes for the reader.
     pub(crate) notes: Vec<String>,
 }
 
-/// What is measured in seconds.
+/// A measured duration, in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Time {
-    /// To agree on all members after the start.
+    /// Time to agree on all members after the start.
     Form,
-    /// To agree on one less after a fault.
+    /// Time to agree on the loss of a member after a fault.
     Notice(Fault),
 }
 
 impl Figures {
-    /// Says on standard error, so that nobody overlooks it, what will not be measured.
+    /// Warns on standard error about the systems that will not be measured.
     pub(crate) fn warn_of_missing(&self) {
         for system in &self.missing {
             eprintln!("WARNING: {system} is NOT INSTALLED and will not be measured (Debian packages corosync, serf)");
         }
     }
 
-    /// Seconds in all runs of a system with so many members.
+    /// Returns the seconds of all runs of a system with `size` members.
     pub(crate) fn seconds(&self, time: Time, system: System, size: usize) -> Vec<f64> {
         let seconds = |run: &Run| match time {
             Time::Form => run.seen.formed,
@@ -59,22 +59,22 @@ impl Figures {
         self.of(system, size).filter_map(seconds).map(|time| time.as_secs_f64()).collect()
     }
 
-    /// The same, summed up.
+    /// Returns the minimum, median and maximum of `seconds`.
     pub(crate) fn time(&self, time: Time, system: System, size: usize) -> Option<Spread> {
         Spread::of(self.seconds(time, system, size))
     }
 
-    /// The cost while idle.
+    /// Returns the idle cost.
     pub(crate) fn idle(&self, system: System, size: usize) -> Option<Idle> {
         self.of(system, size).find_map(|run| run.seen.idle)
     }
 
-    /// Most different numbers of members that anybody saw while the group formed.
+    /// Returns the highest number of distinct member counts that any member saw while the group formed.
     pub(crate) fn counts(&self, system: System, size: usize) -> Option<usize> {
         self.of(system, size).filter(|run| run.seen.formed.is_some()).map(|run| run.seen.counts).max()
     }
 
-    /// The numbers of members that were tried, least first.
+    /// Returns the cluster sizes that were tried, smallest first.
     pub(crate) fn sizes(&self) -> Vec<usize> {
         let mut sizes: Vec<_> = self.runs.iter().map(|run| run.size).collect();
         sizes.sort_unstable();
@@ -88,12 +88,12 @@ impl Figures {
         System::ALL.into_iter().filter(tried).collect()
     }
 
-    /// What went wrong with a system at a size.
+    /// Returns the problems of all runs, each with its system and size.
     pub(crate) fn problems(&self) -> impl Iterator<Item = (System, usize, &str)> {
         self.runs.iter().filter_map(|run| Some((run.system, run.size, run.seen.problem.as_deref()?)))
     }
 
-    /// Whether a peer failed, so that it is not tried again. Quorate always is.
+    /// Whether a compared system has failed, and is not tried again. Quorate is always tried.
     pub(crate) fn gave_up(&self, system: System) -> bool {
         system.is_peer() && self.problems().any(|(failed, ..)| failed == system)
     }

@@ -1,4 +1,4 @@
-//! What members cost while nothing happens: processor, memory and network, from what the kernel counts.
+//! Measures the idle cost of members from kernel counters: processor, memory and network.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::{spread::Spread, systems::Group};
 
-/// The members' cost, over all of them.
+/// Idle cost, summarized over all members.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Idle {
     /// Percent of one core.
@@ -22,10 +22,10 @@ pub(crate) struct Idle {
     pub(crate) kilobytes: Spread,
 }
 
-/// What the kernel has counted for one member so far.
+/// Current kernel counters of one member.
 #[derive(Debug, Clone, Copy)]
 struct Counted {
-    /// Seconds on a processor.
+    /// Processor time in seconds.
     processor: f64,
     /// Bytes in memory.
     memory: f64,
@@ -33,7 +33,7 @@ struct Counted {
     bytes: f64,
 }
 
-/// Looks at a group for so long.
+/// Measures the idle cost of a group for the duration of `window`.
 ///
 /// # Errors
 /// When a member has ended.
@@ -67,15 +67,15 @@ fn count(pid: u32) -> Option<Counted> {
     Some(Counted { processor: processor(&stat)?, memory: memory(&status)?, packets, bytes })
 }
 
-/// Seconds on a processor, for the program and for the kernel. The name in the second field may hold anything but `)`
-/// at its end.
+/// Parses the user and kernel processor time, in seconds. The name in the second field may contain any character, and
+/// ends at the last `)`.
 fn processor(stat: &str) -> Option<f64> {
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     let ticks = fields.get(11)?.parse::<f64>().ok()? + fields.get(12)?.parse::<f64>().ok()?;
     Some(ticks / rustix::param::clock_ticks_per_second() as f64)
 }
 
-/// Bytes of memory that a process has.
+/// Returns the resident memory of a process in bytes.
 pub(crate) fn resident(pid: u32) -> Option<f64> {
     memory(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?)
 }
@@ -86,7 +86,7 @@ fn memory(status: &str) -> Option<f64> {
     Some(kilobytes * 1024.0)
 }
 
-/// Packets and bytes sent over the one network of a laboratory.
+/// Parses the packets and bytes sent over the only network of a `Lab`.
 fn sent(interfaces: &str) -> Option<(f64, f64)> {
     let line = interfaces.lines().find_map(|line| line.trim_start().strip_prefix("eth0:"))?;
     let fields: Vec<f64> = line.split_whitespace().filter_map(|field| field.parse().ok()).collect();

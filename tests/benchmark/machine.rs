@@ -1,8 +1,8 @@
-//! What the figures were taken on.
+//! Description of the machine that runs the benchmarks.
 
 use std::{fs, process::Command};
 
-/// Names and versions, as the machine gives them; "unknown" where it does not.
+/// Names and versions that the machine reports; "unknown" where it reports none.
 #[derive(Debug)]
 pub(crate) struct Machine {
     /// Label and value.
@@ -10,7 +10,7 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// Looks at the machine this runs on.
+    /// Inspects the current machine.
     pub(crate) fn look() -> Self {
         let cores = std::thread::available_parallelism().map_or("unknown".to_owned(), |n| n.to_string());
         let facts = vec![
@@ -41,7 +41,7 @@ fn load() -> String {
     words.split_whitespace().next().unwrap_or("unknown").to_owned()
 }
 
-/// The first line of a file that begins with this label, without it.
+/// Returns the value of the first line in a file that begins with `label`.
 fn field(path: &str, label: &str) -> String {
     let text = fs::read_to_string(path).unwrap_or_default();
     let value = text.lines().find_map(|line| line.strip_prefix(label)?.split_once(':'));

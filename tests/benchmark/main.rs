@@ -1,6 +1,6 @@
-//! How fast a membership notices, agrees and what it costs while it is idle: Quorate beside Corosync and Serf. And what
-//! quorum costs and the cluster database can do, beside etcd; and locks, names, barriers and watches, beside etcd and ZooKeeper;
-//! and a virtual address that moves, beside keepalived; and how long services are gone whose node or site is lost.
+//! Benchmarks of Quorate. Membership (failure detection, agreement, idle cost) is compared with Corosync and Serf;
+//! quorum and the cluster database with etcd; locks, names, barriers and watches with etcd and ZooKeeper; virtual IP
+//! failover with keepalived. Further parts measure the downtime of services whose node or site is lost.
 //!
 //! ```text
 //!   args --> measure: for each size and system, runs until there are enough or the time is up
@@ -60,7 +60,7 @@ fn main() -> anyhow::Result<()> {
     let plan = args.plan()?;
     std::fs::create_dir_all(&plan.out)?;
     let machine = Machine::look();
-    // Not within the time that is measured, nor within that of the plan.
+    // Build first, so that the build counts toward neither the measurements nor the plan's time limit.
     quorate_tests::build_programs();
     for part in &plan.parts {
         let mut runtime = match part {
@@ -71,7 +71,7 @@ fn main() -> anyhow::Result<()> {
             | Part::Failover
             | Part::Recovery
             | Part::Sites => Builder::new_multi_thread(),
-            // Members are measured, not how the threads of a client wake each other.
+            // One thread, to measure the members and not the wake-ups between the client's threads.
             Part::Coordination | Part::Access => Builder::new_current_thread(),
         };
         let text = runtime.enable_all().build()?.block_on(async {

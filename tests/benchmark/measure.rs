@@ -1,4 +1,4 @@
-//! All runs, in order, each of them on its own: one that fails is written down and does not end the others.
+//! Executes the runs of the membership benchmark in order. A failed run is recorded, and does not stop the others.
 
 use std::{any::Any, panic::AssertUnwindSafe, time::Instant};
 
@@ -19,7 +19,7 @@ pub(crate) struct Measurement<'a> {
 }
 
 impl<'a> Measurement<'a> {
-    /// One that begins now.
+    /// Creates a measurement that starts now.
     pub(crate) fn new(plan: &'a Plan, figures: &'a mut Figures) -> Self {
         Self { plan, start: Instant::now(), figures }
     }
@@ -33,7 +33,7 @@ impl<'a> Measurement<'a> {
         }
     }
 
-    /// Why a system is not tried. Quorate always is.
+    /// Returns the reason to skip a system, if any. Quorate is never skipped.
     fn obstacle(&self, system: System, size: usize) -> Option<&'static str> {
         let reasons = [
             (self.figures.gave_up(system), "it failed before"),
@@ -43,7 +43,7 @@ impl<'a> Measurement<'a> {
         reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
     }
 
-    /// Whether something is measured; if not, the report says why.
+    /// Whether a measurement may run. If not, adds the reason to the report.
     fn may(&mut self, system: System, size: usize, what: &str) -> bool {
         let obstacle = self.obstacle(system, size);
         let note = |why| format!("{system} with {size} members, {what}: not measured, because {why}.");
@@ -63,7 +63,7 @@ impl<'a> Measurement<'a> {
         }
     }
 
-    /// Runs with one fault, until there are enough or the time is up.
+    /// Repeats runs with one fault, until there are enough or the time is up.
     async fn faults(&mut self, system: System, size: usize, fault: Fault) {
         let start = Instant::now();
         for number in 0..self.plan.runs {
@@ -85,10 +85,10 @@ async fn seen(run: impl Future<Output = Seen>) -> Seen {
     guarded(run).await.unwrap_or_else(|why| Seen { problem: Some(why), ..Seen::default() })
 }
 
-/// What comes of a run.
+/// Awaits a run, and catches its panic.
 ///
 /// # Errors
-/// What it says when it panics, as the parts do that tests are made of.
+/// The panic message, if the run panics. The test harness fails by panicking.
 pub(crate) async fn guarded<T>(run: impl Future<Output = T>) -> Result<T, String> {
     AssertUnwindSafe(run).catch_unwind().await.map_err(last_cry)
 }

@@ -1,16 +1,16 @@
-//! Room for the addresses of neighbours.
+//! Enlarges the kernel's neighbour (ARP) table for the benchmarks.
 //!
-//! The kernel keeps one table of neighbours (ARP) for all namespaces together, by default of 1,024 entries. Where each
-//! of 64 members knows each other there are 4,032, more than on any real machine, and frames would be lost for want of
-//! room. So the table is made larger while this runs.
+//! The kernel keeps one neighbour table for all namespaces, with 1,024 entries by default. 64 members that all know
+//! each other need 4,032, more than any real machine, and a full table would drop frames. So the table is enlarged
+//! while the benchmark runs.
 
 use std::{fs, path::Path};
 
 const FOLDER: &str = "/proc/sys/net/ipv4/neigh/default";
-/// The limits of the table, and what they must be at least; the greatest first, because the kernel does not sort them.
+/// Limits of the table, with their minimum values. The greatest comes first, because the kernel does not sort them.
 const LIMITS: [(&str, u32); 3] = [("gc_thresh3", 65_536), ("gc_thresh2", 32_768), ("gc_thresh1", 16_384)];
 
-/// A larger table; as it was before when this is dropped.
+/// Guard of the enlarged table; restores the old limits when dropped.
 #[derive(Debug)]
 pub(crate) struct Neighbours {
     before: Vec<(&'static str, u32)>,
@@ -35,7 +35,7 @@ impl Neighbours {
         room
     }
 
-    /// Why there is too little room, if there is.
+    /// Returns the reason why the table is too small, if it is.
     pub(crate) fn problem(&self) -> Option<&str> {
         self.problem.as_deref()
     }
@@ -44,7 +44,7 @@ impl Neighbours {
 impl Drop for Neighbours {
     fn drop(&mut self) {
         for (name, value) in self.before.iter().rev() {
-            // Nothing is lost when it stays large.
+            // A failure is harmless: the table only stays large.
             let _ = fs::write(Path::new(FOLDER).join(name), value.to_string());
         }
     }

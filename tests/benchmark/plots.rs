@@ -1,4 +1,5 @@
-//! The plots: each quantity over the number of members, one line a system, both axes logarithmic.
+//! Plots of the membership benchmark: each quantity over the number of members, one line per system, both axes
+//! logarithmic.
 
 use std::path::Path;
 
@@ -27,7 +28,7 @@ struct Plot {
 /// Writes all plots for which there is anything to draw.
 ///
 /// # Errors
-/// When one cannot be written.
+/// When a plot cannot be written.
 pub(crate) fn draw(folder: &Path, figures: &Figures) -> anyhow::Result<()> {
     let time = |title, time| Plot::new(title, "seconds", figures, |system, size| figures.time(time, system, size));
     let plots = [
@@ -41,7 +42,7 @@ pub(crate) fn draw(folder: &Path, figures: &Figures) -> anyhow::Result<()> {
     ];
     for (name, plot) in PLOTS.iter().zip(plots) {
         let path = folder.join(name);
-        // The error borrows what is drawn on.
+        // The error borrows the drawing area.
         plot.draw(&path).map_err(|why| anyhow!("{}: {why}", path.display()))?;
     }
     Ok(())

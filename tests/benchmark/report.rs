@@ -1,4 +1,4 @@
-//! The report: Markdown for people, and every single run as comma-separated values.
+//! Report of the membership benchmark: Markdown for people, and every run as CSV.
 
 use std::{fmt::Write, fs, io};
 
@@ -51,12 +51,12 @@ pub(crate) fn section(text: &mut String, title: &str, body: String) {
     let _ = writeln!(text, "\n## {title}\n\n{}", body.trim_end());
 }
 
-/// The machine as a table.
+/// Formats the machine's facts as a table.
 pub(crate) fn facts(machine: &Machine) -> String {
     table(&["", ""], machine.facts.iter().map(|(label, value)| vec![(*label).into(), value.clone()]))
 }
 
-/// A table in Markdown.
+/// Formats a Markdown table.
 pub(crate) fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(ASCII_MARKDOWN).set_content_arrangement(ContentArrangement::Disabled);
@@ -64,7 +64,7 @@ pub(crate) fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) 
     table.to_string()
 }
 
-/// Aims beside what was seen.
+/// Formats the aims and their measured values as a table.
 pub(crate) fn aims_table(aims: Vec<aims::Aim>) -> String {
     let row = |aim: aims::Aim| vec![aim.what.into(), aim.seen.clone().unwrap_or_default(), aim.verdict().into()];
     table(&["aim", "seen", "verdict"], aims.into_iter().map(row))
@@ -90,12 +90,12 @@ fn times(figures: &Figures, time: Time) -> String {
     table(&head, rows)
 }
 
-/// With two digits that count.
+/// Formats a ratio with two significant digits.
 pub(crate) fn ratio(value: f64) -> String {
     if value < 1.0 { format!("{value:.2}x") } else { format!("{value:.1}x") }
 }
 
-/// Every size with every system that was tried at all.
+/// Returns every combination of a size and a system that was tried.
 fn pairs(figures: &Figures) -> impl Iterator<Item = (usize, System)> {
     let systems = figures.systems();
     figures.sizes().into_iter().flat_map(move |size| systems.clone().into_iter().map(move |system| (size, system)))
@@ -112,7 +112,7 @@ fn idle(figures: &Figures) -> String {
     )
 }
 
-/// The cost while idle: numbers of members, of what, and the cost.
+/// Formats idle costs as a table. Each item has the number of members, the system and the cost.
 pub(crate) fn idle_table(all: impl IntoIterator<Item = (usize, String, Idle)>) -> String {
     let head = ["members", "system", "% of a core", "MB", "packets sent a second", "kB sent a second"];
     let both = |spread: Spread| format!("{:.2} ({:.2})", spread.median, spread.max);
@@ -131,7 +131,7 @@ fn problems(figures: &Figures) -> String {
     if all.is_empty() { "Everything did.".to_owned() } else { all }
 }
 
-/// Every run, in order; what was not seen is empty.
+/// Returns every run as CSV, in order. Missing values are empty.
 fn raw(figures: &Figures) -> String {
     let mut text = String::from("system,members,fault,formed s,different numbers,noticed s,problem\n");
     for run in &figures.runs {

@@ -1,4 +1,4 @@
-//! One run: a fresh group that forms, and then one thing that happens to it, or nothing.
+//! One run of the membership benchmark: a fresh group forms, and then suffers one fault or stays idle.
 
 use std::time::{Duration, Instant};
 
@@ -10,34 +10,34 @@ use crate::{
     systems::{Group, System},
 };
 
-/// Time between the forming of a group and the fault, for what goes on in the background to come to rest.
+/// Pause between the formation of a group and the fault, so that background work settles.
 pub(crate) const CALM: Duration = Duration::from_secs(2);
 
-/// What happens to a member.
+/// Fault of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// Its process is killed.
+    /// The member's process is killed.
     Kill,
-    /// Its network is cut, so that it is silent.
+    /// The member's network is cut, so the member falls silent.
     Cut,
 }
 
-/// What was seen of one group.
+/// Observations of one group.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Seen {
-    /// From the start of the first member until all saw all.
+    /// Time from the start of the first member until every member saw all members.
     pub(crate) formed: Option<Duration>,
-    /// Most different numbers of members that one of them saw on the way there.
+    /// Highest number of distinct member counts that any member saw during formation.
     pub(crate) counts: usize,
-    /// From the fault until all survivors saw that they are one less.
+    /// Time from the fault until all survivors saw one member fewer.
     pub(crate) noticed: Option<Duration>,
     /// The cost while idle.
     pub(crate) idle: Option<Idle>,
-    /// What went wrong.
+    /// Description of a failure, if any.
     pub(crate) problem: Option<String>,
 }
 
-/// A fault at one member of a group: the last member in even runs, the first in odd ones.
+/// Runs a group with a fault at one member: the last member in even runs, the first in odd runs.
 pub(crate) async fn with_fault(system: System, size: usize, fault: Fault, number: usize) -> Seen {
     let mut seen = Seen::default();
     if let Some(mut group) = form(system, size, &mut seen).await {
@@ -51,7 +51,7 @@ pub(crate) async fn with_fault(system: System, size: usize, fault: Fault, number
     seen
 }
 
-/// A group to which nothing happens.
+/// Runs a group without a fault, and measures its idle cost.
 pub(crate) async fn in_peace(system: System, size: usize, window: Duration) -> Seen {
     let mut seen = Seen::default();
     if let Some(group) = form(system, size, &mut seen).await {

@@ -1,4 +1,4 @@
-//! What one member saw of the membership, and when.
+//! Records the member counts that one member saw, with their times.
 
 use std::{
     collections::BTreeSet,
@@ -8,10 +8,10 @@ use std::{
 
 use tokio::time::{sleep, timeout};
 
-/// Time between two looks; the moments themselves are noted as they come, so this costs no precision.
+/// Polling interval. Changes are timestamped on arrival, so polling costs no precision.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// What one member saw; clones share it.
+/// Member counts that one member saw. Clones share the record.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Sightings(Arc<Mutex<Seen>>);
 
@@ -19,12 +19,12 @@ pub(crate) struct Sightings(Arc<Mutex<Seen>>);
 struct Seen {
     /// The number of members seen last, and since when.
     last: Option<(Instant, usize)>,
-    /// All numbers that were seen.
+    /// All member counts that were seen.
     counts: BTreeSet<usize>,
 }
 
 impl Sightings {
-    /// It sees so many members now.
+    /// Records the current member count.
     pub(crate) fn see(&self, count: usize) {
         let mut seen = self.lock();
         if seen.last.is_none_or(|(_, last)| last != count) {
@@ -33,22 +33,22 @@ impl Sightings {
         }
     }
 
-    /// It saw so many before anybody asked it.
+    /// Records a member count from before the observation began.
     pub(crate) fn saw(&self, count: usize) {
         self.lock().counts.insert(count);
     }
 
-    /// How many different numbers of members it saw.
+    /// Returns the number of distinct member counts.
     pub(crate) fn different(&self) -> usize {
         self.lock().counts.len()
     }
 
-    /// The number of members it saw last.
+    /// Returns the latest member count.
     fn last(&self) -> Option<usize> {
         self.lock().last.map(|(_, count)| count)
     }
 
-    /// When it began to see so many, if that is what it sees.
+    /// Returns since when the member has seen `count` members, if that is its current count.
     fn since(&self, count: usize) -> Option<Instant> {
         self.lock().last.filter(|(_, last)| *last == count).map(|(at, _)| at)
     }
@@ -58,10 +58,10 @@ impl Sightings {
     }
 }
 
-/// Waits until all of these see so many members; how long after `start` the last of them began to.
+/// Waits until every member in `all` sees `count` members. Returns the time from `start` until the last of them did.
 ///
 /// # Errors
-/// After `limit`, with what they see instead.
+/// After `limit`, with the counts that the members see instead.
 pub(crate) async fn all_see(
     all: &[Sightings],
     count: usize,

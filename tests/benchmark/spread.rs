@@ -1,18 +1,18 @@
-//! Least, middle and greatest of some values.
+//! Summary statistics: minimum, median and maximum.
 
-/// Least, middle and greatest of some values.
+/// Minimum, median and maximum of some values.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Spread {
-    /// The least.
+    /// The minimum.
     pub(crate) min: f64,
-    /// The one in the middle, or the mean of the two there.
+    /// The middle value, or the mean of the two middle values.
     pub(crate) median: f64,
-    /// The greatest.
+    /// The maximum.
     pub(crate) max: f64,
 }
 
 impl Spread {
-    /// Of these; nothing when there are none.
+    /// Summarizes `values`; `None` if there are none.
     pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
         let mut sorted: Vec<f64> = values.into_iter().collect();
         sorted.sort_by(f64::total_cmp);

@@ -1,13 +1,13 @@
-//! What is expected of an answer.
+//! Matches a driver's responses against the expectations of a scenario.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-/// What steps before have kept, by the names that `$name` stands for.
+/// Values that earlier steps have saved, by the names used in `$name`.
 pub type Kept = BTreeMap<String, Value>;
 
-/// A value with what was kept in the place of each `$name`.
+/// Returns `value` with each `$name` replaced by the saved value.
 pub fn filled(value: &Value, kept: &Kept) -> Value {
     match value {
         Value::String(text) => match text.strip_prefix('$').and_then(|name| kept.get(name)) {
@@ -24,7 +24,8 @@ pub fn filled(value: &Value, kept: &Kept) -> Value {
     }
 }
 
-/// Whether a value is as expected: all of the fields that are named, all elements of a list, or what one word says.
+/// Whether `seen` matches `expected`: in all named fields, in all elements of a list, or by a keyword such as `any` or
+/// `above`.
 pub fn fits(expected: &Value, seen: &Value) -> bool {
     match (expected, seen) {
         (Value::String(word), seen) if word == "any" => !seen.is_null(),
@@ -55,7 +56,7 @@ fn has(fields: &Map<String, Value>, seen: &Value) -> bool {
     fields.iter().all(|(name, wanted)| seen.get(name).is_some_and(|seen| fits(wanted, seen)))
 }
 
-/// Whether one is greater: numbers as such, lists as tokens, element by element.
+/// Whether `seen` is greater than `bound`. Lists are compared element by element, like tokens.
 fn is_above(seen: &Value, bound: &Value) -> bool {
     match (seen, bound) {
         (Value::Array(seen), Value::Array(bound)) => {

@@ -1,4 +1,4 @@
-//! Plays a scenario: one step after the other, on a cluster of three agents.
+//! Runs a conformance scenario step by step, on a cluster of three agents.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,18 +20,18 @@ use crate::{
     scenario::{Scenario, Step},
 };
 
-/// How long a step may take, and how long one is repeated.
+/// Timeout of a step, and the time for which a step is repeated.
 const LIMIT: Duration = Duration::from_secs(60);
 const REPEATED: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(50);
-/// What the runner itself does with a step, and does not tell the program.
+/// Keys of a step that the runner handles itself, and does not send to the program.
 const OWN: [&str; 8] = ["on", "do", "expect", "fails", "save", "begin", "until", "endpoints"];
-/// Where nobody listens.
+/// An address without a listener.
 const NOBODY: &str = "127.0.0.1:1";
 
 type Answer = Map<String, Value>;
 
-/// A scenario that is being played with one driver.
+/// State of a scenario that runs with one driver.
 struct Stage<'a> {
     cluster: Cluster,
     command: &'a [String],
@@ -40,11 +40,11 @@ struct Stage<'a> {
     begun: BTreeMap<String, oneshot::Receiver<Answer>>,
     kept: Kept,
     enforced: Option<Enforced>,
-    /// The runner's own sessions, with what it has bound: they last as long as the scenario.
+    /// The runner's own sessions, which hold the names that it has bound. They last as long as the scenario.
     filled: Vec<Session>,
 }
 
-/// Plays it on a cluster of its own: what failed before would be remembered.
+/// Runs a scenario on a fresh cluster, because a shared cluster would remember earlier failures.
 pub async fn play(scenario: &Scenario, command: &[String]) -> Result<()> {
     let plan = if scenario.has_cables { Plan::inside(Lab::new(3, 1)) } else { Plan::new(3) };
     let mut plan = plan.quorate().flags(&PATIENT);
@@ -147,7 +147,7 @@ impl Stage<'_> {
         }
     }
 
-    /// A program does something.
+    /// Runs a step that a program executes.
     async fn act(&mut self, step: &Step) -> Result<()> {
         let until = step.0.contains_key("until").then(|| Instant::now() + REPEATED);
         loop {
@@ -196,7 +196,7 @@ impl Stage<'_> {
         self.proxies.get(name).with_context(|| format!("there is no proxy {name}"))
     }
 
-    /// Whether an answer is as expected; what is to be kept of it is.
+    /// Checks a response against the step's expectations, and saves the fields that the step names.
     fn judge(&mut self, step: &Step, answer: Answer) -> Result<()> {
         let result = match (answer.get("ok"), answer.get("error"), step.0.get("fails")) {
             (Some(ok), _, None) => ok,
@@ -222,7 +222,7 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// A watch of names is read until it knows so many paths.
+    /// Reads a watch of names until it has delivered as many paths as the step says.
     async fn read(&mut self, step: &Step, watch: &str) -> Result<()> {
         let paths = step.0.get("paths").and_then(Value::as_u64).context("how many")?;
         let next = json!({"on": step.text("on"), "do": "next", "watch": watch, "timeout": 30});
@@ -237,7 +237,7 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Many names are bound.
+    /// Binds many names.
     async fn fill(&mut self, step: &Step, prefix: &str) -> Result<()> {
         let number = |key| step.0.get(key).and_then(Value::as_u64);
         let (count, size) = (number("count").context("how many")?, number("size").unwrap_or(1));

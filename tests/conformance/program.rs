@@ -1,4 +1,4 @@
-//! A program that uses an SDK: the driver of its language, in a process of its own.
+//! Runs the conformance driver of an SDK in a separate process.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +20,7 @@ use tokio::{
 
 type Waiting = Arc<Mutex<BTreeMap<u64, oneshot::Sender<Map<String, Value>>>>>;
 
-/// A driver that runs; it is killed when this is dropped.
+/// A running driver; killed when this value is dropped.
 pub struct Program {
     child: Child,
     input: tokio::sync::Mutex<ChildStdin>,
@@ -48,7 +48,7 @@ impl Program {
                 let Ok(Value::Object(answer)) = serde_json::from_str(&line) else { continue };
                 let number = answer.get("id").and_then(Value::as_u64).unwrap_or_default();
                 if let Some(asker) = locked(&answers).remove(&number) {
-                    // Who asked may have given up.
+                    // The caller may have given up.
                     let _ = asker.send(answer);
                 }
             }
@@ -57,7 +57,7 @@ impl Program {
         Ok(Self { child, input: input.into(), numbers: AtomicU64::new(1), waiting })
     }
 
-    /// Has it carry out a step; the answer comes later.
+    /// Sends a step to the driver. Returns a receiver for the response.
     pub async fn tell(&self, mut step: Map<String, Value>) -> Result<oneshot::Receiver<Map<String, Value>>> {
         let number = self.numbers.fetch_add(1, Ordering::Relaxed);
         step.insert("id".to_owned(), number.into());
@@ -70,7 +70,7 @@ impl Program {
         Ok(receiver)
     }
 
-    /// Sends it a signal.
+    /// Sends a signal to the driver.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         let id = self.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         kill_process(id.context("the driver has ended")?, signal).map_err(|why| anyhow!("{signal:?}: {why}"))

@@ -1,4 +1,5 @@
-//! A proxy between a program and an agent: loses answers, or makes them those of a later version.
+//! Fault-injecting proxy between a program and an agent: drops responses, or rewrites them as a later version would
+//! send them.
 //!
 //! ```text
 //!   program <-- HTTP/2 --> proxy <-- HTTP/2 --> agent
@@ -45,12 +46,12 @@ use tonic_types::pb;
 
 /// An unknown field of number 1000: a varint.
 const FIELD: &[u8] = &[0xc0, 0x3e, 0x01];
-/// `GetViewResponse.state` with a value that nobody knows; a later field takes the place of an earlier one.
+/// `GetViewResponse.state` with an unknown value. In protobuf, a later field overrides an earlier one.
 const STATE: &[u8] = &[0x18, 99];
-/// A whole message with a kind that nobody knows: a message field of number 1001.
+/// A whole message of an unknown kind: a message field of number 1001.
 const KIND: &[u8] = &[0, 0, 0, 0, 3, 0xca, 0x3e, 0x00];
 const DETAILS: &str = "grpc-status-details-bin";
-/// What every reason becomes.
+/// Replacement for the reason of every error.
 const REASON: &str = "NEWER_REASON";
 /// Time for the last message before a break to reach the program. A correct SDK gives no sign of it.
 const DELIVERY: Duration = Duration::from_millis(300);
@@ -64,14 +65,14 @@ pub struct Proxy {
     serving: JoinHandle<()>,
 }
 
-/// A fault of the next answer of a method.
+/// Fault to inject into the next response of a method.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// The connection is cut once the agent has answered.
     LoseAnswer,
-    /// The answer is withheld until [`Proxy::disconnect`].
+    /// The response is withheld until [`Proxy::disconnect`].
     HoldAnswer,
-    /// The same for all that follows a message without a cursor.
+    /// Like `HoldAnswer`, for all of a stream that follows a message without a cursor.
     HoldStream,
 }
 
@@ -82,19 +83,19 @@ struct Position {
     cursor: String,
 }
 
-/// Where to, and what is done with answers.
+/// Shared state of the proxy: the target agent, and the treatment of responses.
 struct Way {
     agent: String,
     client: Client<HttpConnector, Incoming>,
     /// The faults that are still to come, by method.
     faults: Mutex<BTreeMap<String, Fault>>,
-    /// Cuts the connection on which something is withheld.
+    /// Cuts the connection on which a response is withheld.
     held: watch::Sender<Option<Arc<Notify>>>,
     newer: AtomicBool,
 }
 
 impl Way {
-    /// Lets nothing more pass.
+    /// Applies a fault: cuts the connection or withholds the response. Never returns.
     async fn fail(&self, fault: Fault, cut: &Arc<Notify>) -> Response<Body> {
         if fault == Fault::LoseAnswer {
             return gone(cut).await;
@@ -105,7 +106,7 @@ impl Way {
 }
 
 impl Proxy {
-    /// Starts one before the agent with this address.
+    /// Starts a proxy in front of the agent with this address.
     pub async fn start(agent: &str) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await.context("the proxy's port")?;
         let address = listener.local_addr()?;
@@ -122,33 +123,33 @@ impl Proxy {
         Ok(Self { address, way, serving })
     }
 
-    /// Where programs find it.
+    /// Returns the address that programs connect to.
     pub fn address(&self) -> String {
         self.address.to_string()
     }
 
-    /// Plans a fault for the next answer of a method.
+    /// Plans a fault for the next response of a method.
     pub fn plan(&self, method: &str, fault: Fault) {
         locked(&self.way.faults).insert(method.to_owned(), fault);
     }
 
-    /// Waits until something is withheld.
+    /// Waits until a response is withheld.
     pub async fn holding(&self) {
         let _ = self.way.held.subscribe().wait_for(Option::is_some).await;
     }
 
-    /// Waits until something is withheld, and cuts its connection.
+    /// Waits until a response is withheld, and cuts its connection.
     pub async fn disconnect(&self) {
         self.holding().await;
         self.way.held.send_replace(None).inspect(|cut| cut.notify_one());
     }
 
-    /// The methods whose answers are still to be lost.
+    /// Returns the methods whose planned faults are still pending.
     pub fn to_be_lost(&self) -> Vec<String> {
         locked(&self.way.faults).keys().cloned().collect()
     }
 
-    /// From now on the agent is one of a later version.
+    /// Makes the agent appear to be of a later version from here on.
     pub fn be_newer(&self) {
         self.way.newer.store(true, Ordering::Relaxed);
     }
@@ -167,7 +168,7 @@ async fn accept(listener: TcpListener, way: Arc<Way>) {
     }
 }
 
-/// Serves a program's connection, until an answer is lost.
+/// Serves a program's connection, until a fault cuts it.
 async fn serve(stream: TcpStream, way: Arc<Way>) {
     let cut = Arc::new(Notify::new());
     let end = Arc::clone(&cut);
@@ -176,13 +177,13 @@ async fn serve(stream: TcpStream, way: Arc<Way>) {
         async move { Ok::<_, Infallible>(carried(request, &way, &cut).await) }
     });
     tokio::select! {
-        // A program may end its connection as it likes.
+        // A program may close its connection in any way.
         _ = http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(stream), service) => {}
         () = end.notified() => {}
     }
 }
 
-/// Carries a request to the agent, and its answer back.
+/// Forwards a request to the agent, and returns the response.
 async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notify>) -> Response<Body> {
     let path = request.uri().path().to_owned();
     let method = path.rsplit('/').next().unwrap_or_default().to_owned();
@@ -198,7 +199,7 @@ async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notif
     let is_watch = matches!(method.as_str(), "WatchValues" | "WatchNames");
     let fault = if is_watch { None } else { locked(&way.faults).remove(&method) };
     if let Some(fault) = fault {
-        // All of it has come, so it was done.
+        // Read the whole response, so the agent has certainly executed the request.
         let _ = answer.into_body().collect().await;
         return way.fail(fault, cut).await;
     }
@@ -228,7 +229,8 @@ async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notif
     Response::from_parts(head, body.boxed_unsync())
 }
 
-/// The answers on a stream of calls, up to one that is to be lost. They are small, and come one at a time: each is a frame.
+/// Forwards the responses on a stream of calls, up to a response with a planned fault. Responses are small and arrive
+/// one at a time, so each is one frame.
 fn lossy(body: Incoming, way: Arc<Way>, cut: Arc<Notify>) -> Body {
     let frames = BodyStream::new(body).then(move |frame| {
         let method = frame.as_ref().ok().and_then(Frame::data_ref).and_then(|data| answered(data));
@@ -251,7 +253,7 @@ fn lossy(body: Incoming, way: Arc<Way>, cut: Arc<Notify>) -> Body {
     StreamBody::new(frames).boxed_unsync()
 }
 
-/// The messages of a watch, up to one without a cursor while a fault is planned.
+/// Forwards the messages of a watch. If a fault is planned, applies it after the first message without a cursor.
 fn breakable(body: Incoming, method: String, way: Arc<Way>, cut: Arc<Notify>) -> Body {
     let mut rest = BytesMut::new();
     let messages = BodyStream::new(body).flat_map(move |frame| {
@@ -277,7 +279,7 @@ fn breakable(body: Incoming, method: String, way: Arc<Way>, cut: Arc<Notify>) ->
     StreamBody::new(frames).boxed_unsync()
 }
 
-/// Takes the first message if it has come whole: a flag, a length of four bytes, and the content.
+/// Takes the first message if it is complete: a flag, a length of four bytes, and the content.
 fn split_message(data: &mut BytesMut) -> Option<Bytes> {
     let length = 5 + data.get(1..5)?.get_u32() as usize;
     (data.len() >= length).then(|| data.split_to(length).freeze())
@@ -289,13 +291,13 @@ fn answered(message: &[u8]) -> Option<String> {
     Some(format!("{call:?}").split_once('(')?.0.to_owned())
 }
 
-/// Cuts the connection; there is no answer.
+/// Cuts the connection, and never responds.
 async fn gone(cut: &Notify) -> Response<Body> {
     cut.notify_one();
     std::future::pending().await
 }
 
-/// The messages of an answer, on their way.
+/// Rewrites the messages of a response in transit.
 struct Messages {
     method: String,
     is_first: bool,
@@ -307,7 +309,7 @@ impl Messages {
         Self { method: method.to_owned(), is_first: true, rest: BytesMut::new() }
     }
 
-    /// Those that have come whole, as a later version would send them.
+    /// Returns the complete messages so far, as a later version would send them.
     fn later(&mut self, data: &[u8]) -> Bytes {
         self.rest.extend_from_slice(data);
         let mut later = BytesMut::new();
@@ -327,7 +329,7 @@ impl Messages {
     }
 }
 
-/// Gives an error another reason.
+/// Replaces the reason of an error.
 fn rename_reason(headers: &mut HeaderMap) {
     let renamed = headers.get(DETAILS).and_then(|details| renamed(details.as_bytes()));
     if let Some(renamed) = renamed.and_then(|text| HeaderValue::from_str(&text).ok()) {

@@ -1,4 +1,4 @@
-//! The driver of the Rust SDK. See `README.md` beside this file for what it is told and what it answers.
+//! Conformance driver of the Rust SDK. See `README.md` beside this file for its requests and responses.
 
 mod rust_caches;
 mod rust_participation;
@@ -27,15 +27,15 @@ use crate::{rust_caches::Caches, rust_participation::Participations};
 
 type Args = Map<String, Value>;
 type Key = (String, String);
-/// A message of a watch as it is answered, with its cursor.
+/// Messages of a watch in the driver's response format, each with its cursor.
 type Messages = Pin<Box<dyn Stream<Item = Result<Value, Error>> + Send>>;
 
 /// Why a step failed.
 enum Failure {
     Sdk(Error),
-    /// It was not done in the time of the step.
+    /// The step timed out.
     Late,
-    /// A fault of the scenario or of this driver.
+    /// An error in the scenario or in this driver.
     Odd(String),
 }
 
@@ -45,7 +45,7 @@ impl<E: Into<Error>> From<E> for Failure {
     }
 }
 
-/// What the scenario has made, by the names that it gave.
+/// Objects that the scenario has created, by their names in the scenario.
 #[derive(Default)]
 struct Driver {
     clients: Mutex<BTreeMap<String, Client>>,
@@ -156,7 +156,7 @@ impl Driver {
         locked(&self.clients).get(&text(args, "client")).cloned().ok_or_else(|| odd("no such client"))
     }
 
-    /// What a client asks.
+    /// Executes a query of a client.
     async fn ask(&self, args: &Args) -> Result<Value, Failure> {
         let client = self.client(args)?;
         let path = text(args, "path");
@@ -247,7 +247,7 @@ impl Driver {
         Ok(answer)
     }
 
-    /// What is done with a session.
+    /// Executes a step on a session.
     async fn hold(&self, args: &Args) -> Result<Value, Failure> {
         let name = text(args, "session");
         let session = locked(&self.sessions).get(&name).cloned().ok_or_else(|| odd("no such session"))?;
@@ -345,7 +345,7 @@ impl Driver {
     }
 }
 
-/// What a wait comes to in the time that the step gives it.
+/// Awaits `wait` within the step's timeout.
 async fn within<T>(args: &Args, wait: impl Future<Output = Result<T, Error>>) -> Result<T, Failure> {
     match seconds(args, "timeout") {
         Some(limit) => Ok(timeout(limit, wait).await.map_err(|_| Failure::Late)??),
@@ -492,7 +492,7 @@ fn text(args: &Args, name: &str) -> String {
     args.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
-/// The value that a step says, or one of so many letters.
+/// Returns the value that a step gives, or a value of `size` letters.
 fn value(args: &Args) -> Vec<u8> {
     match number(args, "size") {
         Some(size) => vec![b'x'; usize::try_from(size).unwrap_or(0)],

@@ -1,4 +1,4 @@
-//! Programs that take part in recovery: each does a phase until it is told to finish it.
+//! Steps of the Rust driver with recovery participants. A participant stays in a phase until a step finishes it.
 
 use std::{
     collections::BTreeMap,
@@ -19,14 +19,14 @@ use tokio::{
 
 use crate::{Args, Failure, locked, number, odd, seconds, text};
 
-/// How long a phase or a notice is waited for when the step does not say: longer than agents take for any change.
+/// Default timeout of a wait for a phase or a notice: longer than agents take for any change.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 type Outcome = Result<(), PhaseError>;
 /// Ends the phase that is under way.
 type Finish = Arc<Mutex<Option<oneshot::Sender<Outcome>>>>;
 
-/// The programs that take part, by their names.
+/// The participants, by name.
 #[derive(Default)]
 pub struct Participations(Mutex<BTreeMap<String, Participation>>);
 
@@ -37,11 +37,11 @@ struct Participation {
     finish: Finish,
 }
 
-/// What a program was told and the scenario has not read.
+/// Queue of a participant's messages that the scenario has not read yet.
 type Told = Arc<tokio::sync::Mutex<mpsc::UnboundedReceiver<Value>>>;
 
 impl Participations {
-    /// Has one take part from now on.
+    /// Starts a participant.
     pub fn begin(&self, client: Client, args: &Args) {
         let (phases, next_phase) = mpsc::unbounded_channel();
         let (notices, next_notice) = mpsc::unbounded_channel();
@@ -54,7 +54,7 @@ impl Participations {
         locked(&self.0).insert(text(args, "participant"), Participation { taking_part, phases, notices, finish });
     }
 
-    /// What is done with one.
+    /// Executes a step on a participant.
     pub async fn step(&self, args: &Args) -> Result<Value, Failure> {
         let name = text(args, "participant");
         let none = || odd("no such program takes part");
@@ -122,7 +122,7 @@ impl Participant for Program {
             Notice::Failed { phase, .. } => json!({"kind": "failed", "phase": word(phase)}),
             _ => json!({"kind": null}),
         };
-        // Nobody reads it when it is not taking part any more.
+        // The receiver is gone when the participation has ended.
         let _ = self.notices.send(shown);
     }
 }

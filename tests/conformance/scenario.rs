@@ -1,4 +1,4 @@
-//! Scenarios as they are written.
+//! File format of the conformance scenarios.
 
 use std::{
     fs,
@@ -9,14 +9,14 @@ use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// What is played.
+/// A conformance scenario.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
-    /// By the name of its file.
+    /// Name of the scenario, from its file name.
     #[serde(skip)]
     pub name: String,
-    /// What it is about, for people.
+    /// Description for people.
     pub about: String,
     /// Whether the cluster is the only site of a cluster of clusters, `eu`.
     #[serde(default)]
@@ -24,17 +24,18 @@ pub struct Scenario {
     /// Whether the agents are in network namespaces, so that they can be cut off. That needs root.
     #[serde(default)]
     pub has_cables: bool,
-    /// One after the other.
+    /// The steps, in order.
     pub steps: Vec<Step>,
 }
 
-/// A step: with `on` a program does something, otherwise the one word that it has says what happens to whom.
+/// A step of a scenario. With the key `on`, a program executes it. Otherwise its only key names an action, and the
+/// value names the target.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(transparent)]
 pub struct Step(pub Map<String, Value>);
 
 impl Step {
-    /// A text of the step.
+    /// Returns the string under `key`.
     pub fn text(&self, key: &str) -> Option<&str> {
         self.0.get(key).and_then(Value::as_str)
     }

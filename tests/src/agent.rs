@@ -1,4 +1,4 @@
-//! One agent: a `quorated` process with a name, a data folder and addresses that stay the same over restarts.
+//! Test handle for one agent: a `quorated` process whose name, data folder and addresses stay the same over restarts.
 
 use std::{
     fs,
@@ -22,7 +22,7 @@ const ANSWER: Duration = Duration::from_secs(30);
 /// How many lines of a log are shown when a test fails.
 const TAIL: usize = 120;
 
-/// How an agent is started.
+/// Start parameters of an agent.
 #[derive(Debug, Clone)]
 pub struct Spec {
     /// Name of the node.
@@ -33,21 +33,22 @@ pub struct Spec {
     pub data: PathBuf,
     /// The file its log goes to.
     pub log: PathBuf,
-    /// Where it serves the API.
+    /// Address of the API.
     pub api: String,
-    /// Where it serves HTTP.
+    /// Address of the HTTP server.
     pub http: String,
-    /// Where it listens for peers: network and address.
+    /// Listeners for peers: network and address.
     pub peers: Vec<(String, String)>,
-    /// Where it looks for peers.
+    /// Seed addresses for discovery.
     pub seeds: Vec<String>,
     /// More flags.
     pub flags: Vec<String>,
-    /// How tests speak TLS with its API; plain text when not at all.
+    /// TLS options for the tests' connections to the API; `None` for plain text.
     pub tls: Option<TlsOptions>,
-    /// A program with arguments that runs the agent, which comes after them, and is replaced by it.
+    /// Wrapper program with its arguments. The agent's command is appended, and the wrapper replaces itself with the
+    /// agent.
     pub launcher: Vec<String>,
-    /// The path by which it is started, if that is not the program under test. See [`Spec::install`].
+    /// Path of the agent's program, if that is not the program under test. See [`Spec::install`].
     pub program: Option<PathBuf>,
     /// The network namespace to run in, and where tests reach the API and HTTP from outside.
     pub inside: Option<Inside>,
@@ -76,7 +77,7 @@ impl Spec {
     /// Gives the agent a configuration file beside its flags.
     ///
     /// # Panics
-    /// When it cannot be written.
+    /// When the file cannot be written.
     pub fn configure(&mut self, text: &str) {
         let file = self.data.with_extension("toml");
         fs::write(&file, text).expect("the folder of the cluster can be written");
@@ -104,7 +105,7 @@ impl Agent {
         agent
     }
 
-    /// One that is to be started later, by [`restart`](Self::restart).
+    /// Creates an agent that [`restart`](Self::restart) starts later.
     pub(crate) fn later(spec: Spec) -> Self {
         let api = spec.inside.as_ref().map_or(&spec.api, |inside| &inside.api);
         let options = spec.client_options([api.clone()]).rounds(1);
@@ -112,16 +113,16 @@ impl Agent {
         Self { spec, client, process: None }
     }
 
-    /// Starts it, again on the same data folder and addresses.
+    /// Starts the agent, again on the same data folder and addresses.
     ///
     /// # Panics
-    /// When it still runs.
+    /// When the agent still runs.
     pub fn restart(&mut self) {
         assert!(self.process.is_none(), "{} still runs", self.spec.name);
         self.process = Some(Process::start(&mut self.spec.command(), &self.spec.log));
     }
 
-    /// Kills it, and starts it with an empty data folder where it finds no peers and they do not find it. Waits for its own view.
+    /// Kills the agent, and restarts it with an empty data folder, isolated from its peers. Waits for its own view.
     ///
     /// # Panics
     /// When the folder cannot be removed.
@@ -134,18 +135,18 @@ impl Agent {
         wait_for(format!("a view at {}", self.name()), LIMIT, async || self.view().await).await;
     }
 
-    /// Has it look for peers there, too, from its next start on.
+    /// Adds a seed, which takes effect at the next start.
     pub fn seek(&mut self, seed: &str) {
         self.spec.seeds.push(seed.to_owned());
     }
 
-    /// How it is started the next time.
+    /// Returns the parameters of the next start, for changes.
     #[must_use]
     pub fn spec_mut(&mut self) -> &mut Spec {
         &mut self.spec
     }
 
-    /// How it is started.
+    /// Returns the start parameters.
     #[must_use]
     pub fn spec(&self) -> &Spec {
         &self.spec
@@ -157,7 +158,7 @@ impl Agent {
         &self.spec.name
     }
 
-    /// Where tests reach its API.
+    /// Returns the address at which tests reach the API.
     #[must_use]
     pub fn api(&self) -> &str {
         self.spec.inside.as_ref().map_or(&self.spec.api, |inside| &inside.api)
@@ -169,7 +170,7 @@ impl Agent {
         format!("unix:{}/api.sock", self.spec.data.display())
     }
 
-    /// Where tests reach its metrics and health.
+    /// Returns the address at which tests reach metrics and health.
     #[must_use]
     pub fn http(&self) -> &str {
         self.spec.inside.as_ref().map_or(&self.spec.http, |inside| &inside.http)
@@ -184,16 +185,16 @@ impl Agent {
     /// A new connection to its API in plain text, for generated stubs.
     ///
     /// # Panics
-    /// When its address is none.
+    /// When the API's address is invalid.
     #[must_use]
     pub fn channel(&self) -> Channel {
         Channel::from_shared(format!("http://{}", self.api())).expect("an address").connect_lazy()
     }
 
-    /// Its view and how far it has come with it.
+    /// Returns the agent's view and the state of that view.
     ///
     /// # Errors
-    /// When it does not answer, or has no view.
+    /// When the agent does not respond, or has no view.
     pub async fn view(&self) -> Result<v1::GetViewResponse, Error> {
         self.client.view().await
     }
@@ -210,29 +211,29 @@ impl Agent {
         self.running().pid()
     }
 
-    /// Kills it as a crash would, and waits until it is gone.
+    /// Kills the agent as a crash would, and waits until it is gone.
     pub fn kill_dash_nine(&mut self) {
         self.running().signal(Signal::KILL);
-        // Dropping it waits for its end.
+        // Dropping the process waits for its end.
         self.process = None;
     }
 
-    /// Freezes it.
+    /// Freezes the agent.
     pub fn sigstop(&self) {
         self.running().signal(Signal::STOP);
     }
 
-    /// Lets it go on.
+    /// Resumes the frozen agent.
     pub fn sigcont(&self) {
         self.running().signal(Signal::CONT);
     }
 
-    /// Asks it to leave the cluster and to end.
+    /// Asks the agent to leave the cluster and to end.
     pub fn sigterm(&self) {
         self.running().signal(Signal::TERM);
     }
 
-    /// Waits until it has ended by itself.
+    /// Waits until the agent has ended by itself.
     pub async fn exit(&mut self) -> ExitStatus {
         let process = self.process.as_mut().expect("it was started");
         let status = process.exit(&self.spec.name).await;
@@ -240,7 +241,7 @@ impl Agent {
         status
     }
 
-    /// What it has logged so far, over all its starts.
+    /// Returns the agent's log so far, over all its starts.
     #[must_use]
     pub fn log(&self) -> String {
         fs::read_to_string(&self.spec.log).unwrap_or_default()
@@ -280,7 +281,7 @@ impl Drop for Agent {
 }
 
 impl Spec {
-    /// What a client of these endpoints needs to speak with such agents.
+    /// Returns the client options for these endpoints of agents with this spec.
     pub(crate) fn client_options(&self, endpoints: impl IntoIterator<Item = String>) -> ClientOptions {
         let options = ClientOptions::new(endpoints);
         match &self.tls {
@@ -309,7 +310,7 @@ impl Spec {
     }
 }
 
-/// A program, by way of its launcher when there is one.
+/// Returns the command for a program, wrapped in the launcher if there is one.
 fn launched(launcher: &[String], program: &Path) -> Command {
     match launcher.split_first() {
         Some((first, rest)) => {
@@ -321,7 +322,8 @@ fn launched(launcher: &[String], program: &Path) -> Command {
     }
 }
 
-/// A program in a network namespace. `ip` replaces itself with it, so the process id is that of the program.
+/// Returns the command for a program in a network namespace. `ip` replaces itself with the program, so the process id
+/// is the program's.
 pub(crate) fn in_namespace(namespace: &str, program: &Path) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", namespace]).arg(program);

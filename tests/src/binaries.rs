@@ -1,5 +1,5 @@
-//! The programs under test, built once for each test process so that they are never old; or, to test programs that were
-//! built elsewhere, those in the folder that `QUORATE_TEST_PROGRAMS` names.
+//! Locates the programs under test. Each test process builds them once, so they are never stale. To test programs that
+//! were built elsewhere, set `QUORATE_TEST_PROGRAMS` to their folder.
 
 use std::{
     env,
@@ -8,18 +8,18 @@ use std::{
     sync::OnceLock,
 };
 
-/// Names the folder of programs that are to be tested as they are.
+/// Environment variable with the folder of prebuilt programs to test.
 const GIVEN: &str = "QUORATE_TEST_PROGRAMS";
 /// Lists the folders with the programs of previous releases.
 const PREVIOUS: &str = "QUORATE_PREVIOUS_PROGRAMS";
 
-/// Where the programs are.
+/// Paths of the programs.
 pub(crate) struct Binaries {
     pub(crate) quorated: PathBuf,
     pub(crate) quorate: PathBuf,
 }
 
-/// Builds the programs, when this process has not done so yet: before something whose time is taken.
+/// Builds the programs, unless this process has done so already. Call it before a timed measurement.
 ///
 /// # Panics
 /// When they cannot be built.
@@ -55,7 +55,7 @@ pub fn previous_programs() -> Vec<PathBuf> {
     folders
 }
 
-/// The programs, fresh.
+/// Returns the programs, and builds them at the first call.
 ///
 /// # Panics
 /// When they cannot be built.
@@ -76,7 +76,7 @@ fn find() -> Result<Binaries, String> {
     Ok(Binaries { quorated: program("quorated")?, quorate: program("quorate")? })
 }
 
-/// Builds them with the profile of this test, and returns the folder they are in.
+/// Builds the programs with the profile of this test, and returns their folder.
 fn build() -> Result<PathBuf, String> {
     let folder = profile_folder();
     let profile = folder.file_name().and_then(|name| name.to_str()).unwrap_or("debug");

@@ -1,4 +1,4 @@
-//! A cluster that something is done to which must not disturb it.
+//! Checks that a cluster stays undisturbed by a test's input: the same view, and bounded memory.
 
 use std::fs;
 
@@ -6,10 +6,10 @@ use quorate::v1;
 
 use crate::{agent::Agent, cluster::Cluster, streams::StreamChecker, views::id_of};
 
-/// Most memory of an agent under any input, in bytes: far more than it needs, and far less than what is thrown at it.
+/// Maximum memory of an agent under any input, in bytes: far more than it needs, and far less than the tests send.
 const MEMORY: u64 = 400 * 1024 * 1024;
 
-/// What is so before it begins.
+/// State of the cluster before the test's input.
 #[derive(Debug)]
 pub struct Calm {
     checker: StreamChecker,
@@ -24,10 +24,11 @@ impl Calm {
         Self { checker, view }
     }
 
-    /// Afterwards: the same view, no stream has told of another, and no agent has grown beyond all measure.
+    /// Checks that the view is unchanged, that no stream has reported another view, and that no agent has exceeded
+    /// `MEMORY`.
     ///
     /// # Panics
-    /// With what is otherwise.
+    /// When a check fails.
     pub async fn after(self, cluster: &Cluster) {
         assert_eq!(id_of(&cluster.agree_all().await), id_of(&self.view), "the view changed");
         for agent in cluster.agents() {

@@ -1,4 +1,4 @@
-//! Running the command line client `quorate`.
+//! Runs the command line client `quorate` in tests.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -20,7 +20,7 @@ pub struct Cli {
     program: Option<PathBuf>,
 }
 
-/// What a command said, and how it ended.
+/// Output and exit code of a command.
 #[derive(Debug)]
 pub struct Output {
     /// Its exit code.
@@ -32,12 +32,12 @@ pub struct Output {
 }
 
 impl Cli {
-    /// With these endpoints.
+    /// Creates a runner with these endpoints.
     pub fn new(endpoints: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self { endpoints: endpoints.into_iter().map(Into::into).collect(), program: None }
     }
 
-    /// The same with another `quorate` than the one under test.
+    /// Uses another `quorate` program than the one under test.
     #[must_use]
     pub fn program(self, program: PathBuf) -> Self {
         Self { program: Some(program), ..self }
@@ -75,7 +75,7 @@ impl Cli {
         text.lines().map(read).collect()
     }
 
-    /// Starts a command and leaves it to the caller; it is killed when that is dropped.
+    /// Starts a command. The process is killed when the caller drops the returned child.
     #[must_use]
     pub fn start(&self, args: &[&str]) -> Child {
         self.command(args).spawn().expect("quorate can be run")
@@ -104,7 +104,7 @@ async fn finish(command: &mut Command) -> Output {
     Output { code, stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
-/// A command that goes on.
+/// A long-running command.
 #[derive(Debug)]
 pub struct Following {
     child: Child,
@@ -124,12 +124,12 @@ impl Following {
         kill_process(pid.expect("it runs"), signal).expect("it can be signalled");
     }
 
-    /// Takes it from the processor, for good.
+    /// Suspends the process for good.
     pub fn pause(&self) {
         self.signal(Signal::STOP);
     }
 
-    /// Interrupts it as Ctrl-C does, and returns its exit code.
+    /// Interrupts the command as Ctrl-C does, and returns its exit code.
     pub async fn interrupt(mut self) -> Option<i32> {
         self.signal(Signal::INT);
         timeout(LIMIT, self.child.wait()).await.expect("it ends").expect("it can be waited for").code()

@@ -1,4 +1,4 @@
-//! The floor: what gRPC alone costs, with a server in a process of its own that does nothing but answer.
+//! Baseline benchmark: the cost of gRPC alone, against an echo server in a separate process.
 
 use std::{
     io::{BufRead, BufReader, Read, stdin},
@@ -22,10 +22,10 @@ use tonic::{
     transport::{Server, server::TcpIncoming},
 };
 
-/// Round trips that do not count.
+/// Number of warm-up round trips.
 const WARM: usize = 200;
 
-/// Seconds of so many round trips, on one stream and as calls.
+/// Measures `count` round trips in seconds, on one stream and as separate calls.
 ///
 /// # Errors
 /// When the server cannot be started or reached.
@@ -51,7 +51,7 @@ pub(super) async fn measure(count: usize) -> Result<[Vec<f64>; 2], String> {
     Ok([stream, calls].map(|all| all[WARM..].to_vec()))
 }
 
-/// A process that runs until this is dropped, or this process ends.
+/// Process of the echo server. It runs until this value is dropped or the benchmark ends.
 pub(crate) struct BareServer {
     child: Child,
     pub(crate) address: String,
@@ -77,10 +77,10 @@ impl Drop for BareServer {
     }
 }
 
-/// Prints where it serves, and does so until the input ends.
+/// Prints the server's address, and serves until standard input ends.
 ///
 /// # Errors
-/// When it cannot.
+/// When the server fails.
 pub(crate) async fn serve() -> anyhow::Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("{}", listener.local_addr()?);
@@ -91,7 +91,7 @@ pub(crate) async fn serve() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Answers at once.
+/// gRPC service that responds immediately.
 struct Echo;
 
 fn unused<T>() -> Result<Response<T>, Status> {

@@ -1,4 +1,4 @@
-//! Three members of Quorate or etcd, and clients that use them as their own users would.
+//! A three-member cluster of Quorate or etcd, and clients that use each system the way its users would.
 
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use quorate_tests::{Cluster, Plan};
 use super::measure::System;
 use crate::etcd::{Api, Members, Watch as EtcdWatch};
 
-/// Most connections that many clients share.
+/// Maximum number of connections that the clients share.
 const CONNECTIONS: usize = 64;
-/// Long enough not to matter; Quorate's clients keep theirs alive, etcd's need not within a run.
+/// Session lifetime, long enough not to matter. Quorate's clients send keep-alives; etcd's need none within a run.
 const TTL: Duration = Duration::from_secs(600);
 
-/// Members that run until this is dropped.
+/// A cluster that runs until this value is dropped.
 pub(super) enum Group {
     Quorate(Cluster, String),
     Etcd(Members, usize),
@@ -41,7 +41,7 @@ impl Group {
         }
     }
 
-    /// Where the members serve, the one that leads first.
+    /// Returns the endpoints of the members, the leader's first.
     pub(super) fn endpoints(&self) -> Vec<String> {
         match self {
             Self::Quorate(cluster, holder) => cluster.endpoints(holder),
@@ -51,7 +51,7 @@ impl Group {
         }
     }
 
-    /// A connection to a member, counted from the one that leads.
+    /// Connects to a member; member 0 is the leader.
     pub(super) fn connect(&self, member: usize) -> Result<Connection, String> {
         let endpoint = self.endpoints().into_iter().cycle().nth(member).unwrap_or_default();
         match self {
@@ -63,12 +63,12 @@ impl Group {
         }
     }
 
-    /// A client of a member with a connection of its own.
+    /// Creates a client of a member, with its own connection.
     pub(super) async fn client(&self, member: usize) -> Result<Client, String> {
         self.connect(member)?.session(TTL).await
     }
 
-    /// So many clients, spread over all members, over a fair number of connections.
+    /// Creates `count` clients, spread over all members and at most `CONNECTIONS` connections.
     pub(super) async fn clients(&self, count: usize) -> Result<Vec<Client>, String> {
         let connections: Vec<_> = (0..count.min(CONNECTIONS)).map(|n| self.connect(n)).collect::<Result<_, _>>()?;
         let mut clients = Vec::new();
@@ -79,7 +79,7 @@ impl Group {
     }
 }
 
-/// A connection.
+/// Connection to one member.
 #[derive(Clone)]
 pub(super) enum Connection {
     Quorate(Sdk),
@@ -102,13 +102,13 @@ impl Connection {
         }
     }
 
-    /// Watches what begins with `prefix`; on return the watch is there.
+    /// Watches the paths that begin with `prefix`. The watch is established on return.
     pub(super) async fn watch(&self, prefix: &str) -> Result<Watch, String> {
         match self {
             Self::Quorate(sdk) => {
                 let watch = sdk.watch_names(NameWatchOptions::new(prefix)).map_err(|why| why.to_string())?;
                 let mut watch = Watch::Quorate(watch);
-                // The snapshot.
+                // Skip the snapshot.
                 watch.next().await?;
                 Ok(watch)
             }
@@ -127,7 +127,7 @@ pub(super) enum Watch {
 }
 
 impl Watch {
-    /// What is told next: names or keys, and whether they are gone. Nothing of what says nothing.
+    /// Returns the next changes: names or keys, and whether each was removed. Empty for a message without changes.
     pub(super) async fn next(&mut self) -> Result<Vec<(String, bool)>, String> {
         match self {
             Self::Etcd(watch) => watch.next().await.map_err(|why| why.to_string()),
@@ -152,7 +152,7 @@ pub(super) enum Client {
     Etcd(Api, i64),
 }
 
-/// What gives up a lock.
+/// Key that releases a lock.
 pub(super) struct Held(Vec<u8>);
 
 impl Client {
@@ -173,7 +173,7 @@ impl Client {
         }
     }
 
-    /// Binds a name that nobody else has.
+    /// Binds a name exclusively.
     pub(super) async fn bind(&mut self, path: &str, value: &str) -> Result<(), String> {
         match self {
             Self::Quorate(session) => session.bind(path, value).await.map(drop).map_err(|why| why.to_string()),
@@ -185,7 +185,7 @@ impl Client {
         }
     }
 
-    /// Gives what it bound another value.
+    /// Changes the value of a name that this client has bound.
     pub(super) async fn change(&mut self, path: &str, value: &str) -> Result<(), String> {
         match self {
             Self::Quorate(_) => self.bind(path, value).await,
@@ -204,7 +204,7 @@ impl Client {
 /// A participant of a barrier.
 pub(super) enum Party {
     Quorate(Session, BarrierPlan),
-    /// etcd has no barrier of many; this is the usual recipe: a key for each participant, and a watch of all of them.
+    /// etcd has no multi-party barrier. This is the usual recipe: a key for each participant, and a watch of all keys.
     Etcd {
         api: Api,
         lease: i64,
@@ -213,10 +213,10 @@ pub(super) enum Party {
     },
 }
 
-/// What a participant has seen come and go.
+/// Counts of the arrivals and departures that a participant has seen.
 pub(super) struct Seen {
     watch: EtcdWatch,
-    /// By how many more both rise in each round.
+    /// Number of participants; both counts rise by this much in each round.
     size: usize,
     came: usize,
     gone: usize,
@@ -242,7 +242,7 @@ impl Party {
         }
     }
 
-    /// Comes, and waits until all are there.
+    /// Enters the barrier, and waits until all participants have entered.
     pub(super) async fn enter(&mut self, path: &str) -> Result<(), String> {
         match self {
             Self::Quorate(session, plan) => {
@@ -257,7 +257,7 @@ impl Party {
         }
     }
 
-    /// Leaves, and waits until all are out.
+    /// Leaves the barrier, and waits until all participants have left.
     pub(super) async fn leave(&mut self, path: &str) -> Result<(), String> {
         match self {
             Self::Quorate(session, _) => session.leave_barrier(path).await.map(drop).map_err(|why| why.to_string()),
@@ -269,7 +269,7 @@ impl Party {
         }
     }
 
-    /// Makes ready for the next round, where leaving is no part of it.
+    /// Resets a single barrier for the next round.
     pub(super) async fn clear(&mut self, path: &str) -> Result<(), String> {
         match self {
             Self::Quorate(..) => Ok(()),

@@ -1,8 +1,8 @@
-//! What is measured, and what was seen.
+//! Operations of the coordination benchmark, and their results.
 
 use std::fmt;
 
-/// Who is measured.
+/// System under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum System {
     Quorate,
@@ -10,34 +10,36 @@ pub(super) enum System {
     ZooKeeper,
 }
 
-/// What is measured.
+/// Measured operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum What {
-    /// A message on an open stream to a bare server, and its answer.
+    /// A round trip on an open stream to a bare server.
     Stream,
-    /// A call of a bare server.
+    /// A call to a bare server.
     Call,
-    /// Acquire and release, so many clients with a lock each.
+    /// Acquire and release, by this many clients with a lock each.
     Lock(usize),
-    /// Acquire and release, 64 clients, beside so many watchers of other paths.
+    /// Acquire and release by 64 clients, beside this many watchers of other paths.
     LockWatched(usize),
-    /// Acquire and release with so many members, one client.
+    /// Acquire and release by one client, in a cluster of this many members.
     LockAmong(usize),
-    /// From a release until the next in the queue has it, at another member; held for so many milliseconds before.
+    /// Time from a release until the next waiter, at another member, has the lock. The lock is first held for this many
+    /// milliseconds.
     HandOff(u64),
-    /// A key or name that nobody else has, for as long as a session lasts.
+    /// Creation of an exclusive key or name that lasts as long as its session.
     Bind,
-    /// Until the last of so many is through.
+    /// Time until the last of this many participants has passed a barrier.
     Barrier(usize),
-    /// The same in and out again.
+    /// Like `Barrier`, but the participants enter and leave.
     DoubleBarrier(usize),
-    /// Until the last of so many watchers knows of a change.
+    /// Time until the last of this many watchers has received a change.
     FanOut(usize),
-    /// From the last sign of life of a session of so many seconds until a watcher sees what it held go.
+    /// Time from a session's last activity until a watcher sees its names removed. The session's lifetime is this many
+    /// seconds.
     Expiry(u64),
-    /// From kill -9 of a program that leads until the next one does.
+    /// Time from kill -9 of the leading program until the next program leads.
     Succession,
-    /// The same with a session that is tied to the program.
+    /// Like `Succession`, with a session that is tied to the program.
     TiedSuccession,
 }
 
@@ -45,14 +47,14 @@ impl System {
     pub(super) const ALL: [Self; 3] = [Self::Quorate, Self::Etcd, Self::ZooKeeper];
 }
 
-/// What was seen of one system.
+/// Results of one operation on one system.
 #[derive(Debug, Clone)]
 pub(super) struct Figure {
     pub(super) system: System,
     pub(super) what: What,
-    /// Seconds, of each time that it was done, sorted.
+    /// Duration of each operation in seconds, sorted.
     seconds: Vec<f64>,
-    /// How often all clients together did it in a second.
+    /// Operations per second, over all clients.
     pub(super) per_second: Option<f64>,
     turns: u32,
 }
@@ -72,7 +74,7 @@ impl Figure {
         self.seconds.sort_by(f64::total_cmp);
     }
 
-    /// Below which this share of all are; 0.5 is the median.
+    /// Returns the quantile at `share`; 0.5 is the median.
     pub(super) fn at(&self, share: f64) -> Option<f64> {
         let last = self.seconds.len().checked_sub(1)?;
         self.seconds.get((share * last as f64).round() as usize).copied()

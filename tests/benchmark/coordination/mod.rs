@@ -1,4 +1,4 @@
-//! What locks, names, barriers and watches cost, beside etcd and ZooKeeper.
+//! Benchmark of locks, names, barriers and watches, compared with etcd and ZooKeeper.
 //!
 //! ```text
 //!   mod --> floor: gRPC alone
@@ -27,24 +27,25 @@ use self::{
 };
 use crate::{args::Plan, machine::Machine, measure::guarded, run::CALM, systems::is_there};
 
-/// Members of the larger cluster.
+/// Number of members in the larger cluster.
 const MANY: usize = 32;
 
-/// How often the systems take turns at locks and watchers. The speed of a shared host changes within seconds.
+/// Number of turns that the systems take in the lock and watcher measurements. The speed of a shared host changes
+/// within seconds.
 const TURNS: usize = 5;
 
-/// Most time for one thing.
+/// Timeout of one measurement.
 const LIMIT: Duration = Duration::from_secs(180);
 
-/// All that was measured.
+/// All results of the benchmark.
 #[derive(Debug, Default)]
 struct Findings {
     figures: Vec<Figure>,
-    /// What did not work, and what was left out.
+    /// Notes on failed and skipped measurements.
     notes: Vec<String>,
 }
 
-/// Measures all of it, and returns the report.
+/// Runs the benchmark, and returns the report.
 ///
 /// # Errors
 /// When the report cannot be written.
@@ -79,7 +80,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
     Ok(report::write(plan, machine, &run.found)?)
 }
 
-/// Within a time that is far more than enough: nothing that waits for ever ends the whole.
+/// Runs `work` with a generous timeout, so that a hung measurement does not block the benchmark.
 async fn bounded<T>(work: impl Future<Output = Result<T, String>>) -> Result<Result<T, String>, String> {
     let limited = async { timeout(LIMIT, work).await.unwrap_or_else(|_| Err("took too long".to_owned())) };
     guarded(limited).await
@@ -162,7 +163,7 @@ impl Run<'_> {
         }
     }
 
-    /// A lock among many members, whose agents share the machine.
+    /// Measures a lock in a large cluster whose agents share the machine.
     async fn many(&mut self) {
         let taken = async {
             let group = Group::start(System::Quorate, MANY).await?;

@@ -1,4 +1,5 @@
-//! A plot for each thing that was measured: how many of all times were below how much, one line a system.
+//! Plots of the coordination benchmark: the cumulative distribution of each operation's times, with one line per
+//! system.
 
 use std::path::Path;
 
@@ -12,10 +13,10 @@ use super::{
 use crate::spread::Spread;
 
 const SIZE: (u32, u32) = (640, 400);
-/// Points of a line.
+/// Number of points in a line.
 const POINTS: u32 = 100;
 
-/// The name of the file for one thing.
+/// Returns the file name of an operation's plot.
 pub(super) fn name(what: What) -> String {
     let words = what.to_string().to_lowercase();
     let name: String = words.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
@@ -26,7 +27,7 @@ pub(super) fn name(what: What) -> String {
 /// Writes all plots.
 ///
 /// # Errors
-/// When one cannot be written.
+/// When a plot cannot be written.
 pub(super) fn draw(folder: &Path, found: &Findings) -> anyhow::Result<()> {
     for what in found.things() {
         let path = folder.join(name(what));

@@ -1,4 +1,4 @@
-//! The report: `coordination.md` for people, `coordination.csv` with every time.
+//! Report of the coordination benchmark: `coordination.md` for people, and `coordination.csv` with every sample.
 
 use std::{collections::BTreeSet, fmt::Write, fs, io};
 
@@ -46,7 +46,7 @@ impl Findings {
         self.figures.iter().find(|figure| figure.system == system && figure.what == what)
     }
 
-    /// What was measured of anybody.
+    /// Returns the operations that were measured on any system.
     pub(super) fn things(&self) -> BTreeSet<What> {
         self.figures.iter().map(|figure| figure.what).collect()
     }
@@ -55,7 +55,7 @@ impl Findings {
         self.figure(system, what)?.at(0.5)
     }
 
-    /// How many times as long another one took.
+    /// Returns the ratio of another system's median time to Quorate's.
     fn times(&self, other: System, what: What) -> Option<f64> {
         Some(self.median(other, what)? / self.median(System::Quorate, what)?)
     }
@@ -125,7 +125,7 @@ impl Findings {
         table(&["", "Quorate", "etcd (Quorate: times as many)", "ZooKeeper (Quorate: times as many)"], rows)
     }
 
-    /// Every time, least first, in seconds.
+    /// Returns every sample as CSV, in seconds, shortest first.
     fn raw(&self) -> String {
         let mut text = String::from("system,what,seconds\n");
         for figure in &self.figures {

@@ -1,4 +1,4 @@
-//! Each thing that is measured, done again and again.
+//! Measurement loops of the coordination benchmark, one for each operation.
 
 use std::{
     process::{Child, Command, Stdio},
@@ -16,10 +16,11 @@ use tokio::{
 
 use super::group::{Client, Group, Party, Watch};
 
-/// From when a program has a lock until it is killed, at least; at most twice that.
+/// Minimum time that a program holds the lock before it is killed. The maximum is twice as long.
 const QUEUED: Duration = Duration::from_millis(700);
 
-/// Clients that take and release a lock each, over and over; how long each time took, and how often in a second.
+/// Lets each client acquire and release its own lock in a loop. Returns the time of each cycle, and the cycles per
+/// second.
 pub(super) async fn lock(group: &Group, clients: usize, time: Duration) -> Result<(Vec<f64>, f64), String> {
     let all = if clients == 1 { vec![group.client(0).await?] } else { group.clients(clients).await? };
     press(all.clone(), time / 4).await?;
@@ -29,7 +30,7 @@ pub(super) async fn lock(group: &Group, clients: usize, time: Duration) -> Resul
     Ok((taken, rate))
 }
 
-/// The same for 64 clients, while so many watchers wait for changes of other paths.
+/// Like `lock` with 64 clients, while `watchers` watchers wait for changes of other paths.
 pub(super) async fn lock_watched(group: &Group, watchers: usize, time: Duration) -> Result<(Vec<f64>, f64), String> {
     let mut tasks = JoinSet::new();
     for mut watch in watch_all(group, (0..watchers).map(|n| format!("quiet/{n}/"))).await? {
@@ -42,7 +43,7 @@ pub(super) async fn lock_watched(group: &Group, watchers: usize, time: Duration)
     }
 }
 
-/// A watch of each prefix, over ten connections.
+/// Opens a watch of each prefix, over ten connections.
 async fn watch_all(group: &Group, prefixes: impl Iterator<Item = String>) -> Result<Vec<Watch>, String> {
     let connections: Vec<_> = (0..10).map(|n| group.connect(n)).collect::<Result<_, _>>()?;
     let opened = prefixes.zip(connections.iter().cycle());
@@ -68,7 +69,7 @@ async fn press(clients: Vec<Client>, time: Duration) -> Result<Vec<f64>, String>
     all.map(|all| all.concat())
 }
 
-/// A lock goes to and fro between clients of two members, each of which holds it for a while.
+/// Measures the hand-off of a lock between clients of two members. Each client holds the lock for `held`.
 pub(super) async fn hand_off(group: &Group, held: Duration, rounds: usize) -> Result<Vec<f64>, String> {
     let (mut one, mut two) = (group.client(0).await?, group.client(1).await?);
     let path = "handed";
@@ -96,7 +97,7 @@ pub(super) async fn hand_off(group: &Group, held: Duration, rounds: usize) -> Re
     Ok(taken)
 }
 
-/// A name that nobody else has is bound, and given up again, which does not count.
+/// Measures the binding of an exclusive name. The release of the name is not timed.
 pub(super) async fn bind(group: &Group, rounds: usize) -> Result<Vec<f64>, String> {
     let mut client = group.client(0).await?;
     let mut taken = Vec::new();
@@ -110,7 +111,8 @@ pub(super) async fn bind(group: &Group, rounds: usize) -> Result<Vec<f64>, Strin
     Ok(taken)
 }
 
-/// Participants that meet, each through the next member; how long each took from when all were ready.
+/// Measures a barrier whose participants are spread over the members. Each participant's time starts when all are
+/// ready.
 pub(super) async fn barrier(group: &Group, size: usize, double: bool, rounds: usize) -> Result<Vec<f64>, String> {
     let path = format!("barrier/{size}/{double}");
     let ready = Arc::new(Barrier::new(size));
@@ -139,20 +141,21 @@ pub(super) async fn barrier(group: &Group, size: usize, double: bool, rounds: us
     all.map(|all| all.concat())
 }
 
-/// A value changes, and so many watch it; how long until the last of them knows.
+/// Measures the time from a change of a value until the last of `watchers` watchers has received it.
 pub(super) async fn fan_out(group: &Group, watchers: usize, rounds: usize) -> Result<Vec<f64>, String> {
     let mut writer = group.client(0).await?;
     let path = "watched";
     writer.bind(path, "0").await?;
     let (tell, mut told) = mpsc::unbounded_channel();
-    // A task each, as they would be apart. They outlive the rounds: to start them is not part of the time.
+    // One task per watcher, as if they were separate programs. The tasks outlive the rounds, so their start is not
+    // timed.
     let mut tasks = JoinSet::new();
     for mut watch in watch_all(group, std::iter::repeat_n(path.to_owned(), watchers)).await? {
         let tell = tell.clone();
         tasks.spawn(async move { while tell.send(next_change(&mut watch).await.map(|_| Instant::now())).is_ok() {} });
     }
     let mut taken = Vec::new();
-    // The first round shows that all tasks are waiting.
+    // The first round only confirms that all tasks are waiting.
     for round in 0..=rounds {
         let start = Instant::now();
         writer.change(path, &round.to_string()).await?;
@@ -176,7 +179,7 @@ async fn next_change(watch: &mut Watch) -> Result<Vec<(String, bool)>, String> {
     }
 }
 
-/// Sessions that nobody keeps alive; how long until a watcher sees their names go. All at once.
+/// Measures the time until a watcher sees the names of abandoned sessions removed. All rounds run concurrently.
 pub(super) async fn expiry(group: &Group, ttl: Duration, rounds: usize) -> Result<Vec<f64>, String> {
     let connection = group.connect(0)?;
     let watcher = group.connect(1)?;
@@ -193,7 +196,8 @@ pub(super) async fn expiry(group: &Group, ttl: Duration, rounds: usize) -> Resul
     try_join_all((0..rounds).map(one)).await
 }
 
-/// A program that has a lock, with a session of a second, is killed; how long until the next one in the queue has it.
+/// Kills a program that holds a lock with a one-second session, and measures the time until the next waiter has the
+/// lock.
 pub(super) async fn succession(group: &Group, tied: bool, rounds: usize) -> Result<Vec<f64>, String> {
     let mut taken = Vec::new();
     for round in 0..rounds {
@@ -203,7 +207,7 @@ pub(super) async fn succession(group: &Group, tied: bool, rounds: usize) -> Resu
         next_change(&mut watch).await?;
         let mut next = group.client(1).await?;
         let waiting = tokio::spawn(async move { next.lock(&path).await.map(|_| Instant::now()) });
-        // It is in the queue by then, and the program was heard of at some time before.
+        // After this pause the waiter is queued, and the program's last keep-alive lies a random time back.
         sleep(QUEUED + QUEUED.mul_f64(fastrand::f64())).await;
         let start = Instant::now();
         program.kill();
@@ -213,7 +217,7 @@ pub(super) async fn succession(group: &Group, tied: bool, rounds: usize) -> Resu
     Ok(taken)
 }
 
-/// A program that holds a lock, as scripts would have it.
+/// A command-line program that holds a lock, as in a script.
 enum Program {
     Quorate(Box<Following>),
     Etcd(Child),
@@ -232,7 +236,7 @@ impl Program {
         child.map(Self::Etcd).map_err(|why| format!("etcdctl cannot be started: {why}"))
     }
 
-    /// With signal 9.
+    /// Kills the program with signal 9.
     fn kill(self) {
         match self {
             Self::Quorate(running) => drop(running),

@@ -1,4 +1,4 @@
-//! ZooKeeper, measured by a program in Python: kazoo is what most of its users outside of Java have.
+//! Measures ZooKeeper with a Python program. It uses kazoo, the client of most ZooKeeper users outside Java.
 
 use std::{path::Path, process::Stdio, time::Duration};
 
@@ -11,12 +11,12 @@ use tokio::{
 use super::measure::{Figure, System, What};
 
 const PROGRAM: &str = include_str!("zookeeper.py");
-/// Debian's Python, for which Debian's kazoo is.
+/// Debian's Python, which Debian's kazoo is installed for.
 const PYTHON: &str = "/usr/bin/python3";
-/// For all of it.
+/// Timeout of the whole measurement.
 const LIMIT: Duration = Duration::from_secs(900);
 
-/// Whether all that is needed is installed.
+/// Whether ZooKeeper and the tools to measure it are installed.
 pub(super) fn is_there() -> bool {
     let kazoo = std::process::Command::new(PYTHON).args(["-c", "import kazoo"]).stderr(Stdio::null()).status();
     Path::new("/usr/share/java/zookeeper.jar").exists()
@@ -24,7 +24,7 @@ pub(super) fn is_there() -> bool {
         && kazoo.is_ok_and(|status| status.success())
 }
 
-/// Measures it, and tells each figure.
+/// Measures ZooKeeper, and passes each figure to `tell`.
 ///
 /// # Errors
 /// When the program cannot be run, or fails.

@@ -1,4 +1,4 @@
-//! Leases, locks, exclusive keys and watches.
+//! etcd client for leases, locks, exclusive keys and watches.
 
 use futures_util::stream;
 use tonic::{Request, Status, Streaming, codegen::http::uri::PathAndQuery};
@@ -7,33 +7,33 @@ use tonic_prost::ProstCodec;
 use super::{Api, Nothing, Put};
 
 impl Api {
-    /// Takes a lease for so many seconds.
+    /// Takes a lease for `seconds`.
     ///
     /// # Errors
-    /// When it is refused or not answered, as with all that follow.
+    /// When the request is refused or not answered. The same holds for the methods below.
     pub(crate) async fn grant(&mut self, seconds: i64) -> Result<i64, Status> {
         let granted: LeaseGranted = self.ask("/etcdserverpb.Lease/LeaseGrant", LeaseGrant { ttl: seconds }).await?;
         Ok(granted.id)
     }
 
-    /// Takes a lock, and returns the key by which it is given up.
+    /// Acquires a lock, and returns the key that releases it.
     pub(crate) async fn lock(&mut self, name: &str, lease: i64) -> Result<Vec<u8>, Status> {
         let locked: Locked = self.ask("/v3lockpb.Lock/Lock", Lock { name: name.into(), lease }).await?;
         Ok(locked.key)
     }
 
-    /// Gives up a lock.
+    /// Releases a lock.
     pub(crate) async fn unlock(&mut self, key: Vec<u8>) -> Result<(), Status> {
         self.ask::<_, Nothing>("/v3lockpb.Lock/Unlock", Unlock { key }).await.map(drop)
     }
 
-    /// Gives a key a value, for as long as a lease lasts.
+    /// Writes a key that lasts as long as a lease.
     pub(crate) async fn put_leased(&mut self, key: &str, value: &str, lease: i64) -> Result<(), Status> {
         let put = Put { key: key.into(), value: value.into(), lease };
         self.ask::<_, Nothing>("/etcdserverpb.KV/Put", put).await.map(drop)
     }
 
-    /// The same, if nobody has it; whether that was so.
+    /// Like `put_leased`, but only if the key does not exist. Returns whether the key was written.
     pub(crate) async fn put_if_absent(&mut self, key: &str, value: &str, lease: i64) -> Result<bool, Status> {
         let put = Put { key: key.into(), value: value.into(), lease };
         let absent = Compare { key: key.into(), version: Some(0) };
@@ -72,11 +72,11 @@ impl Api {
     }
 }
 
-/// A watch.
+/// Stream of changes to the watched keys.
 pub(crate) struct Watch(Streaming<WatchResponse>);
 
 impl Watch {
-    /// What changes next: keys, and whether they are gone.
+    /// Returns the next changes: keys, and whether each was deleted.
     pub(crate) async fn next(&mut self) -> Result<Vec<(String, bool)>, Status> {
         let changed = self.0.message().await?.ok_or_else(|| Status::unavailable("the watch ended"))?;
         let one = |event: Event| (event.kv.map(|kv| String::from_utf8_lossy(&kv.key).into_owned()), event.kind == 1);
@@ -130,7 +130,7 @@ struct Txn {
     success: Vec<RequestOp>,
 }
 
-/// `etcdserverpb.Compare`: that the version, the default target, is equal, the default result.
+/// `etcdserverpb.Compare` with the default target (version) and the default result (equal).
 #[derive(Clone, PartialEq, prost::Message)]
 struct Compare {
     #[prost(bytes = "vec", tag = "3")]
@@ -153,7 +153,7 @@ struct TxnDone {
     succeeded: bool,
 }
 
-/// What `etcdserverpb.DeleteRangeRequest` and `WatchCreateRequest` have in common.
+/// Fields that `etcdserverpb.DeleteRangeRequest` and `WatchCreateRequest` have in common.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Keys {
     #[prost(bytes = "vec", tag = "1")]
@@ -181,7 +181,7 @@ struct WatchResponse {
 /// `mvccpb.Event`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Event {
-    /// 1 when the key is gone.
+    /// 1 when the key was deleted.
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(message, optional, tag = "2")]

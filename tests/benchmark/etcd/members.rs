@@ -1,4 +1,4 @@
-//! Members of etcd as processes: on this machine's loopback, or in a laboratory whose networks can be cut.
+//! Runs etcd members as processes: on the loopback interface, or in a `Lab` whose networks can be cut.
 
 use std::{
     fs::OpenOptions,
@@ -15,10 +15,10 @@ use super::{Api, LIMIT, MemberStatus, PAUSE};
 use crate::systems::tail;
 
 const HOST: &str = "127.0.0.1";
-/// Where members in a laboratory listen to each other.
+/// Peer port of the members in a `Lab`.
 const PEER_PORT: u16 = 2380;
 
-/// Running members; all end when this is dropped.
+/// Running members; all end when this value is dropped.
 pub(crate) struct Members {
     places: Vec<Place>,
     children: Vec<Child>,
@@ -28,15 +28,15 @@ pub(crate) struct Members {
 
 /// The addresses of a member.
 struct Place {
-    /// Where it listens to its peers, and to clients.
+    /// Listen addresses for peers and for clients.
     peer: String,
     listen: String,
-    /// Where clients reach it.
+    /// Address that clients connect to.
     api: String,
 }
 
 impl Members {
-    /// Starts so many on loopback.
+    /// Starts `size` members on loopback.
     ///
     /// # Errors
     /// When they cannot be started.
@@ -49,7 +49,7 @@ impl Members {
         Self::at((0..size).map(place).collect(), None)
     }
 
-    /// Starts one on each node of a laboratory.
+    /// Starts a member on each node of a `Lab`.
     ///
     /// # Errors
     /// When they cannot be started.
@@ -86,51 +86,51 @@ impl Members {
         command.args(["--listen-client-urls", listen, "--advertise-client-urls", listen]);
         command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
         command.args(["--initial-cluster", &all.collect::<Vec<_>>().join(","), "--initial-cluster-state", "new"]);
-        // A million values of 2 kB are more than the 2 GB that it allows by default.
+        // A million values of 2 kB exceed etcd's default quota of 2 GB.
         command.env("ETCD_QUOTA_BACKEND_BYTES", "8589934592");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         command.spawn().map_err(|why| format!("etcd cannot be started: {why}"))
     }
 
-    /// How many they are.
+    /// Returns the number of members.
     pub(crate) fn len(&self) -> usize {
         self.places.len()
     }
 
-    /// Where clients reach a member.
+    /// Returns the client address of a member.
     pub(crate) fn api(&self, member: usize) -> &str {
         &self.places[member].api
     }
 
-    /// The process of a member.
+    /// Returns the process id of a member.
     pub(crate) fn pid(&self, member: usize) -> u32 {
         self.children[member].id()
     }
 
-    /// Where a member stores its data.
+    /// Returns the data folder of a member.
     pub(crate) fn folder(&self, member: usize) -> PathBuf {
         self.folder.path().join(format!("n{member}"))
     }
 
-    /// The networks of those in a laboratory.
+    /// Returns the `Lab` that the members run in.
     pub(crate) fn lab(&self) -> &Lab {
         self.lab.as_ref().expect("the members are in a laboratory")
     }
 
-    /// The member that leads, once all say the same.
+    /// Waits until all members agree on a leader, and returns the leader.
     ///
     /// # Errors
-    /// When nobody does for long.
+    /// When no leader is agreed on within the timeout.
     pub(crate) async fn leader(&self) -> Result<usize, String> {
         let all: Vec<usize> = (0..self.len()).collect();
         let told = self.agreed(&all, 0).await?;
         told.iter().position(|one| one.member() == one.leader).ok_or_else(|| "a stranger leads".to_owned())
     }
 
-    /// The election that the present leader has won, once all of these say the same, and it came after this one.
+    /// Waits until the `asked` members agree on a leader in a term later than `after`, and returns that term.
     ///
     /// # Errors
-    /// When there is none for long.
+    /// When no such leader is agreed on within the timeout.
     pub(crate) async fn election(&self, asked: &[usize], after: u64) -> Result<u64, String> {
         Ok(self.agreed(asked, after).await?[0].term)
     }
@@ -156,14 +156,14 @@ impl Members {
     /// Sends a signal to a member.
     pub(crate) fn signal(&self, member: usize, signal: Signal) {
         let pid = i32::try_from(self.children[member].id()).ok().and_then(Pid::from_raw);
-        // One that has ended is not there to be told.
+        // A member that has ended needs no signal.
         let _ = pid.map(|pid| kill_process(pid, signal));
     }
 
     /// Kills a member and starts it again at once.
     ///
     /// # Errors
-    /// When it cannot be started.
+    /// When the member cannot be started.
     pub(crate) fn restart(&mut self, member: usize) -> Result<(), String> {
         let _ = self.children[member].kill();
         let _ = self.children[member].wait();

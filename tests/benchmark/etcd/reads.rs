@@ -1,4 +1,5 @@
-//! Readers that ask members for linearizable reads all the time, as the probe asks Quorate's agents for quorum.
+//! Continuous linearizable reads from etcd members; the counterpart of the probe that polls Quorate's agents for
+//! quorum.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -12,23 +13,23 @@ use tokio::{
 
 use super::{Api, Members, PAUSE};
 
-/// A read that takes longer is given up, and the next one is asked for.
+/// Timeout of a read, after which the next read starts.
 const PATIENCE: Duration = Duration::from_millis(100);
 
-/// A reader for each of some members. They end when this is dropped.
+/// One reader for each selected member. The readers end when this value is dropped.
 pub(crate) struct Readers {
     gaps: Vec<Arc<Mutex<Gap>>>,
     _tasks: JoinSet<()>,
 }
 
-/// The time without an answer.
+/// Tracks the time without a successful read.
 struct Gap {
     last: Instant,
     longest: Duration,
 }
 
 impl Readers {
-    /// Reads at these members from now on.
+    /// Starts a reader for each of the `asked` members.
     pub(crate) fn start(members: &Members, asked: &[usize]) -> Self {
         let mut tasks = JoinSet::new();
         let reader = |&member: &usize| {
@@ -39,7 +40,8 @@ impl Readers {
         Self { gaps: asked.iter().map(reader).collect(), _tasks: tasks }
     }
 
-    /// The longest time that one of the members answered no read, up to now, since this was last asked.
+    /// Returns the longest time for which any member answered no read, since the previous call. Includes gaps that are
+    /// still open.
     pub(crate) fn longest_gap(&self) -> Duration {
         let gaps = self.gaps.iter().map(|gap| {
             let mut gap = gap.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,5 @@
-//! keepalived: VRRP, with an advertisement each second, as by default, or with ten. A web server runs on each node all the time.
+//! Address failover with keepalived (VRRP), at one advertisement per second (the default) or ten. A web server runs on
+//! each node all the time.
 
 use std::{
     fs,
@@ -13,7 +14,7 @@ use quorate_tests::{
 
 use super::{Holder, NODES, Round, Watch, number};
 
-/// What it must be told, and nothing else that changes a default.
+/// Returns a minimal configuration, which changes no other default.
 fn configuration(quick: bool) -> String {
     // Only version 3 of the protocol has intervals below a second.
     let (version, interval) =
@@ -24,13 +25,13 @@ fn configuration(quick: bool) -> String {
     )
 }
 
-/// Daemons and web servers; all end when this is dropped.
+/// Daemons and web servers; all end when this value is dropped.
 struct Daemons {
     lab: Lab,
     children: Vec<Child>,
 }
 
-/// A round.
+/// Runs one round with keepalived.
 ///
 /// # Errors
 /// When the daemons cannot be started.
@@ -66,7 +67,7 @@ impl Daemons {
         Ok(daemons)
     }
 
-    /// Ends with this process, however that ends.
+    /// Returns a command whose process dies with the benchmark, however the benchmark ends.
     fn command(&self, node: usize) -> Command {
         let mut command = self.lab.command(node, "setpriv");
         command.args(["--pdeathsig", "KILL"]);
@@ -81,7 +82,7 @@ impl Daemons {
 }
 
 impl Drop for Daemons {
-    /// All are gone before their namespaces are; with the daemons those that they have started.
+    /// Kills the daemons and their children before the namespaces are removed.
     fn drop(&mut self) {
         (1..=NODES).for_each(|node| self.lab.kill_all(node));
         for child in &mut self.children {

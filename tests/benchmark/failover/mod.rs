@@ -1,5 +1,5 @@
-//! For how long nobody answers at a virtual address when its owner is lost: Quorate with the example `ip-failover`, and
-//! keepalived with its defaults, in the same namespaces, with the same client and the same web server.
+//! Benchmark of virtual IP failover: the downtime when the owner of the address is lost. Compares Quorate's example
+//! `ip-failover` with keepalived's defaults, in the same namespaces, with the same client and web server.
 //!
 //! ```text
 //!   mod --> quorate: agents that run the example      \
@@ -25,44 +25,44 @@ use tokio::time::sleep;
 
 use crate::{args::Plan, machine::Machine, measure::guarded, run::CALM, systems::is_there};
 
-/// Nodes that can have the address. The client is on one more.
+/// Number of nodes that can own the address. The client runs on an extra node.
 const NODES: usize = 3;
-/// How long anything may take, before it counts as unable.
+/// Timeout of each wait, after which the round fails.
 const LIMIT: Duration = Duration::from_secs(60);
-/// What happens to the owner: what a machine can do, and one that a process can.
+/// Faults of the owner: two of the machine, and one of a process.
 const FAULTS: [Fault; 3] = [Fault::AllKilled, Fault::Cut, Fault::AgentKilled];
 
-/// What holds the address.
+/// System that manages the address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Holder {
     Quorate,
-    /// Its services end as soon as their node has lost quorum.
+    /// Quorate with services that end as soon as their node has lost quorum.
     QuorateQuick,
     Keepalived,
-    /// With ten advertisements each second.
+    /// keepalived with ten advertisements per second.
     KeepalivedQuick,
 }
 
-/// What one round has shown.
+/// Results of one round.
 #[derive(Debug)]
 struct Round {
     holder: Holder,
     fault: Fault,
-    /// Seconds between the last answer of the old owner and the first one of the new one.
+    /// Seconds between the old owner's last response and the new owner's first.
     gap: f64,
-    /// Seconds for which two kernels had the address at once, as far as that was looked at; none when they never had.
+    /// Seconds for which two kernels were observed to have the address at once; `None` when that never happened.
     twice: Option<f64>,
 }
 
-/// All that was measured.
+/// All results of the benchmark.
 #[derive(Debug, Default)]
 struct Findings {
     rounds: Vec<Round>,
-    /// What did not work, and what was left out.
+    /// Notes on failed and skipped measurements.
     notes: Vec<String>,
 }
 
-/// Measures all of it, and returns the report.
+/// Runs the benchmark, and returns the report.
 ///
 /// # Errors
 /// When the report cannot be written.
@@ -77,7 +77,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
         }
         (false, _) => {}
     }
-    // In turns, so that whatever else the machine does harms all of them alike.
+    // The systems take turns, so that other load on the machine affects all alike.
     for _ in 0..plan.runs {
         for fault in FAULTS {
             for &holder in &holders {
@@ -109,7 +109,7 @@ impl Holder {
     }
 }
 
-/// Those who watch a round.
+/// Observers of a round.
 struct Watch {
     visitor: Visitor,
     residence: Residence,
@@ -117,7 +117,7 @@ struct Watch {
 }
 
 impl Watch {
-    /// Watches a group from when all has been calm for a while.
+    /// Starts the observers once the group has been stable for a while.
     async fn start(lab: &Lab) -> Self {
         owner(&Visitor::start(lab, NODES + 1, ADDRESS, PORT), None).await;
         sleep(CALM).await;
@@ -128,11 +128,11 @@ impl Watch {
         Self { visitor, residence, old }
     }
 
-    /// Waits until another node answers than the one that did, to which something has just happened.
+    /// Waits, after a fault of the owner, until another node responds. Returns the results of the round.
     async fn end(self, holder: Holder, fault: Fault) -> Round {
         let Self { visitor, residence, old } = self;
         let new = owner(&visitor, Some(&old)).await;
-        // What the old one still answers, or still has, belongs to it.
+        // The round includes the time for which the old owner still responds or still has the address.
         sleep(CALM).await;
         let [before, after] = [&old, &new].map(|node| visitor.seen().of(node).expect("it has answered"));
         let gap = after.first.saturating_duration_since(before.last).as_secs_f64();
@@ -141,7 +141,7 @@ impl Watch {
     }
 }
 
-/// Who answers, when that is not this one.
+/// Waits until a node other than `but` responds, and returns its name.
 async fn owner(visitor: &Visitor, but: Option<&str>) -> String {
     wait_for(format!("an answer of another node than {but:?}"), LIMIT, async || {
         let spans = visitor.seen().spans();
@@ -151,7 +151,7 @@ async fn owner(visitor: &Visitor, but: Option<&str>) -> String {
     .await
 }
 
-/// The number of the node of this name.
+/// Returns the number in a node's name.
 fn number(node: &str) -> usize {
     node.strip_prefix('n').and_then(|number| number.parse().ok()).expect("nodes are called n1, n2, ...")
 }

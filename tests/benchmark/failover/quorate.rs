@@ -1,4 +1,5 @@
-//! Quorate with the example `ip-failover`: address and web server are started where they are to be.
+//! Address failover with Quorate's example `ip-failover`, which starts the address and the web server on the chosen
+//! node.
 
 use quorate::v1;
 use quorate_tests::{
@@ -8,12 +9,12 @@ use quorate_tests::{
 
 use super::{Holder, Round, Watch};
 
-/// How often a program that fails is started again on its node, as by default.
+/// Number of restarts of a failed program on its node; the default.
 const TRIES: u32 = 3;
-/// How long a service has to end when it is told to be quick about it.
+/// Milliseconds that a service has to end in the quick variant.
 const LOSS_TIMEOUT: u64 = 200;
 
-/// A round; `quick` says whether services end as soon as their node has lost quorum.
+/// Runs one round. With `quick`, services end as soon as their node has lost quorum.
 pub(super) async fn round(fault: Fault, quick: bool) -> Round {
     let mut services = definitions("eth0", TRIES);
     if quick {

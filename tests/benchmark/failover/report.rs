@@ -1,4 +1,4 @@
-//! The report: `failover.md` for people, `failover.csv` with every round.
+//! Report of the failover benchmark: `failover.md` for people, and `failover.csv` with every round.
 
 use std::{fmt::Write, fs, io};
 
@@ -53,7 +53,7 @@ impl Findings {
         table(&head, rows)
     }
 
-    /// Every round, in order, in seconds; what was not seen is empty.
+    /// Returns every round as CSV, in order and in seconds. Missing values are empty.
     fn raw(&self) -> String {
         let mut text = String::from("system,fault,no answer s,two had the address s\n");
         for round in &self.rounds {

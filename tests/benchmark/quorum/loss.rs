@@ -1,4 +1,4 @@
-//! One fault in a fresh cluster: for how long a survivor may not act, beside etcd.
+//! Measures how long survivors lack quorum after one fault in a fresh cluster, compared with etcd.
 
 use std::{
     fmt,
@@ -17,42 +17,42 @@ const SIZE: usize = 5;
 /// How long a member is frozen, or cut off.
 const SPAN: Duration = Duration::from_secs(3);
 
-/// What happens to whom.
+/// A fault and its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Case {
     pub(super) fault: Fault,
-    /// Whether it happens to the member that leads.
+    /// Whether the target is the leader.
     pub(super) leader: bool,
 }
 
-/// What happens to a member.
+/// Fault of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// It is killed.
+    /// The member is killed.
     Kill,
-    /// It is killed and started again at once.
+    /// The member is killed and restarted at once.
     Restart,
-    /// It is asked to stop.
+    /// The member is asked to stop.
     Stop,
-    /// It does nothing for a while, and goes on.
+    /// The member is suspended for a while, and resumes.
     Freeze,
-    /// Its network is cut for a while.
+    /// The member's network is cut for a while.
     Cut,
 }
 
-/// What one round with Quorate has shown, in seconds.
+/// Results of one round with Quorate, in seconds.
 #[derive(Debug)]
 pub(super) struct Loss {
     pub(super) case: Case,
-    /// The longest time that a survivor said no.
+    /// Longest time for which a survivor reported no quorum.
     pub(super) no: f64,
-    /// The longest time between two yeses of a survivor.
+    /// Longest time between two responses of a survivor that reported quorum.
     pub(super) between: f64,
-    /// From the fault until the last survivor said yes under a higher epoch.
+    /// Time from the fault until the last survivor reported quorum under a higher epoch.
     pub(super) renewed: f64,
 }
 
-/// What one round with etcd has shown.
+/// Results of one round with etcd.
 #[derive(Debug)]
 pub(super) struct Gap {
     pub(super) case: Case,
@@ -61,12 +61,12 @@ pub(super) struct Gap {
 }
 
 impl Case {
-    /// All cases: those of the leader first.
+    /// Returns all cases, the leader's first.
     pub(super) fn all() -> impl Iterator<Item = Self> {
         [true, false].into_iter().flat_map(|leader| Fault::ALL.map(|fault| Self { fault, leader }))
     }
 
-    /// Those of a quick run.
+    /// Returns the cases of a quick run.
     pub(super) fn quick() -> impl Iterator<Item = Self> {
         Self::all().filter(|case| matches!((case.fault, case.leader), (Fault::Kill | Fault::Cut, _)))
     }
@@ -81,7 +81,7 @@ impl Fault {
     }
 }
 
-/// A round with Quorate.
+/// Runs one round with Quorate.
 pub(super) async fn quorate(case: Case) -> Loss {
     let mut cluster = Plan::inside(Lab::new(SIZE, 1)).quorate().start();
     let victim = victim(&cluster, case.leader).await;
@@ -113,7 +113,7 @@ pub(super) async fn quorate(case: Case) -> Loss {
     if case.fault.passes() {
         cluster.quorum_all().await;
     }
-    // What comes after the last change belongs to it.
+    // The round includes the effects that follow the last change.
     sleep(CALM).await;
     let told = || survivors.iter().map(|name| probe.told(name));
     let longest = |times: &mut dyn Iterator<Item = Duration>| times.max().unwrap_or_default().as_secs_f64();
@@ -122,7 +122,7 @@ pub(super) async fn quorate(case: Case) -> Loss {
     Loss { case, no, between, renewed: renewed.as_secs_f64() }
 }
 
-/// Whom it happens to, once all vote: the one that leads, or the last of the others.
+/// Waits until all members vote, and picks the victim: the leader, or the last follower.
 async fn victim(cluster: &Cluster, leader: bool) -> String {
     cluster.quorum_all().await;
     wait_for("all to vote, and one to lead", LIMIT, async || {
@@ -136,7 +136,8 @@ async fn victim(cluster: &Cluster, leader: bool) -> String {
     .await
 }
 
-/// Waits until all of these have said yes under a higher epoch; when the last one first did.
+/// Waits until all `names` have reported quorum under an epoch above `epoch`. Returns when the last of them first did
+/// so.
 async fn all_above(probe: &Probe, names: &[String], epoch: u64) -> Instant {
     wait_for(format!("a yes of {names:?} above epoch {epoch}"), LIMIT, async || {
         let risen = |name: &String| probe.told(name).risen.filter(|(highest, _)| *highest > epoch).ok_or(name.clone());
@@ -146,10 +147,10 @@ async fn all_above(probe: &Probe, names: &[String], epoch: u64) -> Instant {
     .await
 }
 
-/// A round with etcd.
+/// Runs one round with etcd.
 ///
 /// # Errors
-/// When it does not do what it should.
+/// When etcd does not behave as expected.
 pub(super) async fn etcd(case: Case) -> Result<Gap, String> {
     let mut members = Members::inside(Lab::new(SIZE, 1))?;
     let all: Vec<usize> = (0..SIZE).collect();
@@ -179,7 +180,7 @@ pub(super) async fn etcd(case: Case) -> Result<Gap, String> {
         members.election(&all, 0).await?;
     }
     sleep(CALM).await;
-    // Some may still have to agree again.
+    // The survivors may still have to agree on a leader again.
     members.election(&survivors, 0).await?;
     Ok(Gap { case, between: readers.longest_gap().as_secs_f64() })
 }

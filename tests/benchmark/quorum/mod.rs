@@ -1,5 +1,5 @@
-//! What quorum costs: how long it is missing after a fault, how fast the cluster database takes writes, beside etcd, and
-//! what agents with quorum cost while idle.
+//! Benchmark of quorum: the time without quorum after a fault and the write rate of the cluster database, both compared
+//! with etcd, and the idle cost of agents with quorum.
 //!
 //! ```text
 //!   mod --> loss: one fault in a fresh cluster, under a probe     etcd: likewise, under readers
@@ -29,24 +29,24 @@ use crate::{
     systems::{Agents, Group, is_there},
 };
 
-/// Most rounds of all faults: each takes three minutes.
+/// Maximum number of rounds over all faults. Each round takes three minutes.
 const ROUNDS_OF_FAULTS: usize = 5;
-/// Most rounds of writing: each writes long enough to be like the others.
+/// Maximum number of write rounds. Each round is long enough to give a similar result.
 const ROUNDS_OF_WRITES: usize = 5;
 
-/// All that was measured.
+/// All results of the benchmark.
 #[derive(Debug, Default)]
 struct Findings {
     losses: Vec<Loss>,
     gaps: Vec<Gap>,
     rates: Vec<Rate>,
-    /// With how many members, whether they have quorum, and what they cost.
+    /// Number of members, whether they have quorum, and their idle cost.
     idle: Vec<(usize, bool, Idle)>,
-    /// What did not work, and what was left out.
+    /// Notes on failed and skipped measurements.
     notes: Vec<String>,
 }
 
-/// Measures all of it, the faults only when asked for, and returns the report.
+/// Runs the benchmark, with the faults only if `faults` is set, and returns the report.
 ///
 /// # Errors
 /// When the report cannot be written.
@@ -74,7 +74,7 @@ struct Run<'a> {
 impl Run<'_> {
     async fn losses(&mut self) {
         let cases: Vec<Case> = if self.plan.quick { Case::quick().collect() } else { Case::all().collect() };
-        // In turn, so that what else the machine does falls on both.
+        // The systems take turns, so that other load on the machine affects both.
         for _ in 0..self.plan.runs.min(ROUNDS_OF_FAULTS) {
             for &case in &cases {
                 match guarded(loss::quorate(case)).await {
@@ -109,7 +109,7 @@ impl Run<'_> {
                 }
             }
             sleep(CALM).await;
-            // In turn at each load, because the speed of a virtual machine changes within seconds.
+            // The systems take turns at each load, because the speed of a virtual machine changes within seconds.
             for load in Load::ALL {
                 for group in &groups {
                     match guarded(group.measure(load, self.plan.writing)).await.flatten() {

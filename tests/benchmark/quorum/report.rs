@@ -1,4 +1,4 @@
-//! The report: `quorum.md` for people, `quorum.csv` with every round.
+//! Report of the quorum benchmark: `quorum.md` for people, and `quorum.csv` with every round.
 
 use std::{fmt::Write, fs, io};
 
@@ -51,7 +51,7 @@ impl Findings {
         Spread::of(these.map(value)).map(|spread| spread.median)
     }
 
-    /// How many times as many writes as etcd's.
+    /// Returns the ratio of a store's write rate to etcd's.
     fn times_etcd(&self, store: Store, load: Load) -> Option<f64> {
         let of = |store| self.rate(store, load, |rate| rate.per_second);
         of(store).zip(of(Store::Etcd)).map(|(ours, theirs)| ours / theirs)
@@ -130,7 +130,7 @@ impl Findings {
         idle_table(self.idle.iter().map(|&(size, quorum, idle)| (size, what(quorum).to_owned(), idle)))
     }
 
-    /// Every round, in order, in seconds; what was not seen is empty.
+    /// Returns every round as CSV, in order and in seconds. Missing values are empty.
     fn raw(&self) -> String {
         let mut text =
             String::from("what,said no,between two yeses or reads,until the new epoch,writes a second,median,p99\n");

@@ -1,4 +1,4 @@
-//! Durable writes: clients that write one thing after the other, each over a connection of its own.
+//! Benchmark of durable writes: each client writes sequentially, over its own connection.
 
 use std::{
     any::Any,
@@ -20,42 +20,42 @@ use crate::{
     etcd::{Api, Members},
 };
 
-/// Voters, and members of etcd.
+/// Number of Quorate voters, and of etcd members.
 const SIZE: usize = 3;
-/// Writes before the time begins, as a part of it.
+/// The warm-up lasts the measured time divided by this number.
 const WARM: u32 = 4;
-/// What is written.
+/// Key and value of every write.
 const KEY: &str = "config/mode";
 const VALUE: &str = "slow";
 
-/// Who takes writes.
+/// Store under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Store {
-    /// Through the Rust SDK, which sends its calls on a stream.
+    /// Quorate through the Rust SDK, which sends its calls on a stream.
     Quorate,
-    /// The same with a gRPC call for each write, as the other SDKs and scripts make it.
+    /// Quorate with a gRPC call for each write, as the other SDKs and scripts use it.
     Unary,
     Etcd,
     /// One gRPC server that answers at once and stores nothing: no store can be faster on this machine.
     Bare,
 }
 
-/// How it is written.
+/// Write load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Load {
     pub(super) clients: usize,
-    /// Whether the member that leads is asked, or another one.
+    /// Whether the clients write to the leader or to a follower.
     pub(super) leader: bool,
 }
 
-/// What was seen of one store under one load.
+/// Results of one store under one load.
 #[derive(Debug)]
 pub(super) struct Rate {
     pub(super) store: Store,
     pub(super) load: Load,
     /// Acknowledged writes in a second.
     pub(super) per_second: f64,
-    /// Seconds from the call to its answer.
+    /// Latency of a write in seconds.
     pub(super) median: f64,
     pub(super) slow: f64,
 }
@@ -76,7 +76,7 @@ impl Load {
 /// Members of a store on this machine, which run until this is dropped.
 pub(super) struct Group {
     pub(super) store: Store,
-    /// Where who leads is reached, and another one.
+    /// Addresses of the leader and of a follower.
     addresses: [String; 2],
     _members: Box<dyn Any>,
 }
@@ -106,7 +106,7 @@ impl Group {
         }
     }
 
-    /// Puts a load on the group for so long.
+    /// Puts a load on the group for `time`.
     ///
     /// # Errors
     /// When a write fails.
@@ -120,7 +120,7 @@ impl Group {
         Ok(Rate { store: self.store, load, per_second, median: at(0.5), slow: at(0.99) })
     }
 
-    /// A client of who leads, or of another one, with a connection of its own.
+    /// Creates a client of the leader or of a follower, with its own connection.
     async fn client(&self, leader: bool) -> Result<Writer, String> {
         let address = self.addresses[usize::from(!leader)].clone();
         Ok(match self.store {
@@ -146,7 +146,7 @@ enum Writer {
 }
 
 impl Writer {
-    /// One write: on return it is on the disks of a majority.
+    /// Writes once. On return, the value is on the disks of a majority.
     async fn write(&mut self) -> Result<(), Status> {
         match self {
             Self::Quorate(client) => {
@@ -162,7 +162,7 @@ impl Writer {
     }
 }
 
-/// So many clients write for so long; how long each write took.
+/// Lets the clients of `load` write for `time`. Returns the duration of each write.
 async fn press(group: &Group, load: Load, time: Duration) -> Result<Vec<Duration>, String> {
     let mut writers = Vec::new();
     for _ in 0..load.clients {

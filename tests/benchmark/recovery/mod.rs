@@ -1,4 +1,5 @@
-//! How long services are gone whose node is killed: one, ten and a hundred of them, with and without dependencies.
+//! Benchmark of service recovery: the downtime of one, ten and a hundred services whose node is killed, with and
+//! without dependencies.
 //!
 //! ```text
 //!   mod --> round: a fresh cluster, of which one node runs everything, and is killed
@@ -17,15 +18,15 @@ use std::{fmt, time::Instant};
 use self::story::Times;
 use crate::{args::Plan, machine::Machine, measure::guarded};
 
-/// How many services a node runs, and how they depend on each other.
+/// Number of services on the node, and their dependencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Case {
     services: usize,
-    /// As many on each; each service requires one of the level below.
+    /// Number of levels, each with equally many services. Each service requires one of the level below.
     levels: usize,
 }
 
-/// What one round has shown.
+/// Results of one round.
 #[derive(Debug)]
 struct Round {
     case: Case,
@@ -34,15 +35,15 @@ struct Round {
     times: Times,
 }
 
-/// All that was measured.
+/// All results of the benchmark.
 #[derive(Debug, Default)]
 struct Findings {
     rounds: Vec<Round>,
-    /// What did not work.
+    /// Notes on failed measurements.
     notes: Vec<String>,
 }
 
-/// Measures all of it, and returns the report.
+/// Runs the benchmark, and returns the report.
 ///
 /// # Errors
 /// When the report cannot be written.
@@ -50,7 +51,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
     let start = Instant::now();
     let mut found = Findings::default();
     let cases: &[Case] = if plan.quick { &Case::FEW } else { &Case::ALL };
-    // In turns, so that whatever else the machine does harms all of them alike.
+    // The cases take turns, so that other load on the machine affects all alike.
     for number in 0..plan.runs {
         for &case in cases {
             let led = !number.is_multiple_of(2);
@@ -74,7 +75,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
 impl Case {
     const ALL: [Self; 5] =
         [Self::new(1, 1), Self::new(10, 1), Self::new(10, 10), Self::new(100, 1), Self::new(100, 10)];
-    /// For an impression.
+    /// The case of a quick run.
     const FEW: [Self; 1] = [Self::new(10, 10)];
 
     const fn new(services: usize, levels: usize) -> Self {

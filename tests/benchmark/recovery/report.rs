@@ -1,4 +1,4 @@
-//! The report: `recovery.md` for people, `recovery.csv` with every round.
+//! Report of the recovery benchmark: `recovery.md` for people, and `recovery.csv` with every round.
 
 use std::{fmt::Write, fs, io};
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 const HOW: &str = include_str!("how.md");
-/// For how long the name of an instance is kept that was lost: `grace` and `loss_timeout`, as by default, and what is added.
+/// Seconds for which the name of a lost instance is kept: the default `grace` and `loss_timeout`, plus the margin.
 const KEPT: f64 = 0.5 + 0.5 + LossTimes::LOCAL.margin.as_millis() as f64 / 1e3;
 
 /// Writes `recovery.md` and `recovery.csv`, and returns the former.
@@ -74,7 +74,7 @@ impl Findings {
         [case.to_string(), rounds.to_string()]
     }
 
-    /// Every round, in order: seconds from the kill.
+    /// Returns every round as CSV, in order, with seconds since the kill.
     fn raw(&self) -> String {
         let mut text = String::from(
             "services,levels,leader killed,first left s,last view s,last quorum s,reported s,first started s,all ready s,\

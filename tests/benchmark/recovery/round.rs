@@ -1,4 +1,4 @@
-//! One round: a fresh cluster, of which one node runs everything, and is killed.
+//! One round of the recovery benchmark: in a fresh cluster, one node runs all services and is killed.
 
 use std::time::{Duration, Instant};
 
@@ -17,15 +17,15 @@ use super::{
 };
 use crate::run::CALM;
 
-/// Agents of a cluster.
+/// Number of agents in the cluster.
 const NODES: usize = 3;
-/// How long recovery may take, before it counts as unable.
+/// Timeout of the recovery, after which the round fails.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// A round: the node that is killed leads the cluster, or does not.
+/// Runs one round. With `led`, the killed node is the leader of the cluster.
 ///
 /// # Errors
-/// When something does not do what it should.
+/// When the cluster does not behave as expected.
 pub(super) async fn run(case: Case, led: bool) -> Result<Round, String> {
     let mut cluster = Plan::inside(Lab::new(NODES, 1)).quorate().form().await;
     cluster.quorum_all().await;
@@ -54,7 +54,7 @@ pub(super) async fn run(case: Case, led: bool) -> Result<Round, String> {
     timeout(LIMIT, told).await.unwrap_or_else(|_| Err(format!("it is not over after {LIMIT:?}: {story:?}")))
 }
 
-/// Has all services run on that node.
+/// Starts all services on `node`.
 async fn settle(cluster: &Cluster, case: Case, stage: &Stage, node: &str) -> Result<(), String> {
     let services = (0..case.services).map(|number| service(case, number, stage, node)).collect();
     apply(cluster.agent(node), services).await.map_err(|why| why.to_string())?;
@@ -81,13 +81,13 @@ fn service(case: Case, number: usize, stage: &Stage, node: &str) -> v1::Service 
     }
 }
 
-/// The agent and all that it runs, at one moment: the survivors are told of the end by its kernel.
+/// Kills the agent and all its processes at once. The node's kernel notifies the survivors.
 fn kill_node(cluster: &mut Cluster, node: &str) -> Instant {
     let number = cluster.agents().iter().position(|agent| agent.name() == node).expect("an agent") + 1;
     let all = cluster.lab().processes(number).into_iter().filter_map(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
     let all: Vec<Pid> = all.collect();
     let kill = Instant::now();
-    // What has ended by itself meanwhile needs no signal.
+    // A process that has ended meanwhile needs no signal.
     all.into_iter().for_each(|pid| _ = kill_process(pid, Signal::KILL));
     cluster.agent_mut(node).kill_dash_nine();
     kill

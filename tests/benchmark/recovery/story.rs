@@ -1,24 +1,24 @@
-//! When each phase of a recovery was over, from what is told by those who saw it.
+//! Timeline of a recovery: derives the end of each phase from the observed events.
 
 use std::{collections::BTreeSet, time::Instant};
 
-/// What somebody saw. Survivors are counted from 0.
+/// An observed event. Survivors are numbered from 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Sight {
     /// A survivor has left its view.
     Left,
-    /// A survivor has a view with so many members.
+    /// A survivor has a view with this many members.
     View { survivor: usize, members: usize },
     /// A survivor may act under this epoch.
     Granted { survivor: usize, epoch: u64 },
-    /// How recovery stands in this epoch: whether all members said how they stand, how many services were started elsewhere,
-    /// how many of them are ready, and whether all is recovered.
+    /// Recovery status in this epoch: whether all members have reported their status, how many services were started
+    /// elsewhere, how many of them are ready, and whether recovery is complete.
     Recovery { epoch: u64, reported: bool, started: usize, ready: usize, over: bool },
     /// A program has begun to run elsewhere.
     Ran(String),
 }
 
-/// When each phase was over, in seconds from the kill.
+/// End of each phase, in seconds since the kill.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Times {
     /// The first survivor has left its view.
@@ -27,31 +27,31 @@ pub(super) struct Times {
     pub view: f64,
     /// The last survivor may act under a new epoch.
     pub quorum: f64,
-    /// The members said how they stand.
+    /// The members have reported their status.
     pub reported: f64,
     /// The first service was started.
     pub started: f64,
-    /// Everything is ready, as the agents say.
+    /// All services are ready, according to the agents.
     pub ready: f64,
-    /// The last program has begun to run, as the programs say.
+    /// The last program has begun to run, according to the programs.
     pub ran: f64,
 }
 
 impl Times {
-    /// How long the phases took: detection, view, quorum, recovery, start.
+    /// Returns the duration of each phase: detection, view, quorum, recovery, start.
     pub(super) fn phases(&self) -> [f64; 5] {
         let Self { left, view, quorum, started, ready, .. } = self;
         [*left, view - left, quorum - view, started - quorum, ready - started]
     }
 }
 
-/// A recovery as it goes on.
+/// Timeline of a recovery in progress.
 #[derive(Debug)]
 pub(super) struct Story {
     kill: Instant,
     survivors: usize,
     services: usize,
-    /// The epoch before.
+    /// The epoch before the kill.
     epoch: u64,
     left: Option<Instant>,
     have_view: Tally,
@@ -63,7 +63,7 @@ pub(super) struct Story {
     ran: Option<Instant>,
 }
 
-/// Survivors of whom something is known, and when it was of the last one.
+/// Survivors that have completed a phase, and the time of the latest.
 #[derive(Debug, Default)]
 struct Tally {
     these: BTreeSet<usize>,
@@ -71,7 +71,7 @@ struct Tally {
 }
 
 impl Story {
-    /// Of a kill at that moment, when the epoch was this one.
+    /// Creates the timeline of a kill at the instant `kill`, during `epoch`.
     pub(super) fn new(kill: Instant, survivors: usize, services: usize, epoch: u64) -> Self {
         Self {
             kill,
@@ -89,7 +89,7 @@ impl Story {
         }
     }
 
-    /// Takes note of what was seen.
+    /// Records an event.
     pub(super) fn see(&mut self, at: Instant, sight: Sight) {
         match sight {
             Sight::Left => _ = self.left.get_or_insert(at),
@@ -115,7 +115,7 @@ impl Story {
         }
     }
 
-    /// When each phase was over, if all of them are.
+    /// Returns the end of each phase, once all phases are over.
     pub(super) fn times(&self) -> Option<Times> {
         let since = |at: Option<Instant>| at.map(|at| at.saturating_duration_since(self.kill).as_secs_f64());
         let all = |tally: &Tally| tally.last.filter(|_| tally.these.len() == self.survivors);
@@ -132,7 +132,7 @@ impl Story {
 }
 
 impl Tally {
-    /// One more, unless it is known already.
+    /// Adds a survivor, unless it is counted already.
     fn add(&mut self, survivor: usize, at: Instant) {
         if self.these.insert(survivor) {
             self.last = Some(at);

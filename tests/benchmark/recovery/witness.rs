@@ -1,4 +1,4 @@
-//! Those who see a recovery: clients of the survivors, and a pipe into which each program writes when it begins to run.
+//! Observers of a recovery: clients of the survivors, and a pipe that each program writes to when it starts.
 
 use std::{path::Path, process::Command, time::Instant};
 
@@ -20,21 +20,21 @@ use tokio::{
 
 use super::story::Sight;
 
-/// What was seen, and when it came to be known here.
+/// An event, with the time of its arrival here.
 type Seen = (Instant, Sight);
 
-/// All witnesses. They end when this is dropped.
+/// All observers. They end when this value is dropped.
 pub(super) struct Witnesses {
     seen: UnboundedReceiver<Seen>,
     _tasks: JoinSet<()>,
 }
 
 impl Witnesses {
-    /// Listens to these survivors, and to programs behind a pipe, but for those of the node that is to be killed. On return
-    /// all of it is heard.
+    /// Subscribes to the survivors, and reads the programs' pipe. Ignores the programs on `victim`. All subscriptions
+    /// are active on return.
     ///
     /// # Errors
-    /// When it cannot be listened to.
+    /// When a watch cannot be opened.
     pub(super) async fn call(survivors: &[&Agent], programs: Receiver, victim: &str) -> Result<Self, String> {
         let (tell, seen) = unbounded_channel();
         let mut tasks = JoinSet::new();
@@ -51,29 +51,29 @@ impl Witnesses {
         Ok(Self { seen, _tasks: tasks })
     }
 
-    /// What was seen next.
+    /// Returns the next event.
     ///
     /// # Errors
-    /// When nobody looks any more.
+    /// When all observers have ended.
     pub(super) async fn next(&mut self) -> Result<Seen, String> {
         self.seen.recv().await.ok_or_else(|| "all witnesses are gone".to_owned())
     }
 }
 
-/// A pipe of this name, for programs to write into.
+/// Creates a named pipe for the programs to write to.
 ///
 /// # Errors
-/// When it cannot be made.
+/// When the pipe cannot be created.
 pub(super) fn pipe(path: impl AsRef<Path>) -> Result<Receiver, String> {
     let made = Command::new("mkfifo").arg(path.as_ref()).status().map_err(|why| format!("mkfifo: {why}"))?;
     if !made.success() {
         return Err(format!("mkfifo: {made}"));
     }
-    // Open for both, it is there however many programs come and go.
+    // Opened for reading and writing, the pipe stays open while programs come and go.
     OpenOptions::new().read_write(true).open_receiver(path).map_err(|why| format!("the pipe: {why}"))
 }
 
-/// What a program does: it says on which node it runs, and as what, and runs on.
+/// Returns the script of a program: it reports its node and its name, and keeps running.
 pub(super) fn script(name: &str, pipe: &str) -> String {
     format!("echo $QUORATE_NODE {name} > {pipe}; exec sleep 100000")
 }
@@ -89,7 +89,7 @@ async fn hear(programs: Receiver, victim: String, tell: UnboundedSender<Seen>) {
     }
 }
 
-/// A watch that has begun, without its first message.
+/// Waits for the first message of a watch, and discards that message.
 async fn begun<M>(mut watch: Watch<M>) -> Result<Watch<M>, String> {
     match watch.next().await {
         Some(Ok(_)) => Ok(watch),
@@ -102,7 +102,7 @@ async fn pass_on<M>(mut watch: Watch<M>, tell: UnboundedSender<Seen>, read: impl
     while let Some(Ok(told)) = watch.next().await {
         let at = Instant::now();
         if let Some(sight) = read(told) {
-            // Nobody listens any more when the round is over.
+            // The receiver is gone when the round is over.
             let _ = tell.send((at, sight));
         }
     }

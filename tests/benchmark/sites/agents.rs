@@ -1,4 +1,5 @@
-//! Agents of Quorate: two sites of three agents each, and an arbitrator of one, each site in a network namespace.
+//! Quorate agents of the site benchmark: two sites of three agents each, and an arbitrator with one agent. Each site is
+//! in a network namespace.
 //!
 //! The agents of a site speak with each other through the loopback of their namespace, and with other sites over the
 //! delayed network. The first agent of each site serves clients outside.
@@ -12,11 +13,11 @@ use super::{LIMIT, ROUND_TRIP, SITES, Times, delay, journal::Journal, node};
 
 /// Name of the cluster of clusters.
 pub(super) const LEVEL: &str = "sites";
-/// Where the first agent of each site listens for other sites.
+/// Port on which the first agent of each site listens for other sites.
 pub(super) const PORT: &str = "7701";
 /// The arbitrator.
 const ARBITRATOR: &str = "rome";
-/// Agents of a site.
+/// Number of agents per site.
 const AGENTS: usize = 3;
 
 /// Running sites whose service has a ticket.
@@ -49,18 +50,18 @@ impl Sites {
         Ok(sites)
     }
 
-    /// A client of the cluster of clusters, by way of the first agent of a site.
+    /// Returns a client of the cluster of clusters, through the first agent of a site.
     pub(super) fn above(&self, site: &str) -> Result<Client, String> {
         let options = ClientOptions::new([self.first(site)]).at(LEVEL).call_timeout(LIMIT).rounds(100);
         Client::new(options).map_err(|why| why.to_string())
     }
 
-    /// The command line client, by way of the first agent of a site.
+    /// Returns the command line client, through the first agent of a site.
     pub(super) fn cli(&self, site: &str) -> Cli {
         Cli::new([self.first(site)])
     }
 
-    /// The arbitrator's client of the cluster of clusters: the arbitrator is never harmed.
+    /// Returns the arbitrator's client of the cluster of clusters. No fault hits the arbitrator.
     pub(super) fn witness(&self) -> Result<Client, String> {
         self.above(ARBITRATOR)
     }
@@ -73,7 +74,7 @@ impl Sites {
     /// The agent that represents a site.
     ///
     /// # Errors
-    /// When the site does not tell.
+    /// When the site does not respond.
     pub(super) async fn representative(&self, site: &str) -> Result<String, String> {
         let client = self.cluster.agent(&format!("{site}-1")).client();
         let answer = client.quorum().await.map_err(|why| why.to_string())?;
@@ -125,13 +126,13 @@ impl Sites {
 }
 
 impl Drop for Sites {
-    /// With the agents end those that run services.
+    /// Kills the agents together with the processes that run services.
     fn drop(&mut self) {
         (1..=SITES.len() + 1).for_each(|node| self.cluster.lab().kill_all(node));
     }
 }
 
-/// An agent of a site that has `count` of them. `place` is an agent of that namespace.
+/// Returns the spec of an agent in a site with `count` agents. `place` is the spec of an agent in the site's namespace.
 fn agent(place: &Spec, site: &str, number: usize, count: usize, times: Times) -> Spec {
     let host = |node: usize| format!("10.90.0.{node}");
     let name = format!("{site}-{number}");

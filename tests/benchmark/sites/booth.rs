@@ -1,4 +1,4 @@
-//! booth: a daemon beside each cluster of Pacemaker, and an arbitrator. `boothd` is taken from `PATH`.
+//! Site failover with booth: a daemon beside each Pacemaker cluster, and an arbitrator. `boothd` is taken from `PATH`.
 
 use std::{
     fs,
@@ -20,8 +20,8 @@ use crate::run::CALM;
 /// How long a daemon may take to answer after its start.
 const START: Duration = Duration::from_secs(20);
 
-/// A round: an operator moves the ticket, and then its site is lost. `phase` says when, as a share of the time between two
-/// renewals of the ticket.
+/// Runs one round: an operator moves the ticket, and then the ticket's site is lost. `phase` is the time of the fault,
+/// as a share of the interval between two renewals of the ticket.
 ///
 /// # Errors
 /// When the clusters cannot be started, or booth refuses a command.
@@ -84,7 +84,7 @@ async fn start(clusters: &mut Clusters, keys: &str) -> Result<String, String> {
         let list = async || succeed(client(clusters, node, &["list", "-c", &config])).await;
         wait_for("boothd to answer (that of Debian 12 hangs on Linux 6.9 and later)", START, list).await;
     }
-    // Each daemon asks the others for the state of the ticket first, and takes no order meanwhile.
+    // Each daemon first asks the others for the state of the ticket, and accepts no command meanwhile.
     sleep(CALM * 3).await;
     Ok(config)
 }

@@ -1,4 +1,4 @@
-//! What the service writes down, wherever it runs: its site, its process and the time.
+//! Journal of the benchmark's service, which logs its site, its process and the time wherever it runs.
 
 use std::{
     fs, io,
@@ -14,13 +14,13 @@ use crate::run::CALM;
 
 const SERVICE: &str = include_str!("service.sh");
 
-/// A folder with the program of the service and what that writes.
+/// A folder with the service's program and its journal.
 #[derive(Debug)]
 pub(super) struct Journal {
     folder: TempDir,
 }
 
-/// A line: the service ran there at that time.
+/// A journal line: the service ran in this site at this time.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Line {
     pub(super) site: String,
@@ -30,7 +30,7 @@ pub(super) struct Line {
 }
 
 impl Journal {
-    /// One without lines.
+    /// Creates an empty journal.
     ///
     /// # Errors
     /// When files cannot be written.
@@ -50,7 +50,7 @@ impl Journal {
         self.folder.path().join("service.sh")
     }
 
-    /// Where it writes to.
+    /// Returns the path of the journal file.
     pub(super) fn file(&self) -> PathBuf {
         self.folder.path().join("journal")
     }
@@ -80,7 +80,7 @@ impl Journal {
         moment: f64,
     ) -> Result<Vec<(What, f64)>, String> {
         let first = self.runs_in(new, moment).await;
-        // What still runs in the old site shows by then.
+        // By then, the journal shows whether the service still runs in the old site.
         tokio::time::sleep(CALM).await;
         let gap = self.gap(old, &first, 0.0).ok_or("the service did not run before")?;
         Ok(vec![(What::Lost(fault), first.time - moment), (What::Twice(fault), (-gap).max(0.0))])
@@ -92,7 +92,8 @@ impl Journal {
         times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max)
     }
 
-    /// Seconds between the last line of a site and this one: below zero when both sites ran the service.
+    /// Returns the seconds from the last line of the site `old` to the line `new`. Negative when both sites ran the
+    /// service.
     pub(super) fn gap(&self, old: &str, new: &Line, since: f64) -> Option<f64> {
         let last = self.since(since).into_iter().rfind(|line| line.site == old)?;
         Some(new.time - last.time)
@@ -104,11 +105,11 @@ pub(super) fn now() -> f64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO).as_secs_f64()
 }
 
-/// A line that is whole.
+/// Parses a line; `None` if the line is incomplete.
 fn parse(line: &str) -> Option<Line> {
     let mut words = line.split(' ');
     let (site, process, time) = (words.next()?, words.next()?, words.next()?);
-    // Microseconds are always written: less is a line that is being written.
+    // The time always has six decimals. Fewer mean that the line is still being written.
     let whole = time.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 6);
     whole.then_some(Line { site: site.to_owned(), process: process.parse().ok()?, time: time.parse().ok()? })
 }

@@ -1,4 +1,5 @@
-//! How long a service is gone when its site is lost, and what else happens between sites: two sites and an arbitrator.
+//! Benchmark of two sites and an arbitrator: the downtime of a service whose site is lost, and other operations between
+//! sites.
 //!
 //! ```text
 //!   mod --> round: one thing after the other happens to fresh sites
@@ -24,16 +25,16 @@ use quorate_tests::{Lab, Weather};
 
 use crate::{args::Plan, machine::Machine, measure::guarded, systems::is_there};
 
-/// The sites that can have the ticket, the better one first.
+/// The sites that can have the ticket, the preferred site first.
 const SITES: [&str; 2] = ["berlin", "paris"];
 /// Time of a round trip between any two sites.
 const ROUND_TRIP: Duration = Duration::from_millis(5);
-/// How long anything may take, before it counts as unable.
+/// Timeout of each wait, after which the round fails.
 const LIMIT: Duration = Duration::from_secs(90);
-/// Most rounds: each takes half a minute.
+/// Maximum number of rounds. Each round takes half a minute.
 const MOST: usize = 3;
 
-/// What has the ticket.
+/// System that manages the ticket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum System {
     Quorate(Times),
@@ -41,16 +42,16 @@ enum System {
     Pacemaker,
 }
 
-/// Settings between sites.
+/// Timing settings between sites.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Times {
     /// Quorate's defaults, and the same times for booth.
     Default,
-    /// A site is given up after as long a silence as with the settings of booth's own tests.
+    /// A site counts as lost after the same silence as with the settings of booth's own tests.
     Long,
 }
 
-/// What happens to the site that has the ticket.
+/// Fault of the site that has the ticket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
     /// All its processes are killed.
@@ -59,26 +60,26 @@ enum Fault {
     Cut,
 }
 
-/// What was measured, in seconds unless it says otherwise.
+/// Measured quantity, in seconds unless stated otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum What {
     /// From the fault until the service runs in the other site.
     Lost(Fault),
-    /// For how long both sites ran the service then.
+    /// Time for which both sites ran the service after the fault.
     Twice(Fault),
     /// From the command to move the ticket until the service runs in the other site.
     Moved,
-    /// For how long no site ran the service then.
+    /// Time for which no site ran the service during the move.
     MoveGap,
-    /// Different views of the sites after the agent that represents one was killed, less the first: a number.
+    /// Number of new views of the sites after the agent that represents a site was killed.
     Views,
-    /// The longest time for which the service wrote nothing then.
+    /// Longest time for which the service wrote nothing after that kill.
     Pause,
     /// A round trip while locks are measured, in milliseconds.
     Trip,
-    /// A lock from the site that leads the cluster of clusters: a number of round trips.
+    /// Round trips for a lock from the site that leads the cluster of clusters.
     NearLock,
-    /// A lock from the other one: a number of round trips.
+    /// Round trips for a lock from the other site.
     FarLock,
 }
 
@@ -90,15 +91,15 @@ struct Value {
     value: f64,
 }
 
-/// All that was measured.
+/// All results of the benchmark.
 #[derive(Debug, Default)]
 struct Findings {
     values: Vec<Value>,
-    /// What did not work, and what was left out.
+    /// Notes on failed and skipped measurements.
     notes: Vec<String>,
 }
 
-/// Measures all of it, and returns the report.
+/// Runs the benchmark, and returns the report.
 ///
 /// # Errors
 /// When the report cannot be written.
@@ -107,7 +108,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
     let mut found = Findings::default();
     let all: &[Times] = if plan.quick { &[Times::Default] } else { &[Times::Default, Times::Long] };
     let faults: &[Fault] = if plan.quick { &[Fault::Killed] } else { &[Fault::Killed, Fault::Cut] };
-    // Its clusters need half a minute to start.
+    // Pacemaker's clusters need half a minute to start.
     let pacemaker = plan.peers && !plan.quick && pacemaker_is_there(&mut found);
     let booth = pacemaker && is_there("boothd");
     if pacemaker && !booth {
@@ -118,7 +119,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
         for &times in all {
             let system = System::Quorate(times);
             for &fault in faults {
-                // What does not depend on the fault or the times is measured once in each turn.
+                // Quantities that depend on neither the fault nor the times are measured once per turn.
                 let whole = fault == Fault::Killed && times == Times::Default;
                 let values = guarded(round::run(times, fault, whole)).await.flatten();
                 found.note(start, system, &format!("round {number}, {fault}"), values);
@@ -146,7 +147,7 @@ fn pacemaker_is_there(found: &mut Findings) -> bool {
     all
 }
 
-/// Delays what the sites send each other, so that a round trip between any two takes this long.
+/// Delays the traffic between sites, so that a round trip between any two takes `round_trip`.
 fn delay(lab: &Lab, round_trip: Duration) {
     // Every frame passes two wires, and so does the answer.
     let weather = Weather { delay: round_trip / 4, ..Weather::default() };

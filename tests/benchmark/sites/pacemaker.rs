@@ -1,5 +1,5 @@
-//! Pacemaker: two clusters of one node each, whose service needs a ticket. The ticket is moved with `crm_ticket`, which booth
-//! also calls. The rounds with booth use the same clusters.
+//! Site failover with Pacemaker: two clusters of one node each, whose service needs a ticket. The ticket is moved with
+//! `crm_ticket`, which booth also calls. The rounds with booth use the same clusters.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use super::{LIMIT, ROUND_TRIP, SITES, What, delay, journal::Journal, journal::no
 use crate::run::CALM;
 
 const SCRIPT: &str = include_str!("pacemaker.sh");
-/// Time after which a command is ended.
+/// Timeout of a command, in seconds.
 const PATIENCE: &str = "30";
 
 /// Running clusters; all end when this is dropped.
@@ -24,7 +24,7 @@ pub(super) struct Clusters {
     pub(super) children: Vec<Child>,
 }
 
-/// A round: the ticket is revoked in one site and granted to the other, at once.
+/// Runs one round: revokes the ticket in one site, and grants it to the other at once.
 ///
 /// # Errors
 /// When the clusters cannot be started, or refuse the ticket.
@@ -44,7 +44,7 @@ pub(super) async fn run() -> Result<Vec<(What, f64)>, String> {
 }
 
 impl Clusters {
-    /// Starts both, and leaves a third namespace for an arbitrator.
+    /// Starts both clusters, and leaves a third namespace for an arbitrator.
     pub(super) async fn start() -> Result<Self, String> {
         let journal = Journal::new().map_err(|why| why.to_string())?;
         let script = journal.folder().join("pacemaker.sh");
@@ -67,7 +67,7 @@ impl Clusters {
         Ok(clusters)
     }
 
-    /// Ends with this process, however that ends; with it all that it has started.
+    /// Starts Pacemaker for a site. Pacemaker and its children die with the benchmark, however the benchmark ends.
     fn spawn(&self, site: &str, script: &Path) -> Result<Child, String> {
         let own = self.journal.folder().join(site);
         let mut command = self.lab.command(node(site), "setpriv");
@@ -82,14 +82,14 @@ impl Clusters {
         self.command(site, &["crm_ticket", "--ticket", "shop", what, "--force"]).await
     }
 
-    /// Runs a command among the processes and files of a site.
+    /// Runs a command in the namespaces of a site.
     async fn command(&self, site: &str, args: &[&str]) -> Result<(), String> {
         let mut command = self.inside(site, "timeout")?;
         command.arg(PATIENCE).args(args);
         succeed(command).await
     }
 
-    /// A program that will run among the processes and files of a site.
+    /// Returns a command that runs `program` in the namespaces of a site.
     pub(super) fn inside(&self, site: &str, program: &str) -> Result<Command, String> {
         let process = self.lab.programs(node(site), "pacemakerd").pop().ok_or("Pacemaker does not run")?;
         let mut command = Command::new("nsenter");
@@ -107,7 +107,7 @@ pub(super) async fn succeed(command: Command) -> Result<(), String> {
 }
 
 impl Drop for Clusters {
-    /// All are gone before their namespaces are.
+    /// Kills all processes before the namespaces are removed.
     fn drop(&mut self) {
         (1..=self.lab.size()).for_each(|node| self.lab.kill_all(node));
         for child in &mut self.children {

@@ -69,7 +69,7 @@ impl Findings {
         table(&["what", "system", "rounds", "min", "median", "max"], rows)
     }
 
-    /// Every value, in order.
+    /// Returns every value as CSV, in order.
     fn raw(&self) -> String {
         let mut text = String::from("system,what,value\n");
         for value in &self.values {

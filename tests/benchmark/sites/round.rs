@@ -1,4 +1,4 @@
-//! One round with Quorate: fresh sites, of which one is lost in the end.
+//! One round of the site benchmark with Quorate: starts fresh sites, and ends with the loss of a site.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -18,16 +18,17 @@ use super::{
 };
 use crate::{run::CALM, spread::Spread};
 
-/// The round trip while locks are measured: everything else is short beside it.
+/// Round-trip time while locks are measured; long enough to dominate all other costs.
 const LONG_TRIP: Duration = Duration::from_millis(50);
-/// Locks of each site.
+/// Number of locks measured per site.
 const LOCKS: usize = 20;
-/// How often the time of a round trip is taken.
+/// Number of round-trip measurements.
 const TRIPS: usize = 5;
-/// How long the sites are watched after the agent that represents one was killed: twice as long as they would wait for it.
+/// Observation time after the kill of the agent that represents a site: twice as long as the sites would wait for that
+/// agent.
 const WATCHED: Duration = Duration::from_secs(10);
 
-/// What a round has shown. All but the loss of a site is left out unless the `whole` is asked for.
+/// Runs one round, and returns its results. Without `whole`, measures only the loss of a site.
 ///
 /// # Errors
 /// When the sites cannot be started, or do not answer.
@@ -47,7 +48,7 @@ pub(super) async fn run(times: Times, fault: Fault, whole: bool) -> Result<Vec<(
     Ok(values)
 }
 
-/// How many round trips a lock takes: the median of each site.
+/// Measures the number of round trips per lock, as the median for each site.
 async fn locks(sites: &Sites) -> Result<Vec<(What, f64)>, String> {
     delay(sites.cluster.lab(), LONG_TRIP);
     sleep(CALM).await;
@@ -74,7 +75,7 @@ async fn locks(sites: &Sites) -> Result<Vec<(What, f64)>, String> {
     Ok(values)
 }
 
-/// Seconds of a round trip from the first site to the second: the time to connect.
+/// Measures the round trip from the first site to the second, in seconds, as the time to connect.
 async fn round_trip(lab: &Lab) -> Result<f64, String> {
     let script = "a=$EPOCHREALTIME; exec 3<>/dev/tcp/$0/$1; b=$EPOCHREALTIME; echo $(((${b/./} - ${a/./})))";
     let mut taken = Vec::new();
@@ -88,7 +89,7 @@ async fn round_trip(lab: &Lab) -> Result<f64, String> {
     Spread::of(taken).map(|spread| spread.median).ok_or_else(|| "no round trip".to_owned())
 }
 
-/// The agent that represents the site with the ticket is killed. The service runs beside another one.
+/// Measures the kill of the agent that represents the ticket's site. The service runs under another agent.
 async fn representative(sites: &mut Sites) -> Result<Vec<(What, f64)>, String> {
     let killed = sites.representative(SITES[0]).await?;
     let beside = if killed == "berlin-1" { "berlin-2" } else { "berlin-1" };
@@ -112,7 +113,7 @@ async fn representative(sites: &mut Sites) -> Result<Vec<(What, f64)>, String> {
     Ok(vec![(What::Views, (views.len() - 1) as f64), (What::Pause, sites.journal.longest_pause(moment))])
 }
 
-/// An operator moves the ticket.
+/// Measures a move of the ticket by an operator.
 async fn planned(sites: &Sites) -> Result<Vec<(What, f64)>, String> {
     let [old, new] = SITES;
     let moment = now();
@@ -122,7 +123,7 @@ async fn planned(sites: &Sites) -> Result<Vec<(What, f64)>, String> {
     Ok(vec![(What::Moved, first.time - moment), (What::MoveGap, gap)])
 }
 
-/// The site that has the ticket is lost.
+/// Measures the loss of the site that has the ticket.
 async fn loss(sites: &mut Sites, fault: Fault, owner: &str, other: &str) -> Result<Vec<(What, f64)>, String> {
     let moment = now();
     match fault {

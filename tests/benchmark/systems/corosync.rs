@@ -9,10 +9,10 @@ use super::daemons::{Daemons, Reader};
 /// A token time-out in milliseconds, instead of the default of 3,000. Corosync adds 650 for each member over two.
 pub(super) const TOKEN: u32 = 1000;
 
-/// Starts so many daemons together, with the defaults or another token time-out.
+/// Starts `size` daemons together, with the defaults or another token time-out.
 ///
 /// # Errors
-/// When one cannot be started.
+/// When a daemon cannot be started.
 pub(super) fn start(size: usize, token: Option<u32>) -> Result<Daemons, String> {
     let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
     let lab = Lab::new(size, 1);
@@ -22,7 +22,7 @@ pub(super) fn start(size: usize, token: Option<u32>) -> Result<Daemons, String> 
     Daemons::start(lab, folder, |lab, node| command(lab, node, &home, &config), || Members)
 }
 
-/// What `corosync.conf` needs, and nothing that changes a default but the token time-out.
+/// Returns a minimal `corosync.conf`, which changes no default except the token time-out.
 fn configuration(lab: &Lab, token: Option<u32>) -> String {
     let token = token.map(|token| format!("token: {token}\n")).unwrap_or_default();
     let mut text = format!(
@@ -54,7 +54,7 @@ fn command(lab: &Lab, node: usize, home: &Path, config: &Path) -> Command {
     command
 }
 
-/// Finds `[QUORUM] Members[3]: 1 2 3`.
+/// Parser of log lines such as `[QUORUM] Members[3]: 1 2 3`.
 struct Members;
 
 impl Reader for Members {

@@ -1,7 +1,7 @@
-//! Members that are daemons with a log, as Corosync and Serf are: what they see is read from what they print.
+//! Runs daemons such as Corosync and Serf as members, and reads their membership from their logs.
 //!
-//! The line that a daemon prints about a new membership comes just before it tells its clients, so a client would see
-//! it a little later than is counted here, and no process but the daemon itself takes part.
+//! A daemon logs a new membership just before it notifies its clients. So a client would see the change slightly later
+//! than measured here, and no process but the daemon takes part.
 
 use std::{
     fs::{File, OpenOptions},
@@ -21,12 +21,12 @@ use tokio::{
 use super::{Group, tail};
 use crate::sightings::Sightings;
 
-/// Time between two looks whether a daemon that was killed is gone.
+/// Interval of the checks whether a killed daemon is gone.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// Reads lines of a log: how many members there are, when a line tells that.
+/// Parser that extracts the member count from log lines.
 pub(super) trait Reader: Send + 'static {
-    /// How many members there are after this line, when it tells.
+    /// Returns the member count after this line, if the line reports it.
     fn read(&mut self, line: &str) -> Option<usize>;
 }
 
@@ -40,11 +40,11 @@ pub(super) struct Daemons {
 }
 
 impl Daemons {
-    /// Starts one on each node of a laboratory together. `command` makes the command of a node, `reader`
-    /// what reads its log. What they print is also kept in the folder.
+    /// Starts a daemon on each node of a `Lab`, all together. `command` creates the command of a node, and `reader` the
+    /// parser of its log. The output is also stored in the folder.
     ///
     /// # Errors
-    /// When one cannot be started.
+    /// When a daemon cannot be started.
     pub(super) fn start<R: Reader>(
         lab: Lab,
         folder: TempDir,
@@ -86,7 +86,7 @@ impl Group for Daemons {
     }
 
     fn kill(&mut self, node: usize) {
-        // It fails only when the daemon has ended by itself.
+        // The kill fails only when the daemon has ended by itself.
         let _ = self.children[node - 1].start_kill();
     }
 
@@ -100,7 +100,7 @@ impl Group for Daemons {
 }
 
 impl Drop for Daemons {
-    /// All are gone before their namespaces are.
+    /// Kills all daemons before the namespaces are removed.
     fn drop(&mut self) {
         for child in &mut self.children {
             let _ = child.start_kill();
@@ -113,7 +113,7 @@ impl Drop for Daemons {
     }
 }
 
-/// Reads what a daemon prints until it ends.
+/// Reads a daemon's output until the daemon ends.
 fn follow(
     output: Option<impl AsyncRead + Send + Unpin + 'static>,
     log: &PathBuf,
@@ -129,7 +129,7 @@ fn follow(
             if let Some(count) = reader.read(&line) {
                 sightings.see(count);
             }
-            // The log only explains what went wrong.
+            // The log serves only for diagnosis, so write errors are ignored.
             let _ = writeln!(log, "{line}");
         }
     });

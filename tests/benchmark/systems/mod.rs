@@ -1,4 +1,4 @@
-//! The systems that are measured, each as the benchmark sees it: a group of members, one in each namespace.
+//! Common interface of the systems in the membership benchmark: a group of members, one in each namespace.
 
 mod corosync;
 mod daemons;
@@ -14,10 +14,10 @@ use std::{
 pub(crate) use self::quorate::Agents;
 use crate::sightings::Sightings;
 
-/// A system that keeps a membership.
+/// A membership system under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum System {
-    /// This one, with its defaults.
+    /// Quorate with its defaults.
     Quorate,
     /// Serf with the profile `lan`, its default.
     Serf,
@@ -27,32 +27,32 @@ pub(crate) enum System {
     CorosyncToken,
 }
 
-/// Running members of one system; all end when it is dropped. Nodes are counted from 1.
+/// Running members of one system; all end when the group is dropped. Nodes are counted from 1.
 pub(crate) trait Group: Send + Sync {
-    /// When the first member was started.
+    /// Returns the start time of the first member.
     fn started(&self) -> Instant;
-    /// What each member saw, in the order of the nodes.
+    /// Returns the observations of each member, in the order of the nodes.
     fn sightings(&self) -> &[Sightings];
-    /// The process of a member.
+    /// Returns the process id of a member.
     fn pid(&self, node: usize) -> u32;
     /// Kills a member as a crash would.
     fn kill(&mut self, node: usize);
-    /// Takes a member off the network, in silence.
+    /// Silently disconnects a member from the network.
     fn cut(&mut self, node: usize);
-    /// What a member said last, for the case that it does not do what is expected.
+    /// Returns the end of a member's log, for failure messages.
     fn last_words(&self, node: usize) -> String;
 }
 
 impl System {
-    /// All of them, in the order of the runs and of the report.
+    /// All systems, in the order of the runs and of the report.
     pub(crate) const ALL: [Self; 4] = [Self::Quorate, Self::Serf, Self::Corosync, Self::CorosyncToken];
 
-    /// Whether it is one of those that Quorate is compared with.
+    /// Whether Quorate is compared with this system.
     pub(crate) fn is_peer(self) -> bool {
         self != Self::Quorate
     }
 
-    /// Whether its program is there.
+    /// Whether the system's program is installed.
     pub(crate) fn is_installed(&self) -> bool {
         let program = match self {
             Self::Quorate => return true,
@@ -62,19 +62,19 @@ impl System {
         is_there(program)
     }
 
-    /// The size up to which it is measured.
+    /// Returns the largest size at which the system is measured.
     pub(crate) fn most(self) -> usize {
-        // What is added for each member soon outweighs what was taken off.
+        // Corosync's extra time-out per member soon outweighs the shorter token time-out.
         if self == Self::CorosyncToken { 16 } else { usize::MAX }
     }
 
-    /// How long a group of this size may take for anything, before it counts as unable.
+    /// Returns the timeout of each wait for a group of this size.
     pub(crate) fn limit(self, size: usize) -> Duration {
         let per_member = if matches!(self, Self::Corosync | Self::CorosyncToken) { 2 } else { 0 };
         Duration::from_secs(60 + per_member * size as u64)
     }
 
-    /// Starts so many members together.
+    /// Starts `size` members together.
     ///
     /// # Errors
     /// When they cannot be started.
@@ -99,12 +99,12 @@ impl fmt::Display for System {
     }
 }
 
-/// Whether a program is to be found.
+/// Whether a program is in `PATH`.
 pub(crate) fn is_there(program: &str) -> bool {
     env::var_os("PATH").is_some_and(|path| env::split_paths(&path).any(|folder| folder.join(program).is_file()))
 }
 
-/// The last lines of a file, for people.
+/// Returns the last lines of a file, for failure messages.
 pub(crate) fn tail(path: &Path) -> String {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();

@@ -1,4 +1,4 @@
-//! Quorate: agents of this tree, each with a client that reads its event stream.
+//! Quorate in the membership benchmark: agents built from this tree, each with a client that reads its event stream.
 //!
 //! The clients are tasks of this process; each reaches its agent through a forwarder into the namespace.
 
@@ -25,17 +25,17 @@ pub(crate) struct Agents {
 }
 
 impl Agents {
-    /// Starts so many agents together, with the defaults.
+    /// Starts `size` agents together, with the defaults.
     pub(crate) fn start(size: usize) -> Self {
         Self::run(size, |plan| plan)
     }
 
-    /// The same, but that they form a cluster with quorum.
+    /// Like `start`, but the agents form a cluster with quorum.
     pub(crate) fn quorate(size: usize) -> Self {
         Self::run(size, Plan::quorate)
     }
 
-    /// Waits until all agree, and have quorum when that is asked for.
+    /// Waits until all agents agree on a view and, if `quorum` is set, have quorum.
     pub(crate) async fn have(&self, quorum: bool) {
         self.cluster.agree_all().await;
         if quorum {
@@ -87,10 +87,10 @@ impl Group for Agents {
     }
 }
 
-/// Reads the views of one agent, for ever.
+/// Reads the views of one agent forever.
 async fn follow(api: String, sightings: Sightings) {
     loop {
-        // It ends when the agent does not listen yet, or no longer.
+        // The read ends when the agent is not listening yet, or no longer.
         let _ = read(&api, &sightings).await;
         sleep(AGAIN).await;
     }
@@ -115,7 +115,7 @@ async fn read(api: &str, sightings: &Sightings) -> Result<(), Box<dyn std::error
     Ok(())
 }
 
-/// Takes note of the views that the agent had before the stream began.
+/// Records the views that the agent had before the stream began.
 async fn earlier(client: &mut EventServiceClient<Channel>, sightings: &Sightings) -> Result<(), tonic::Status> {
     let listed = client.list_events(v1::ListEventsRequest::default()).await?.into_inner();
     for event in listed.events {

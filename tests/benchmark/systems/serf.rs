@@ -6,20 +6,20 @@ use quorate_tests::Lab;
 
 use super::daemons::{Daemons, Reader};
 
-/// How many of the first members the others join by.
+/// Number of members, from the first on, that serve as seeds.
 const SEEDS: usize = 3;
 
-/// Starts so many agents together.
+/// Starts `size` agents together.
 ///
 /// # Errors
-/// When one cannot be started.
+/// When an agent cannot be started.
 pub(super) fn start(size: usize) -> Result<Daemons, String> {
     let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
     Daemons::start(Lab::new(size, 1), folder, command, Members::default)
 }
 
-/// An agent with the defaults, but that it tries again to join after a second instead of 30: all start together, so the
-/// first attempt may come before the others listen.
+/// Returns the command of an agent with default settings, except that it retries a join after 1 s instead of 30 s. All
+/// agents start together, so the first attempt may come before the others listen.
 fn command(lab: &Lab, node: usize) -> Command {
     let mut command = lab.command(node, "setpriv");
     command.args(["--pdeathsig", "KILL", "serf", "agent", "-rpc-addr=127.0.0.1:7373", "-log-level=info"]);
@@ -31,7 +31,7 @@ fn command(lab: &Lab, node: usize) -> Command {
     command
 }
 
-/// The names of those that are alive, from `serf: EventMemberJoin: n3 10.90.0.3` and the like.
+/// Names of the live members, parsed from log lines such as `serf: EventMemberJoin: n3 10.90.0.3`.
 #[derive(Default)]
 struct Members {
     alive: BTreeSet<String>,

@@ -1,11 +1,11 @@
-//! The benchmark runs, and its report has what it should have. What the figures are is not looked at.
+//! Smoke tests of the benchmark: it runs, and its reports are complete. The figures are not checked.
 
 #![allow(clippy::unwrap_used)]
 
 use std::{fs, path::Path, process::Command};
 
-/// A run that is as short as can be, without the peers: the benchmark measures the debug build here, in network namespaces
-/// (root).
+/// The shortest possible run, without the compared systems. It measures the debug build, in network namespaces (needs
+/// root).
 #[test]
 fn a_quick_run_writes_its_report() {
     let folder = tempfile::tempdir().unwrap();
@@ -26,7 +26,7 @@ fn a_quick_run_writes_its_report() {
     }
 }
 
-/// The same of quorum and the cluster database.
+/// A quick run of the benchmark of quorum and the cluster database.
 #[test]
 fn a_quick_run_writes_its_report_of_quorum() {
     let folder = tempfile::tempdir().unwrap();
@@ -46,7 +46,7 @@ fn a_quick_run_writes_its_report_of_quorum() {
     assert_eq!(rounds.lines().count(), 9, "a head, four faults and four loads:\n{rounds}");
 }
 
-/// The same of locks, names, barriers and watches.
+/// A quick run of the benchmark of locks, names, barriers and watches.
 #[test]
 fn a_quick_run_writes_its_report_of_coordination() {
     let folder = tempfile::tempdir().unwrap();
@@ -63,7 +63,7 @@ fn a_quick_run_writes_its_report_of_coordination() {
     assert!(drawn.contains("Quorate") && drawn.trim_end().ends_with("</svg>"), "{drawn}");
 }
 
-/// The same of services whose node is killed.
+/// A quick run of the benchmark of services whose node is killed.
 #[test]
 fn a_quick_run_writes_its_report_of_recovery() {
     let folder = tempfile::tempdir().unwrap();
@@ -75,7 +75,8 @@ fn a_quick_run_writes_its_report_of_recovery() {
     assert_eq!(rounds.lines().count(), 2, "a head and a round:\n{rounds}");
 }
 
-/// Runs it without the peers, as shortly as can be: the report, which is also what it prints, and what it said meanwhile.
+/// Runs the shortest benchmark, without the compared systems. Returns the report, which is also its standard output,
+/// and its progress messages.
 fn run(args: &[&str], folder: &Path, name: &str) -> (String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-benchmark"));
     command.args(["--quick", "--no-peers", "--runs", "1"]).args(args).arg("--out").arg(folder);
@@ -88,7 +89,7 @@ fn run(args: &[&str], folder: &Path, name: &str) -> (String, String) {
     (report, said)
 }
 
-/// The cells of a row of a table; none of other lines.
+/// Returns the cells of a table row; empty for other lines.
 fn cells(line: &str) -> Vec<&str> {
     let inner = line.strip_prefix('|').and_then(|line| line.strip_suffix('|'));
     inner.map(|inner| inner.split('|').map(str::trim).collect()).unwrap_or_default()

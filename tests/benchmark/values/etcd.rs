@@ -1,4 +1,4 @@
-//! Members of etcd that store values.
+//! etcd cluster for the benchmark of durable values.
 
 use std::{ops::Range, path::PathBuf};
 
@@ -14,7 +14,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts them; returns when one leads.
+    /// Starts the members, and waits for a leader.
     ///
     /// # Errors
     /// When they cannot be started.

@@ -1,4 +1,4 @@
-//! What many durable values cost: time to write them, memory, disk, and how long a restart takes, beside etcd.
+//! Benchmark of many durable values, compared with etcd: write rate, memory, disk and restart time.
 
 mod etcd;
 mod quorate;
@@ -19,16 +19,16 @@ use crate::{
 
 /// Members of each cluster.
 const MEMBERS: usize = 3;
-/// Bytes of a value: a million of them have 2 GB, which is nearly the limit of Quorate.
+/// Size of a value in bytes. A million values take 2 GB, which is nearly the limit of Quorate.
 const VALUE_BYTES: usize = 2000;
-/// Values that one transaction writes: the limit of both.
+/// Number of values per transaction: the limit of both systems.
 const BATCH: usize = 128;
 
 /// A cluster that stores values.
 trait Store {
     /// Writes the values with these numbers in one transaction.
     async fn write(&mut self, numbers: std::ops::Range<usize>) -> Result<(), String>;
-    /// Reads a value, as new as any; fails while the cluster does not answer.
+    /// Reads the latest version of a value. Fails while the cluster does not respond.
     async fn read(&mut self, number: usize) -> Result<(), String>;
     /// Kills all members and starts them again.
     async fn restart(&mut self) -> Result<(), String>;
@@ -36,14 +36,14 @@ trait Store {
     fn members(&self) -> Vec<(u32, std::path::PathBuf)>;
 }
 
-/// What was measured with so many values.
+/// Results for one store and one number of values.
 #[derive(Debug)]
 struct Cost {
     store: &'static str,
     values: usize,
     /// Values written in a second.
     per_second: f64,
-    /// MB of the member that uses most, before and after the restart.
+    /// Memory of the largest member in MB, before and after the restart.
     memory: [f64; 2],
     /// MB of the largest data folder.
     disk: f64,
@@ -51,7 +51,7 @@ struct Cost {
     restart: f64,
 }
 
-/// Measures both, and returns the report.
+/// Measures both systems, and returns the report.
 ///
 /// # Errors
 /// When the report cannot be written.
@@ -105,7 +105,7 @@ async fn fill(name: &'static str, mut store: impl Store, plan: &Plan, costs: &mu
     Ok(())
 }
 
-/// MB of the member that uses most.
+/// Returns the highest resident memory of any member, in MB.
 fn memory(store: &impl Store) -> f64 {
     store.members().into_iter().filter_map(|(pid, _)| resident(pid)).fold(0.0, f64::max) / 1e6
 }

@@ -1,4 +1,4 @@
-//! Agents of Quorate that store values.
+//! Quorate cluster for the benchmark of durable values.
 
 use std::{ops::Range, path::PathBuf};
 
@@ -17,7 +17,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts them; returns when they have quorum.
+    /// Starts the agents, and waits until they have quorum.
     pub(super) async fn start() -> Self {
         let agents = Plan::new(MEMBERS).quorate().start();
         agents.quorum_all().await;

@@ -1,4 +1,4 @@
-//! What the Rust SDK costs beside a bare stub: for each call, and for each event of a watch that has them waiting for it.
+//! Benchmark of the Rust SDK's overhead over a bare gRPC stub: per call, and per event of a watch with a backlog.
 //!
 //! `quorate-overhead HOST:PORT` prints a line of JSON, as the programs of the other SDKs do in their folders `benchmark`;
 //! `sdk-bindings/tools/bench_sdks` runs them all.
@@ -14,12 +14,12 @@ use tonic::transport::{Channel, Endpoint};
 const ROUNDS: usize = 20;
 const CALLS: u32 = 200;
 const WARM_UP: u32 = 500;
-/// Fewer than an agent keeps as history.
+/// Number of changes to read; fewer than an agent keeps as history.
 const CHANGES: u32 = 3000;
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PREFIX: &str = "overhead/rust/";
 
-/// Microseconds, by a bare stub and by the SDK.
+/// Times in microseconds, with a bare stub and with the SDK.
 struct Pair {
     bare: f64,
     sdk: f64,
@@ -40,7 +40,7 @@ async fn calls(channel: &Channel, client: &Client) -> Result<Pair> {
     let mut stub = QuorumServiceClient::new(channel.clone());
     let (mut bare, mut sdk) = (Vec::new(), Vec::new());
     for round in 0..=ROUNDS {
-        // The first one warms up.
+        // The first round is a warm-up.
         let count = if round == 0 { WARM_UP } else { CALLS };
         let began = Instant::now();
         for _ in 0..count {
@@ -88,7 +88,7 @@ async fn events(channel: &Channel, client: &Client) -> Result<Pair> {
     Ok(Pair { bare: median(&mut bare[1..]), sdk: median(&mut sdk[1..]) })
 }
 
-/// As many changes as are read.
+/// Makes the changes that the watches read.
 async fn change(session: &Session) -> Result<()> {
     let paths: Vec<String> = (0..32).map(|number| format!("{PREFIX}{number}")).collect();
     for number in 0..CHANGES.div_ceil(32) {
@@ -97,7 +97,7 @@ async fn change(session: &Session) -> Result<()> {
     Ok(())
 }
 
-/// Microseconds for each of so many.
+/// Returns the microseconds per operation, for `count` operations since `began`.
 fn each(began: Instant, count: u32) -> f64 {
     began.elapsed().as_secs_f64() * 1e6 / f64::from(count)
 }

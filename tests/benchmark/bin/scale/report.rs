@@ -1,14 +1,14 @@
-//! What an experiment found.
+//! Report of a scale experiment: figures, aims and invariant violations.
 
 use std::{collections::BTreeSet, fmt};
 
 use quorate_core::types::Duration;
 use quorate_sim::world::{Traffic, World};
 
-/// What an experiment found.
+/// Results of an experiment.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// What was done.
+    /// Description of the experiment.
     pub title: String,
     /// One line for each figure.
     pub lines: Vec<String>,
@@ -19,7 +19,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// A report without findings.
+    /// Creates an empty report.
     pub fn new(title: String) -> Self {
         Self { title, ..Self::default() }
     }
@@ -34,7 +34,7 @@ impl Report {
         self.aims.push((what.to_owned(), met));
     }
 
-    /// Adds what these hosts have sent since `before`, in `span`.
+    /// Adds the traffic that `hosts` have sent since `before`, in `span`.
     pub fn traffic(&mut self, world: &World, hosts: &[usize], before: &[Traffic], span: Duration) {
         let sent = |host: usize| {
             let (now, then) = (world.traffic[host], before[host]);
@@ -62,7 +62,7 @@ impl Report {
         self.line(format!("different sizes seen: {} ({})", sizes.len(), shown.join(", ")));
     }
 
-    /// Takes in what the checkers found.
+    /// Records the invariant violation that the checkers found, if any.
     pub fn check(mut self, world: &World) -> Self {
         let found = world.check.violation().map(|violation| format!("{violation:?}"));
         self.violation = self.violation.or(found);

@@ -1,4 +1,5 @@
-//! A cluster of clusters with a core for each node and each seat: start, idle cost, and two faults, one after the other.
+//! Scale experiments on a simulated cluster of clusters, with a core for each node and each seat: start, idle cost, and
+//! two faults in sequence.
 
 use std::sync::LazyLock;
 
@@ -13,11 +14,11 @@ use quorate_sim::{
 
 use crate::{report::Report, weight::encoded};
 
-/// How long anything may take.
+/// Timeout of each wait.
 const LIMIT: Duration = Duration::from_secs(40);
 /// Time for which sites are watched: one period of their reports, and twice the time to detect a lost site.
 const WATCHED: Duration = Duration::from_secs(10);
-/// Sites, and nodes of each, of the small cluster that costs are compared with.
+/// Number of sites, and of nodes per site, in the small cluster that costs are compared with.
 const FEW: usize = 10;
 
 /// Runs all experiments, and passes on each report.
@@ -29,7 +30,7 @@ pub fn run(sites: usize, nodes: usize, seed: u64, mut tell: impl FnMut(Report)) 
     tell(lose_site(&mut both));
 }
 
-/// The agent's default settings for a seat.
+/// Applies the agent's default settings for a seat.
 fn tune(settings: &mut Settings) {
     static ABOVE: LazyLock<Box<Config>> = LazyLock::new(|| {
         let config = Config::parse("node_name = \"n1\"\ndata_dir = \"/unused\"\n[above]\ncluster = \"sites\"");
@@ -39,7 +40,7 @@ fn tune(settings: &mut Settings) {
     *settings = Settings { endpoints, profile, secret, ..ABOVE.settings(identity) };
 }
 
-/// Waits for something, and reports how long after `begun` it came true.
+/// Waits until `done` holds, and reports the time since `begun`.
 fn wait(both: &mut Hierarchy, report: &mut Report, begun: Time, what: &str, done: impl Fn(&Hierarchy) -> bool) {
     if both.run_while(LIMIT, done) {
         report.line(format!("{what} after {:.1} s", both.above.time.since(begun).as_secs_f64()));

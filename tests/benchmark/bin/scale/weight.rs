@@ -1,5 +1,4 @@
-//! What frames weigh: their bytes in the agent's own encoding. Reports and views, which are sent over and over, are
-//! encoded once.
+//! Sizes of frames in the agent's wire encoding. Reports and views are sent repeatedly, so each is encoded only once.
 
 use std::{cell::RefCell, collections::HashMap};
 
@@ -21,11 +20,11 @@ thread_local! {
     static KNOWN: RefCell<HashMap<Known, u64>> = RefCell::default();
 }
 
-/// Bytes of a frame.
+/// Returns the size of a frame in bytes.
 pub fn weigh(frame: &Frame) -> u64 {
     let Frame::LinkData { payload, .. } = frame else {
         let Frame::Beat(beat) = frame else { return encoded(frame) };
-        // A heartbeat grows by a byte each time its number takes one more.
+        // A heartbeat grows by a byte whenever its sequence number needs another byte.
         return remembered(Known::Beat(u64::from(beat.seq.ilog2() / 7)), || encoded(frame));
     };
     match payload {
@@ -36,7 +35,7 @@ pub fn weigh(frame: &Frame) -> u64 {
     }
 }
 
-/// What a numbered message weighs without its payload, give or take a few bytes.
+/// Size of a numbered message without its payload, accurate to a few bytes.
 const HEADER: u64 = 20;
 
 fn weigh_report(report: &std::sync::Arc<Report>) -> u64 {
@@ -51,7 +50,7 @@ fn remembered(what: Known, weigh: impl FnOnce() -> u64) -> u64 {
     KNOWN.with_borrow_mut(|known| *known.entry(what).or_insert_with(weigh))
 }
 
-/// Bytes of a frame, encoded each time.
+/// Returns the size of a frame in bytes, without the cache.
 pub fn encoded(frame: &Frame) -> u64 {
     let length = quorate_agent::wire::encode(frame).encoded_len();
     (length + encoded_len_varint(length as u64)) as u64
