@@ -12,15 +12,15 @@ use rustix::{
 
 use crate::account::Account;
 
-/// The credentials that a thread gets back when this is dropped.
+/// The original credentials of a thread. Dropping this value restores them.
 struct Original {
     capabilities: CapabilitySets,
     group: Gid,
     groups: Vec<Gid>,
 }
 
-/// Calls `spawn`, whose command must have the user and the group of the account. The child gets its supplementary groups, too.
-/// A process that may not change groups passes on its own.
+/// Calls `spawn`, whose command must have the user and the group of the account. The child also gets the account's
+/// supplementary groups. A process that may not change groups passes on its own groups.
 pub(crate) fn with_groups<T>(account: &Account, spawn: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let Some(group) = account.group.filter(|_| !account.groups.is_empty()).map(Gid::from_raw) else { return spawn() };
     let own = capabilities(None)?;

@@ -1,4 +1,4 @@
-//! What a runner is told to do, and what it answers.
+//! The launch request to a runner, and its response.
 
 use std::fmt;
 
@@ -7,15 +7,15 @@ use uuid::Uuid;
 
 use crate::{moment::Right, process::ProcessId, program::Program, refusal::Refusal};
 
-/// The environment variable that every process of an instance is born with: the [`RunId`] of its start.
+/// The environment variable that every process of an instance inherits: the [`RunId`] of its run.
 pub const RUN_VARIABLE: &str = "QUORATE_RUN";
 
-/// One start of one service.
+/// The id of one run of a service.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct RunId(pub Uuid);
 
 impl RunId {
-    /// One that was never there before.
+    /// Returns a new, unique id.
     #[must_use]
     pub fn new() -> Self {
         Self(Uuid::new_v4())
@@ -34,37 +34,37 @@ impl fmt::Display for RunId {
     }
 }
 
-/// What a runner is told to do.
+/// The launch request to a runner.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Launch {
-    /// Which start this is.
+    /// The id of this run.
     pub run: RunId,
-    /// What is run.
+    /// The program to run.
     pub program: Program,
-    /// Until when it may, at first.
+    /// The initial right to run.
     pub right: Right,
-    /// What the runner starts when the instance has ended and no agent is connected.
+    /// The command that the runner starts when the instance has ended and no agent is connected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hook: Option<Hook>,
 }
 
-/// A command, and what it reads from its standard input. The input has to fit into a pipe: less than 4 KB.
+/// A command with its standard input. The input must fit into a pipe: less than 4 KB.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hook {
     /// The program and its arguments.
     pub argv: Vec<String>,
-    /// What it reads.
+    /// The standard input.
     pub input: String,
 }
 
-/// The one line with which a runner answers whoever launched it.
+/// The runner's one-line response to the process that launched it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Answer {
-    /// It is there, and the program was started.
+    /// The runner is up, and has started the program.
     Running { runner: ProcessId },
-    /// It is not, and has left nothing running.
+    /// The runner refused the launch, and has left no process running.
     Refused(Refusal),
 }

@@ -1,4 +1,4 @@
-//! Services as processes: started, watched, frozen and ended, by a runner that outlives the agent.
+//! Process supervision: a runner that outlives the agent starts, monitors, freezes and stops each service.
 //!
 //! ```text
 //!   agent                              one folder for each instance             runner (a process for each start)
@@ -12,8 +12,7 @@
 //! away. The runner lets them run only until the moment that the agent allowed ([`Right`]), and acts by itself when that
 //! is over. It says that an instance is [`Event::Gone`] only when the kernel says that it has no child left.
 //!
-//! This crate owns processes, and nothing else: it knows nothing of clusters, of where a service should run, or of what
-//! depends on what.
+//! This crate only manages processes. It knows nothing of clusters, placement or dependencies.
 //!
 //! What it cannot see: processes that somebody else starts on behalf of a service (`systemd-run`, `docker run`) are not
 //! its descendants: they need commands, of which one ends them by force ([`Kind::Commands`]). After a runner was killed, [`Remains`]
@@ -69,5 +68,5 @@ pub use snapshot::Snapshot;
 pub use sweep::{Swept, sweep};
 pub use whole::write_whole;
 
-/// With this a start command says that what it starts cannot run on this machine, as `EX_UNAVAILABLE` of sysexits(3).
+/// Exit code of a start command whose service cannot run on this machine, as `EX_UNAVAILABLE` of sysexits(3).
 pub const UNAVAILABLE: u8 = 69;

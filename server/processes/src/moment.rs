@@ -1,4 +1,4 @@
-//! Moments on the clock that nothing stops: not a suspended machine, not a change of the time of day.
+//! Timestamps and deadlines on a clock that counts suspend time and ignores changes of the time of day.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Moment(pub u64);
 
 impl Moment {
-    /// This moment.
+    /// Returns the current moment.
     #[must_use]
     pub fn now() -> Self {
         let Timespec { tv_sec, tv_nsec } = clock_gettime(ClockId::Boottime);
@@ -18,13 +18,13 @@ impl Moment {
         Self(seconds.saturating_mul(1_000_000_000).saturating_add(nanos))
     }
 
-    /// The moment so much later; the last that there is, when there is none.
+    /// Returns the moment `wait` later. Saturates on overflow.
     #[must_use]
     pub fn after(self, wait: Duration) -> Self {
         Self(self.0.saturating_add(u64::try_from(wait.as_nanos()).unwrap_or(u64::MAX)))
     }
 
-    /// How long it is until then from `now`; nothing when it is over.
+    /// Returns the time from `now` until this moment, or zero if it has passed.
     #[must_use]
     pub fn until(self, now: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(now.0))
@@ -36,14 +36,14 @@ impl Moment {
     }
 }
 
-/// Until when a service may run.
+/// The right to run: the time until which a service may run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Right {
-    /// Until this moment, if it is not renewed. That is when the runner begins to act: a service that is stopped then
-    /// may take up to its `loss_timeout` more.
+    /// Until this moment, unless it is renewed. The runner begins to act at that moment, so a stop may take up to
+    /// `loss_timeout` more.
     Until(Moment),
-    /// For as long as nobody says otherwise.
+    /// Until another order replaces this right.
     Forever,
 }
 

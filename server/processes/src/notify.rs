@@ -1,4 +1,4 @@
-//! What a program says of itself, as sd_notify(3) does.
+//! Client for status notifications from a service to its runner, as in sd_notify(3).
 
 use std::{
     env,
@@ -9,8 +9,8 @@ use std::{
 
 use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
 
-/// Says this to the runner of the service that calls this, and waits until it was read: when the caller ends then, the
-/// runner knows it already.
+/// Sends `text` to the runner of the calling service, and waits until the runner has read it. So the runner has the
+/// notification even if the caller exits next.
 ///
 /// # Errors
 /// When there is no runner.
@@ -19,7 +19,7 @@ pub fn notify(text: &str) -> io::Result<()> {
     let socket = UnixDatagram::unbound()?;
     socket.connect(path)?;
     socket.send(text.as_bytes())?;
-    // As sd_notify_barrier(3): the other end closes what it is sent as soon as it gets there.
+    // As in sd_notify_barrier(3): the receiver closes this descriptor as soon as it reads the datagram.
     let (mut read, write) = io::pipe()?;
     let end = [write.as_fd()];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];

@@ -1,4 +1,4 @@
-//! What instances have printed, read from the files that their runners write (`runner::log`).
+//! Reads the output of instances from the log files that their runners write (`runner::log`).
 
 use std::{
     fs::File,
@@ -10,60 +10,61 @@ use std::{
 
 use crate::folder::{Folder, numbered};
 
-/// Bytes of the time before each line.
+/// Length in bytes of the timestamp before each line.
 const STAMP: usize = "2026-01-01T00:00:00.000000Z".len();
 
-/// A line.
+/// A line of a log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Line {
     /// When it was printed.
     pub at: SystemTime,
-    /// Where.
+    /// The stream that it came from.
     pub source: Source,
-    /// What, without its end.
+    /// The text, without the newline.
     pub text: String,
 }
 
-/// Where a line comes from.
+/// The source of a line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Source {
     /// Standard output.
     Stdout,
     /// Standard error.
     Stderr,
-    /// The runner, which tells what is missing.
+    /// The runner, which reports missing lines.
     Runner,
 }
 
-/// A place in a log: bytes of a file that have been read.
+/// A position in a log: a file, and the number of its bytes that have been read.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Place {
-    /// The file, by the time of its first line, in microseconds since 1970; 0 before the first one. Inodes are used again.
+    /// The file, identified by the time of its first line in microseconds since 1970; 0 before the first file. Inodes
+    /// are reused, so they cannot serve.
     pub file: u64,
-    /// Bytes.
+    /// Offset in bytes.
     pub offset: u64,
 }
 
-/// Lines, and where they end.
+/// Lines of a log, and the position after them.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Output {
     /// The lines, the oldest one first.
     pub lines: Vec<Line>,
-    /// Where they end.
+    /// The position after the last line.
     pub next: Place,
 }
 
-/// The last lines of the instance in this folder, from at most so many bytes.
+/// Returns the last lines of the instance in `folder`. Reads at most `bytes` bytes.
 ///
 /// # Errors
-/// Those of the file system; a log that was never written is empty.
+/// File system errors. A log that was never written counts as empty.
 pub fn last(folder: &Path, lines: usize, bytes: u64) -> io::Result<Output> {
     let mut output = Output::default();
     let mut room = bytes;
     for part in files(folder)? {
         let from = part.size.saturating_sub(room);
         let read = part.read(from, room)?;
-        // What is cut off at its beginning is no line.
+        // Skip a first line whose beginning is cut off.
         let cut =
             if from == 0 { 0 } else { read.iter().position(|byte| *byte == b'\n').map_or(read.len(), |at| at + 1) };
         if output.next == Place::default() {
@@ -79,7 +80,7 @@ pub fn last(folder: &Path, lines: usize, bytes: u64) -> io::Result<Output> {
     Ok(output)
 }
 
-/// The lines after a place, from at most so many bytes.
+/// Returns the lines after a position. Reads at most `bytes` bytes.
 ///
 /// # Errors
 /// As [`last`].
@@ -116,7 +117,7 @@ struct Part {
 }
 
 impl Part {
-    /// Whole lines from there on.
+    /// Reads complete lines from the offset `from`.
     fn read(&self, from: u64, most: u64) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let mut file = &self.opened;
@@ -128,7 +129,7 @@ impl Part {
     }
 }
 
-/// The files that have a line, the newest first. They may be renamed meanwhile, so each counts once.
+/// Returns the files that have a line, newest first. Rotation may rename them meanwhile, so duplicates are skipped.
 fn files(folder: &Path) -> io::Result<Vec<Part>> {
     let newest = Folder::new(folder).log();
     let mut parts: Vec<Part> = Vec::new();
@@ -152,7 +153,7 @@ fn files(folder: &Path) -> io::Result<Vec<Part>> {
     Ok(parts)
 }
 
-/// Lines as runners write them: time, where, and text.
+/// Parses lines in the runner's format: time, source and text.
 fn parse(bytes: &[u8]) -> Vec<Line> {
     let text = String::from_utf8_lossy(bytes);
     let mut at = SystemTime::UNIX_EPOCH;

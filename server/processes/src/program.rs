@@ -1,4 +1,4 @@
-//! What is run, and how.
+//! The definition of a program that a runner executes: commands, environment, timeouts and policies.
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
@@ -6,37 +6,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::{refusal::Refusal, signal::SignalName};
 
-/// Where programs are looked for in a clean environment.
+/// The search path of a clean environment.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/// The language of a clean environment.
+/// The locale of a clean environment.
 pub(crate) const LANG: &str = "C.UTF-8";
-/// A log smaller than this could not hold a few lines.
+/// Minimum size of a log file, so that it holds a few lines.
 const MIN_LOG: u64 = 64 * 1024;
-/// More files than this nobody looks through.
+/// Maximum number of older log files.
 const MAX_LOG_FILES: u32 = 100;
-/// More often than this nothing is looked at.
+/// Minimum interval of monitors and watchdogs, and minimum timeout of commands.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What is run, and how.
+/// A program, and the settings with which it runs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Program {
-    /// What kind of program it is, and its arguments.
+    /// The kind of program, and its arguments.
     pub kind: Kind,
     /// Its environment.
     #[serde(default)]
     pub environment: Environment,
-    /// The name of its user, whose groups it also gets; otherwise the agent's. Only local accounts
-    /// are known: those of `/etc/passwd`.
+    /// The name of its user, whose groups it also gets. Default: the agent's user. Only the local accounts of
+    /// `/etc/passwd` are known.
     #[serde(default)]
     pub user: Option<String>,
     /// The group it runs as, by name, from `/etc/group`.
     #[serde(default)]
     pub group: Option<String>,
-    /// Its working folder; otherwise `/`.
+    /// Its working folder. Default: `/`.
     #[serde(default)]
     pub folder: Option<PathBuf>,
-    /// What asks it to end.
+    /// The signal that asks it to exit.
     #[serde(default = "term")]
     pub stop_signal: SignalName,
     /// Whether the other processes get that signal only after the main process has ended.
@@ -45,30 +45,30 @@ pub struct Program {
     /// Whether only the exit code 0 of a stop command is a success, also after a failed start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub strict_stop: bool,
-    /// How long it may take to end when it is asked to; then it is killed.
+    /// Timeout of a stop, after which the program is killed.
     #[serde(default = "seconds::<30>")]
     pub stop_timeout: Duration,
-    /// The same, when it has to end because the right to run is over or its agent is gone.
+    /// Timeout of a stop that happens because the right to run has expired or the agent is gone.
     #[serde(default = "seconds::<5>")]
     pub loss_timeout: Duration,
-    /// What happens when the right to run is over.
+    /// The action when the right to run expires.
     #[serde(default)]
     pub lapse: Lapse,
-    /// What happens when the agent is gone.
+    /// The action when the agent is gone.
     #[serde(default)]
     pub orphan: Orphan,
-    /// How long it goes on without an agent, if it may, when its right to run has no end.
+    /// How long it keeps running without an agent, if `orphan` allows that and its right to run is unlimited.
     #[serde(default = "seconds::<300>")]
     pub orphan_timeout: Duration,
-    /// A daemon that says `WATCHDOG=1` more rarely than this, once it has begun, is unhealthy.
+    /// Watchdog interval. Once a daemon has begun, it is unhealthy if it sends `WATCHDOG=1` less often.
     #[serde(default)]
     pub watchdog: Option<Duration>,
-    /// How much of its output is kept.
+    /// Size limits of its log.
     #[serde(default)]
     pub log: LogLimits,
 }
 
-/// What kind of program it is. Of each list the first is the program, the rest are its arguments.
+/// The kind of a program. In each list, the first item is the executable and the rest are its arguments.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Kind {
@@ -77,93 +77,93 @@ pub enum Kind {
         /// Program and arguments.
         argv: Vec<String>,
     },
-    /// Ready as soon as it has exited with 0. From then on nothing runs: what it left behind is killed.
+    /// Ready as soon as it has exited with 0. Any processes that it left behind are then killed.
     Task {
         /// Program and arguments.
         argv: Vec<String>,
     },
-    /// Programs for what is more than a process: an address, a mounted volume, an OCF resource agent, a unit of systemd.
-    /// What one that fails has said with `STATUS=` is the reason.
+    /// Commands for a resource that is more than a process: an address, a mounted volume, an OCF resource agent, a
+    /// systemd unit. The `STATUS=` text of a failed command is the reason of the failure.
     Commands {
-        /// Must exit with 0 for the service to be ready. What it leaves running may go on until the stop.
+        /// Must exit with 0 for the service to be ready. Processes that it leaves may run until the stop.
         start: Vec<String>,
-        /// Whether `start` says `BEGUN=1` before it does anything that has to be undone: the stop command is not run before
-        /// that. Otherwise it always is.
+        /// Whether `start` sends `BEGUN=1` before it does anything that must be undone. If so, the stop command runs
+        /// only after that notification. Otherwise the stop command always runs.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         says_begun: bool,
-        /// Says how it is: 0 is good, and so are 8 (promoted), 190 and 191 (active, but degraded); 7 is not running,
-        /// everything else is failed. What it leaves running is killed.
+        /// Reports the health by its exit code: 0 is healthy, and so are 8 (promoted), 190 and 191 (active, but
+        /// degraded); 7 is not running; any other code is failed. Processes that it leaves are killed.
         monitor: Vec<String>,
-        /// Must exit with 0; where `start` has never succeeded, also with 5 (not installed) or 6 (not configured). Whatever
-        /// runs afterwards is ended.
+        /// Must exit with 0. If `start` has never succeeded, 5 (not installed) and 6 (not configured) are accepted too.
+        /// Processes that remain afterwards are ended.
         stop: Vec<String>,
-        /// For what is not among the runner's processes: ends it by force when `stop` has failed, or has not come to its
-        /// end shortly before the instance must. It is run until it exits with 0; before that, the instance is not gone.
-        /// What is among the runner's processes is killed before it runs.
+        /// Ends a resource outside the runner's processes by force, when `stop` has failed or has not finished shortly
+        /// before the instance's deadline. It is repeated until it exits with 0; only then is the instance gone. The
+        /// runner kills its own processes before this command runs.
         #[serde(default)]
         kill: Option<Vec<String>>,
-        /// From the end of one look to the next.
+        /// Pause from the end of one monitor call to the start of the next.
         interval: Duration,
-        /// How long each of them may take.
+        /// Timeout of each command.
         timeout: Duration,
-        /// How long `start` may take, if that is another time.
+        /// Timeout of `start`, if it differs from `timeout`.
         #[serde(default)]
         start_timeout: Option<Duration>,
-        /// How long `monitor` may take, if that is another time.
+        /// Timeout of `monitor`, if it differs from `timeout`.
         #[serde(default)]
         monitor_timeout: Option<Duration>,
     },
 }
 
-/// What a program finds in its environment. `QUORATE_RUN`, `NOTIFY_SOCKET` and (with a watchdog) `WATCHDOG_USEC` are
-/// always there.
+/// The environment of a program. `QUORATE_RUN`, `NOTIFY_SOCKET` and (with a watchdog) `WATCHDOG_USEC` are always set.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Environment {
-    /// Whether `variables` are added to a clean base (PATH, HOME, LANG) or are all there is. Nothing of the agent's own
-    /// environment is ever passed on.
+    /// Whether `variables` are added to a clean base (PATH, HOME, LANG), or are the whole environment. The agent's own
+    /// environment is never passed on.
     pub base: bool,
     /// Names and values.
     pub variables: BTreeMap<String, String>,
 }
 
-/// What happens when the right to run is over and was not renewed.
+/// The action when the right to run expires without renewal.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Lapse {
-    /// It is stopped, and killed after `loss_timeout`.
+    /// The instance is stopped, and killed after `loss_timeout`.
     #[default]
     Stop,
-    /// All its processes are stopped with SIGSTOP; when the right is renewed they go on. When it has to end before that,
-    /// they are killed where they are.
+    /// All its processes are frozen with SIGSTOP, and resume when the right is renewed. If the instance must end before
+    /// that, they are killed without resuming.
     Freeze,
-    /// Nothing, but that the agent is told.
+    /// The runner only notifies the agent.
     CarryOn,
 }
 
-/// What happens when the connection of the agent is gone.
+/// The action when the connection to the agent is lost.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Orphan {
-    /// It is stopped at once, and killed after `loss_timeout`.
+    /// The instance is stopped at once, and killed after `loss_timeout`.
     #[default]
     Stop,
-    /// It goes on until the right to run is over; if that has no end, for `orphan_timeout`. An agent may take it over.
+    /// The instance runs until its right expires, or for `orphan_timeout` if the right is unlimited. An agent may adopt
+    /// it.
     CarryOn,
 }
 
-/// How much of the output is kept: at most `bytes` in each of `log`, `log.1` … `log.<files>`.
+/// Size limits of a log: at most `bytes` in each of `log`, `log.1` … `log.<files>`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LogLimits {
-    /// Bytes of one file.
+    /// Maximum size of one file, in bytes.
     pub bytes: u64,
-    /// Older files that are kept beside it.
+    /// Number of older files that are kept.
     pub files: u32,
 }
 
 impl Program {
-    /// A program with every default.
+    /// Returns a program with default settings.
     #[must_use]
     pub fn new(kind: Kind) -> Self {
         Self {
@@ -185,10 +185,10 @@ impl Program {
         }
     }
 
-    /// Whether it makes sense.
+    /// Validates the program.
     ///
     /// # Errors
-    /// [`Refusal::Invalid`] with what does not.
+    /// [`Refusal::Invalid`] with the reason.
     pub fn check(&self) -> Result<(), Refusal> {
         let invalid = |what: &str| Err(Refusal::Invalid(what.to_owned()));
         let lists = match &self.kind {

@@ -1,17 +1,17 @@
-//! Why nothing was started.
+//! The errors with which a runner refuses to start a program.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// Why nothing was started.
+/// The reason why a program was not started.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Refusal {
-    /// What was asked for makes no sense.
+    /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// It may not run any more: its right was over before it was started.
+    /// The right to run expired before the start.
     #[error("the right to run is over already")]
     RightOver,
     /// There is another runner in the folder.
@@ -23,16 +23,16 @@ pub enum Refusal {
     /// No such group.
     #[error("there is no group `{0}`")]
     UnknownGroup(String),
-    /// The working folder is not there, or is no folder.
+    /// The working folder does not exist, or is not a folder.
     #[error("the working folder {} is not there", .0.display())]
     NoFolder(PathBuf),
-    /// The program is not there.
+    /// The program does not exist.
     #[error("there is no program `{0}`, or what its first line names is not there")]
     NotFound(String),
     /// The program may not be run.
     #[error("`{0}` may not be run: it cannot be executed by its user, or its working folder cannot be entered")]
     NotAllowed(String),
-    /// The system did not let it.
+    /// A system error prevented the start.
     #[error("{0}")]
     System(String),
 }

@@ -1,7 +1,7 @@
-//! What is left of an instance whose runner was killed.
+//! Finds and kills the remaining processes of an instance whose runner was killed.
 //!
-//! Nobody is its parent any more, so it is looked for by everything that is known of it: its process and what descends
-//! from that, the runner's session and its record of daemons, and the marks that all its processes inherit.
+//! These processes have no common parent any more, so the search uses every known clue: the service's process and its
+//! descendants, the runner's session and its record of daemons, and the marks that all the processes inherit.
 
 use std::{
     collections::BTreeSet,
@@ -26,29 +26,29 @@ use crate::{
     spawn::Spawner,
 };
 
-/// From one round of killing to the next.
+/// Pause between two rounds of killing.
 const ROUND: Duration = Duration::from_millis(50);
 
-/// What is left of an instance whose runner was killed.
+/// The remains of an instance whose runner was killed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Remains {
     folder: Folder,
     facts: Facts,
 }
 
-/// Why something is still left.
+/// The reason why a clean-up is incomplete.
 #[derive(Debug, thiserror::Error)]
 pub enum RemainsError {
-    /// These do not go although they were killed.
+    /// These processes still exist although they were killed.
     #[error("processes remain although they were killed: {0:?}")]
     Stuck(Vec<ProcessId>),
-    /// Its kill command did not succeed.
+    /// The kill command failed.
     #[error("the kill command failed, so processes of the service may still run: {0}")]
     NotKilled(String),
     /// The clean-up was interrupted, and must be repeated.
     #[error("its clean-up takes long")]
     Slow,
-    /// It cannot be found out what is left.
+    /// The remaining processes cannot be determined.
     #[error("the remaining processes cannot be listed: {0}")]
     System(#[from] io::Error),
 }
@@ -58,13 +58,13 @@ impl Remains {
         Self { folder, facts }
     }
 
-    /// Which start of the service it was.
+    /// Returns the id of the run.
     #[must_use]
     pub fn run(&self) -> RunId {
         self.facts.run
     }
 
-    /// The processes that are left. There may be none.
+    /// Returns the remaining processes, if any.
     ///
     /// # Errors
     /// When `/proc` cannot be read.
@@ -89,12 +89,13 @@ impl Remains {
         Ok(found.into_iter().filter(left).collect())
     }
 
-    /// Kills them, again and again until none is left, and writes down how the instance ended. Asking them to end would
-    /// be too slow for what may be started elsewhere now. They may take `limit` to go. Of commands, their kill command or
-    /// else their stop command then undoes what is no process, and may take as long as ever.
+    /// Kills the processes repeatedly until none is left, and records how the instance ended. A graceful stop would be
+    /// too slow, because the service may be starting elsewhere. The processes may take `limit` to exit. For commands,
+    /// the kill command or else the stop command then undoes everything that is not a process, within its usual
+    /// timeout.
     ///
     /// # Errors
-    /// [`RemainsError`]: what is left may still run.
+    /// [`RemainsError`]: parts of the instance may still run.
     pub async fn clean(self, limit: Duration) -> Result<End, RemainsError> {
         self.kill_all(limit).await?;
         let stop = self.undo().await?;
@@ -149,13 +150,14 @@ impl Remains {
         }
     }
 
-    /// One round; who was found.
+    /// Does one round of killing, and returns the processes that it found.
     fn kill(&self) -> io::Result<Vec<ProcessId>> {
         let left = self.processes()?;
         for process in &left {
-            // Who cannot be killed is found again, and told of in the end.
+            // A process that cannot be killed is found again, and is reported in the end.
             let _ = process.signal(Signal::KILL);
-            // An agent that is a subreaper is its parent by now. When it is not, or has waited already, nothing happens.
+            // If the agent is a subreaper, it is the parent and must reap. Otherwise, or if already reaped, this call
+            // does nothing.
             if let Some(pid) = Pid::from_raw(process.pid) {
                 let _ = waitpid(Some(pid), WaitOptions::NOHANG);
             }

@@ -1,11 +1,11 @@
-//! Signals by name.
+//! Names of the signals that a service can be sent.
 
 use std::{fmt, str::FromStr};
 
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 
-/// Those that make sense for a service.
+/// The signals that make sense for a service.
 const NAMES: [(&str, Signal); 14] = [
     ("HUP", Signal::HUP),
     ("INT", Signal::INT),
@@ -28,7 +28,7 @@ const NAMES: [(&str, Signal); 14] = [
 #[serde(try_from = "String", into = "String")]
 pub struct SignalName(Signal);
 
-/// There is no such signal, or none that a service is sent.
+/// The error for a signal that does not exist, or that cannot be sent to a service.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
     "`{0}` is not a signal that can be sent to a service: it is one of HUP, INT, QUIT, ABRT, KILL, USR1, USR2, ALRM, TERM, CONT, STOP, TSTP, WINCH and URG"
@@ -36,7 +36,7 @@ pub struct SignalName(Signal);
 pub struct UnknownSignal(pub String);
 
 impl SignalName {
-    /// What asks a process to end.
+    /// The signal that asks a process to exit.
     pub const TERM: Self = Self(Signal::TERM);
 
     pub(crate) fn signal(self) -> Signal {

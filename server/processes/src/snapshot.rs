@@ -1,4 +1,4 @@
-//! Where an instance stands: what an agent that connects did not hear.
+//! The snapshot of an instance's state, which a runner sends to each agent that connects.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,13 +10,13 @@ use crate::{
     process::ProcessId,
 };
 
-/// Where an instance stands when an agent connects.
+/// The state of an instance at the time when an agent connects.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Snapshot {
-    /// The version of what agent and runner say to each other: a runner may be older than its agent.
+    /// The runner's protocol version. A runner may be older than its agent.
     pub version: u32,
-    /// Which start this is.
+    /// The id of the run.
     pub run: RunId,
     /// The runner.
     pub runner: ProcessId,
@@ -24,13 +24,14 @@ pub struct Snapshot {
     pub service: Option<ProcessId>,
     /// Whether it has been ready.
     pub ready: bool,
-    /// The last that it said of itself.
+    /// The last status text that it sent.
     pub status: Option<String>,
     /// Whether it is frozen.
     pub frozen: bool,
-    /// Whether its right to run is over.
+    /// Whether its right to run has expired.
     pub lapsed: bool,
-    /// Whether it runs on without either right or agent. An earlier version does not know this, and need not when it is not so.
+    /// Whether it is in maintenance, and so needs neither a right nor an agent. Omitted when false, because earlier
+    /// versions do not know the field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub kept: bool,
     /// Why it is being ended, if it is.
@@ -42,7 +43,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// The same as events, for whoever begins to listen now. What came before what is not known any more.
+    /// Converts the snapshot to events, for a new subscriber. Their original order is not known.
     pub(crate) fn events(&self) -> Vec<Event> {
         let started = self.service.map(|service| Event::Started { pid: service.pid });
         let if_so = |is: bool, event: Event| is.then_some(event);

@@ -1,4 +1,4 @@
-//! Starting one process of a service.
+//! Spawns the processes of a service.
 
 use std::{
     io::{self, PipeWriter},
@@ -16,7 +16,7 @@ use crate::{
     refusal::Refusal,
 };
 
-/// What all processes of a service have in common.
+/// The settings that all processes of a service share.
 pub(crate) struct Spawner {
     folder: Folder,
     account: Account,
@@ -36,7 +36,7 @@ impl Spawner {
         &self.account
     }
 
-    /// Starts it, with these as its stdout and stderr. It is a child of this process and has to be waited for.
+    /// Starts a process with the given stdout and stderr. It is a child of this process, and must be reaped.
     pub(crate) fn spawn(
         &self,
         launch: &Launch,
@@ -53,7 +53,7 @@ impl Spawner {
         i32::try_from(child.id()).map_err(|why| Refusal::System(why.to_string()))
     }
 
-    /// How it is started, in a process group of its own, but for where its output goes.
+    /// Builds the command for a process, with its own process group. Does not set stdout and stderr.
     pub(crate) fn command(&self, launch: &Launch, argv: &[String]) -> Result<Command, Refusal> {
         let [program, arguments @ ..] = argv else { return Err(Refusal::Invalid("a program has no name".into())) };
         let working = launch.program.folder.as_deref().unwrap_or(Path::new("/"));

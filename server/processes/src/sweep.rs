@@ -1,4 +1,4 @@
-//! All instances of a node, at the start of its agent.
+//! Adopts or cleans up all instances of a node when its agent starts.
 
 use std::{
     io,
@@ -26,18 +26,18 @@ use crate::{
 /// Longest time for the clean-up of one instance. The agent joins only afterwards, so it finishes a slower one as a member.
 const CLEAN: Duration = Duration::from_secs(10);
 
-/// How many folders are looked into at once. Most of the time of each is spent waiting: for a runner that leaves, or does not
-/// answer, or for processes that have been killed.
+/// Maximum number of folders that are inspected at once. Each inspection mostly waits: for a runner that exits or does
+/// not answer, or for killed processes.
 const AT_ONCE: usize = 32;
 
-/// What became of the instance in one folder.
+/// The result of the sweep for one folder.
 #[derive(Debug)]
 pub enum Swept {
-    /// It runs, and was taken over.
+    /// The instance runs, and was adopted.
     Running(Box<Instance>, mpsc::Receiver<Event>),
-    /// Nothing of it is left.
+    /// The instance has ended.
     Gone(End),
-    /// Its runner had died; what was left was killed.
+    /// Its runner had died, and the remaining processes were killed.
     Cleaned(End),
     /// It may still run: its runner does not answer, or its folder cannot be read.
     Silent(AdoptError),
@@ -45,11 +45,11 @@ pub enum Swept {
     Left(RemainsError),
 }
 
-/// Looks into every folder below `root`, takes over what runs, and kills what is left of runners that have died. Folders
-/// in which there never was an instance are left out.
+/// Inspects every folder below `root`, adopts the running instances, and kills the remains of dead runners. Skips
+/// folders that never had an instance.
 ///
 /// # Errors
-/// When `root` cannot be read, or the lost folder of a runner cannot be made again. Nothing was taken over then.
+/// When `root` cannot be read, or the lost folder of a runner cannot be recreated. No instance was adopted then.
 pub async fn sweep(root: &Path) -> io::Result<Vec<(PathBuf, Swept)>> {
     for (path, facts) in runners_below(root) {
         Folder::new(&path).repair(&facts)?;
@@ -77,7 +77,7 @@ async fn entries(root: &Path) -> io::Result<Vec<DirEntry>> {
     Ok(entries)
 }
 
-/// Looks into one folder, when it is its turn.
+/// Inspects one folder, after it gets a permit from `turns`.
 async fn look(entry: DirEntry, turns: Arc<Semaphore>) -> Option<Swept> {
     let _turn = turns.acquire().await;
     match entry.file_type().await {
@@ -120,7 +120,7 @@ mod tests {
         wire::{self, Report, VERSION},
     };
 
-    /// What a runner in this folder says first: this process is the runner.
+    /// Returns the hello message of a runner in this folder, with this process as the runner.
     fn hello(folder: &Path) -> Vec<u8> {
         let program = Program::new(Kind::Task { argv: vec!["true".to_owned()] });
         let launch = Launch { run: RunId::new(), program, right: Right::Forever, hook: None };

@@ -1,4 +1,4 @@
-//! Small files that are written whole or not at all, also when the disk is full: each folder keeps some room for them.
+//! Atomic writes of small files. They also work on a full disk, because each folder reserves some space.
 
 use std::{
     fs::{self, OpenOptions},
@@ -7,16 +7,16 @@ use std::{
     path::Path,
 };
 
-/// The file that keeps the room.
+/// Name of the file that reserves the space.
 const RESERVE: &str = "reserve";
-/// Bytes of it: enough for what is written from one start of a service to the next.
+/// Size of that file in bytes: enough for all writes from one start of a service to the next.
 const ROOM: usize = 16 * 1024;
 
-/// Writes a file that only its owner may read. Whoever looks in the same boot finds the old content or the new one. On a full disk
-/// it takes the room that the folder keeps.
+/// Writes a file that only its owner may read. A reader in the same boot finds the old or the new content. On a full
+/// disk, uses the folder's reserved space.
 ///
 /// # Errors
-/// Those of the file system.
+/// File system errors.
 pub fn write_whole(path: &Path, content: &[u8]) -> io::Result<()> {
     match attempt(path, content) {
         Err(why) if is_full(&why) && fs::remove_file(path.with_file_name(RESERVE)).is_ok() => attempt(path, content),
@@ -24,7 +24,7 @@ pub fn write_whole(path: &Path, content: &[u8]) -> io::Result<()> {
     }
 }
 
-/// Keeps room in a folder for the next files, if there is any.
+/// Reserves space in a folder for the next files, if the disk has any.
 pub(crate) fn keep(folder: &Path) {
     let reserve = folder.join(RESERVE);
     let is_kept = fs::metadata(&reserve).is_ok_and(|facts| facts.len() == ROOM as u64);

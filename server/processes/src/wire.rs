@@ -1,4 +1,4 @@
-//! What agent and runner say to each other: a line of JSON each, of bounded length.
+//! The protocol between agent and runner: each message is one line of JSON, of bounded length.
 
 use std::{
     io::{self, BufRead, Read as _},
@@ -9,33 +9,34 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{event::Event, moment::Right, signal::SignalName, snapshot::Snapshot};
 
-/// The version of what is said here.
+/// The protocol version.
 pub(crate) const VERSION: u32 = 4;
 /// The first version whose monitor and stop commands can change.
 pub(crate) const CHANGES_COMMANDS: u32 = 4;
 /// The first version that waits for dependents.
 pub(crate) const AWAITS_DEPENDENTS: u32 = 3;
-/// From this version on a runner knows of maintenance.
+/// The first version that supports maintenance.
 pub(crate) const KEEPS: u32 = 2;
-/// Bytes of the launch.
+/// Maximum size of a launch request, in bytes.
 pub(crate) const MAX_LAUNCH: usize = 1024 * 1024;
-/// Bytes of every other line.
+/// Maximum size of any other line, in bytes.
 pub(crate) const MAX_LINE: usize = 32 * 1024;
 
-/// What the agent says.
+/// A message from the agent to the runner.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Order {
-    /// It may run until then.
+    /// Replaces the right to run.
     Renew(Right),
-    /// It is to end, within this time or that of its program.
+    /// Stops the instance, within this timeout or that of its program.
     Stop {
         timeout: Option<Duration>,
     },
     Freeze,
     Thaw,
     Signal(SignalName),
-    /// It runs on, whatever becomes of its right and of the agent, and is not looked at; or that is over.
+    /// Turns maintenance on or off. In maintenance the instance runs without monitoring, regardless of its right and of
+    /// the agent.
     Keep(bool),
     /// The names of neighbouring folders whose instances end first when the agent is gone.
     Dependents(Vec<String>),
@@ -45,25 +46,25 @@ pub(crate) enum Order {
         interval: Duration,
         timeout: Option<Duration>,
     },
-    /// Raises the time of a stop, and replaces the stop and kill commands if it does.
+    /// Raises the stop timeout. If it rises, also replaces the stop and kill commands.
     ExtendStop {
         timeout: Duration,
         command: Option<Vec<String>>,
     },
-    /// Nothing more is to be said: leave as soon as nothing is left.
+    /// The last order: the runner exits as soon as no process is left.
     Bye,
 }
 
-/// What the runner says.
+/// A message from the runner to the agent.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Report {
-    /// First, to whoever connects.
+    /// The first message on each connection.
     Hello(Box<Snapshot>),
     Event(Event),
 }
 
-/// One line, with its end.
+/// Encodes a message as one line, including the newline.
 pub(crate) fn encode<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     let mut line = serde_json::to_vec(message)?;
     line.push(b'\n');
@@ -74,7 +75,7 @@ pub(crate) fn decode<T: DeserializeOwned>(line: &[u8]) -> io::Result<T> {
     Ok(serde_json::from_slice(line)?)
 }
 
-/// The next line; nothing when there is none.
+/// Reads the next line. Returns `None` at the end of the stream.
 pub(crate) fn read_line(from: &mut impl BufRead, limit: usize) -> io::Result<Option<Vec<u8>>> {
     let mut line = Vec::new();
     from.take(limit as u64).read_until(b'\n', &mut line)?;

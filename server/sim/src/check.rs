@@ -1,4 +1,4 @@
-//! Checkers of the invariants. They see what agents publish, not what they think.
+//! The simulator's invariant checkers. They see the events that agents publish, not their internal state.
 
 mod coordination;
 mod gap;
@@ -25,18 +25,18 @@ use crate::{
     network::Network,
 };
 
-/// What was violated.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The invariant, by its name in the design.
+    /// The id of the invariant.
     pub invariant: &'static str,
-    /// When.
+    /// The time of the violation.
     pub time: Time,
-    /// What was seen.
+    /// A description of the evidence.
     pub what: String,
 }
 
-/// What one start of an agent has published.
+/// The views that one start of an agent has published.
 #[derive(Clone, Debug, Default)]
 struct Stream {
     seen: BTreeSet<ViewId>,
@@ -45,7 +45,7 @@ struct Stream {
     standing: Option<ViewId>,
 }
 
-/// A view was installed.
+/// The record of one installation of a view.
 #[derive(Clone, Debug)]
 pub struct Install {
     /// The host.
@@ -63,7 +63,7 @@ pub struct Reader {
     pub resumed: u64,
 }
 
-/// The data folder of who controls a view.
+/// Returns the node id (the id of the data folder) of a view's controller.
 fn founder(view: &ViewRecord) -> NodeId {
     view.member(&view.id.controller).map(|member| member.identity.id).unwrap_or_default()
 }
@@ -78,29 +78,29 @@ pub struct Checkers {
     links: BTreeMap<(Identity, Identity, u64), u64>,
     now: Vec<Identity>,
     numbers: BTreeMap<NodeName, usize>,
-    /// What was installed where, in order.
+    /// All installations of views, in order.
     pub installs: Vec<Install>,
-    /// How many views were installed by anybody, each counted once.
+    /// The distinct views that any host has installed.
     pub installed: BTreeSet<ViewId>,
-    /// What each host said of quorum last.
+    /// The last quorum status that each host published.
     told: Vec<Option<(Epoch, ViewId)>>,
-    /// The view of each epoch, and the highest one there was.
+    /// The view of each epoch. The last key is the highest epoch so far.
     epochs: BTreeMap<Epoch, ViewId>,
-    /// What has disturbed whom, for Q4.
+    /// The checker of Q4, with the last disturbance of each host.
     pub gaps: Gaps,
     outsiders: Outsiders,
-    /// What is known of sessions, names and barriers.
+    /// The checker state for sessions, names and barriers.
     pub coordinated: Coordinated,
-    /// What is known of services and programs.
+    /// The checker state for services and participants.
     pub recovered: Recovered,
-    /// What is known of the seats of sites.
+    /// The checker state for the seats of sites.
     pub seats: Seats,
     /// The different sizes of views that each host has installed.
     pub sizes: BTreeMap<usize, BTreeSet<usize>>,
 }
 
 impl Checkers {
-    /// Checkers of a run that has not begun.
+    /// Returns the checkers for a new run.
     #[must_use]
     pub fn new(hosts: usize) -> Self {
         let never = |number| Host::new(number, 1.0).identity;
@@ -131,14 +131,14 @@ impl Checkers {
         self.violation.as_ref()
     }
 
-    /// Notes a violation; the first one stays.
+    /// Records a violation, unless an earlier one exists.
     pub fn fail(&mut self, time: Time, invariant: &'static str, what: String) {
         self.violation.get_or_insert(Violation { invariant, time, what });
     }
 
-    /// An agent starts.
+    /// Records the start of an agent.
     pub fn started(&mut self, time: Time, host: usize, identity: &Identity) {
-        // A seat that moves is the same start as before, and continues in its view. Its watchers are new ones.
+        // A seat that moves keeps its identity, and continues in its view. Its subscribers are new.
         let moved = self.now[host] == *identity;
         let before = self.streams.remove(identity).filter(|_| moved).unwrap_or_default();
         self.seats.moves += u64::from(moved);
@@ -148,7 +148,7 @@ impl Checkers {
         self.recovered.started(time, host, moved);
     }
 
-    /// An agent tells its watchers something.
+    /// Checks an event that an agent publishes to its subscribers.
     pub fn published(&mut self, time: Time, host: usize, hosts: &[Host], publication: &Publication) {
         if hosts[host].is_restored {
             return self.on_restored(time, host, publication);
@@ -179,8 +179,8 @@ impl Checkers {
         }
     }
 
-    /// U5: whoever has forgotten what it did since its backup was made does nothing with others as the node that it
-    /// was.
+    /// U5: a node that was restored from a backup, and has lost its later state, never works with others under its old
+    /// identity.
     fn on_restored(&mut self, time: Time, host: usize, publication: &Publication) {
         let harm = match publication {
             Publication::View { view, installed: true, .. } if view.members.len() > 1 => {
@@ -241,7 +241,7 @@ impl Checkers {
         self.numbers.get(&identity.name).is_some_and(|&number| self.now[number] == *identity)
     }
 
-    /// V3: no member is still in an earlier view when one acts on the new one.
+    /// V3: no member is still in an earlier view when a member acts on the new view.
     fn check_transactional(&mut self, time: Time, host: usize, view: &ViewRecord) {
         for member in &view.members {
             let stands = self.streams.get(&member.identity).and_then(|stream| stream.standing.as_ref());
@@ -252,7 +252,8 @@ impl Checkers {
         }
     }
 
-    /// V4: whatever a member has installed, this one has been shown before, unless its bounded history had to drop it.
+    /// V4: this host has already published each view that a member has installed, unless its bounded history had to
+    /// drop the view.
     fn check_history(&mut self, time: Time, host: usize, hosts: &[Host], view: &ViewRecord) {
         let Some(mine) = self.streams.get(&self.now[host]) else { return };
         for member in &view.members {
@@ -272,7 +273,7 @@ impl Checkers {
     fn check_graph(&mut self, time: Time, host: &Host, view: &ViewRecord) {
         let Some(node) = &host.node else { return };
         let history = node.history();
-        // A seat may know more by the time it tells of a view.
+        // A seat may be in a later view by the time it publishes this one.
         if host.site.is_some() && node.view().view.is_some_and(|current| current.id != view.id) {
             return;
         }
@@ -299,7 +300,7 @@ impl Checkers {
         }
     }
 
-    /// A link delivered a message: exactly once and in order.
+    /// Checks that a link delivers each message exactly once and in order.
     pub fn delivered(&mut self, time: Time, me: &Identity, peer: &Identity, session: u64, seq: u64) {
         let last = self.links.entry((me.clone(), peer.clone(), session)).or_default();
         if seq == *last + 1 {
@@ -310,8 +311,8 @@ impl Checkers {
         self.fail(time, "link", what);
     }
 
-    /// A node says that it has quorum, or that it has it no more: epochs rise (Q2), and whoever else had it, for
-    /// another view, and is awake, was told so before (Q3).
+    /// Checks a node's report that it has gained or lost quorum. Epochs rise (Q2). Each awake node that had quorum for
+    /// another view has already reported its loss (Q3).
     fn on_quorum(&mut self, time: Time, host: usize, hosts: &[Host], granted: Option<&(Epoch, ViewId)>) {
         self.told[host] = granted.cloned();
         let Some((epoch, view)) = granted else { return };
@@ -326,7 +327,7 @@ impl Checkers {
             return self.fail(time, "Q2", format!("n{host} is granted epoch {epoch} after {highest:?}"));
         }
         let awake = |other: &usize| hosts[*other].node.is_some() && hosts[*other].paused.is_none();
-        // Who has stopped in favour of the next grant is about to have it, and does not act meanwhile.
+        // A node that has stopped in favour of the next grant is about to get it, and does not act meanwhile.
         let renews = |other: usize| {
             let lack = hosts[other].node.as_ref().and_then(|node| node.quorum_status(hosts[other].now(time)).lack);
             lack == Some(Lack::Renewing)
@@ -340,7 +341,7 @@ impl Checkers {
         }
     }
 
-    /// After every event: of all who would say that they have quorum, all have it for one view (Q1).
+    /// After every event: all nodes that would report quorum have it for the same view (Q1).
     pub fn quorum(&mut self, time: Time, hosts: &[Host]) {
         let mut first: Option<(usize, ViewId)> = None;
         for host in hosts.iter().filter(|host| host.paused.is_none()) {
@@ -393,7 +394,7 @@ impl Checkers {
         }
     }
 
-    /// A client resumes on a host with the cursor it has (E1).
+    /// Resumes a client on a host from its cursor, and checks the result (E1).
     pub fn read(&mut self, time: Time, reader: &mut Reader, host: &Host) {
         let Some(node) = &host.node else { return };
         let (history, view) = (node.history(), node.view().view);

@@ -1,5 +1,5 @@
-//! One service fails in a cluster that is quiet, and another one, which has nothing to do with it, ends: that is
-//! started again at once (U2), and nobody else takes notice (U1).
+//! Scenario for failure containment. In a quiet cluster one service keeps failing, and an unrelated instance is killed.
+//! That instance must restart at once (U2), and no other service may be affected (U1).
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -14,19 +14,19 @@ use quorate_core::{
 
 use crate::{dice::Dice, world::World};
 
-/// For how long the first service fails before the other one ends.
+/// How long the first service fails before the other instance is killed.
 const BEFORE: Duration = Duration::from_secs(3);
-/// How long that may take to be ready again: some pauses, and the time of its start.
+/// Time limit for the killed instance to be ready again: some restart pauses, and its start time.
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Lets that happen.
+/// Runs the scenario.
 pub fn pass(world: &mut World, dice: &mut Dice) {
     let before = world.instances();
     let Some((host, slot, _)) = before.get(dice.below(before.len().max(1))).cloned() else { return };
     let Some(stuck) = world.define_stuck() else { return };
     let catalog = world.catalog().unwrap_or_default();
-    // What takes another one along can come to a node where one of the two always fails. The other one does well there, and
-    // is not moved again before those failures are forgotten.
+    // Two colocated services can land on a node where one of them always fails. The other is healthy there, and is not
+    // moved again before those failures are forgotten.
     let fails_somewhere = |service: &Arc<Service>| (0..world.hosts.len()).any(|host| world.fails(service, host));
     let may_be_stranded = catalog.services.get(&slot.service).is_some_and(|service| {
         let partner = service.placement.with.as_ref().and_then(|name| catalog.services.get(name));
@@ -36,13 +36,13 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         return world.forget_service(&stuck);
     }
     world.run_for(BEFORE);
-    // It may have left the node meanwhile, with what it must be with: then nothing is killed, and it counts wherever it
-    // is ready.
+    // The instance may have left the node meanwhile, with its colocated service. Then nothing is killed, and it counts
+    // wherever it is ready.
     let is_there = world.instances().iter().any(|(at, other, _)| *at == host && *other == slot);
     world.say(|| format!("n{host}: {slot} is killed"));
     world.kill_service(host, &slot);
-    // Where there is one on every node, those that are ready on the others do not count, but those that start there
-    // later do, also under another number.
+    // For a service on every node, the instances that are already ready on other nodes do not count. Instances that
+    // start there later do, also under another number.
     let others = if is_there { world.instances() } else { Vec::new() };
     let again =
         |world: &World| world.instances().iter().any(|one| one.1.service == slot.service && !others.contains(one));
@@ -72,12 +72,12 @@ fn is_worn_out(world: &World, catalog: &Catalog, slot: &Slot) -> bool {
     reports.map(|report| report.tries).any(|tries| tries >= service.restart.tries)
 }
 
-/// What the primary says of recovery.
+/// Returns the recovery status of the primary.
 fn status(world: &World) -> Option<RecoveryStatus> {
     world.hosts.iter().find_map(|host| host.node.as_ref()?.recovers().status(host.now(world.time).at))
 }
 
-/// Why an instance runs nowhere, according to the primary.
+/// Returns the primary's reason why an instance runs nowhere.
 fn unplaced(world: &World, slot: &Slot) -> String {
     let whys = status(world).and_then(|status| {
         let found = status.unplaced.iter().find(|(other, _)| other == slot)?;
@@ -86,8 +86,8 @@ fn unplaced(world: &World, slot: &Slot) -> String {
     whys.unwrap_or_else(|| "it is placed".to_owned())
 }
 
-/// A service, and those that fail here and there by themselves; all that depend on these; those that are to be apart from
-/// one of them, whichever of the two says so; and what has to be there.
+/// Returns the services that may be affected: `name` and those that fail on some host; and, transitively, their
+/// dependents, the services that they must run with, and those that must be apart from them, whichever side says so.
 fn concerned(world: &World, catalog: &Catalog, name: &ServiceName) -> BTreeSet<ServiceName> {
     let fails =
         catalog.services.values().filter(|service| (0..world.hosts.len()).any(|host| world.fails(service, host)));

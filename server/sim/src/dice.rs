@@ -1,26 +1,26 @@
-//! All chance of a run: one seeded generator.
+//! The seeded random number generator from which a run draws all its randomness.
 
 use quorate_core::types::Duration;
 use rand_core::{RngCore, SeedableRng};
 use rand_pcg::Pcg64Mcg;
 
-/// A seeded source of chance.
+/// A seeded random number generator.
 #[derive(Clone, Debug)]
 pub struct Dice(Pcg64Mcg);
 
 impl Dice {
-    /// The source that belongs to a seed.
+    /// Returns the generator for a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(Pcg64Mcg::seed_from_u64(seed))
     }
 
-    /// Any number.
+    /// Returns a random number.
     pub fn number(&mut self) -> u64 {
         self.0.next_u64()
     }
 
-    /// A number from 0 to `n - 1`.
+    /// Returns a number from 0 to `n - 1`.
     ///
     /// # Panics
     /// When `n` is 0.
@@ -29,28 +29,28 @@ impl Dice {
         (self.0.next_u64() % n as u64) as usize
     }
 
-    /// A number from `least` to `most`.
+    /// Returns a number from `least` to `most`.
     pub fn between(&mut self, least: usize, most: usize) -> usize {
         least + self.below(most - least + 1)
     }
 
-    /// True in `p` of all cases.
+    /// Returns true with probability `p`.
     pub fn chance(&mut self, p: f64) -> bool {
         (self.0.next_u64() >> 11) as f64 / (1u64 << 53) as f64 <= p && p > 0.0
     }
 
-    /// A time from `least` to `most`.
+    /// Returns a duration from `least` to `most`.
     pub fn span(&mut self, least: Duration, most: Duration) -> Duration {
         let range = u64::try_from((most - least).as_nanos()).unwrap_or(u64::MAX).max(1);
         least + Duration::from_nanos(self.0.next_u64() % range)
     }
 
-    /// One of several.
+    /// Returns a random element.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         &from[self.below(from.len())]
     }
 
-    /// `k` different numbers below `n`.
+    /// Returns `k` different numbers below `n`.
     pub fn some(&mut self, k: usize, n: usize) -> Vec<usize> {
         let mut all: Vec<usize> = (0..n).collect();
         for i in 0..k.min(n) {

@@ -1,4 +1,4 @@
-//! A host's disk: what is synced survives a crash, what is not may or may not.
+//! Simulated disk of a host: synced writes survive a crash, and other writes may or may not.
 
 use quorate_core::{
     Durable,
@@ -7,13 +7,13 @@ use quorate_core::{
 
 use crate::dice::Dice;
 
-/// One disk.
+/// A simulated disk.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     synced: Durable,
     starts: u64,
     in_flight: Vec<(u64, Durable)>,
-    /// When all writes so far are synced.
+    /// The time at which all writes so far are synced.
     busy: Time,
 }
 
@@ -24,12 +24,12 @@ impl Disk {
         self.synced.features_used
     }
 
-    /// A write begins.
+    /// Begins a write.
     pub fn write(&mut self, number: u64, durable: Durable) {
         self.in_flight.push((number, durable));
     }
 
-    /// The writes in flight take until then.
+    /// Delays the writes in flight until `time`.
     pub fn take_until(&mut self, time: Time) {
         self.busy = self.busy.max(time);
     }
@@ -40,7 +40,7 @@ impl Disk {
         !self.in_flight.is_empty() && self.busy > now + Duration::from_millis(3)
     }
 
-    /// The write with this number, and all before it, are synced. Returns false when it is not in flight any more.
+    /// Completes the write with this number, and all earlier writes. Returns false if it is no longer in flight.
     pub fn sync(&mut self, number: u64) -> bool {
         let Some(at) = self.in_flight.iter().position(|(n, _)| *n == number) else { return false };
         let (_, durable) = self.in_flight.drain(..=at).next_back().unwrap_or_default();
@@ -48,7 +48,7 @@ impl Disk {
         true
     }
 
-    /// The machine loses power: of the writes in flight any number may have arrived.
+    /// Simulates a power loss: any number of the writes in flight may have reached the disk.
     pub fn crash(&mut self, dice: &mut Dice) {
         let arrived = dice.below(self.in_flight.len() + 1);
         self.in_flight.truncate(arrived);
@@ -58,29 +58,29 @@ impl Disk {
         }
     }
 
-    /// It is another one, and empty. Starts are counted on, as by the clocks of real machines.
+    /// Replaces the disk with an empty one. The start count continues, as it does by the clocks of real machines.
     pub fn replace(&mut self) {
         *self = Self { starts: self.starts, ..Self::default() };
     }
 
-    /// Whether nothing was promised or started since this copy was made. The rest a node is told again by the others:
-    /// which cluster it is part of, and who was evicted.
+    /// Whether `later` has no promise or start that this copy lacks. A node learns the rest again from the others: its
+    /// cluster, and which nodes were evicted.
     #[must_use]
     pub fn has_all_of(&self, later: &Self) -> bool {
         self.synced.promised == later.synced.promised && self.starts == later.starts
     }
 
-    /// From now on starts have higher numbers than this one.
+    /// Makes the numbers of all later starts higher than `newest`.
     pub fn count_from(&mut self, newest: u64) {
         self.starts = self.starts.max(newest);
     }
 
-    /// Starts are counted from the beginning again: it was made by a clock that is behind.
+    /// Resets the start count, as for a data folder that was created under a clock that is behind.
     pub fn forget_starts(&mut self) {
         self.starts = 0;
     }
 
-    /// What an agent finds at its start, and how many starts there were, this one included.
+    /// Counts a start. Returns the stored state, and the number of starts including this one.
     pub fn start(&mut self) -> (Durable, u64) {
         self.starts += 1;
         (self.synced.clone(), self.starts)

@@ -1,6 +1,6 @@
-//! Episodes: one thing goes wrong in a cluster that is quiet, and the views that may follow are counted. They come
-//! after the faults of a random run, so each begins with whatever those have left behind; in half of them the agents
-//! are told first that their seeds are gone, and find again only whom they remember.
+//! Membership scenarios (episodes): one fault hits a quiet cluster, and the resulting views are counted. Episodes
+//! follow the faults of a random run, so each begins in the state that those have left. In half of them the agents
+//! first lose their seeds, and can find only the peers that they remember.
 //!
 //! | what goes wrong | what may follow |
 //! |---|---|
@@ -12,10 +12,10 @@
 //! | a disk hangs, and another host dies | one view without both (V7) |
 //! | hosts die together; a split | one view of those that are left, one on each side (V7) |
 //!
-//! Then all is mended. All come together (V5), sides without being torn apart on the way (V6); after that nothing
-//! happens (V6), and that costs little (V8).
+//! Then all faults are repaired. All hosts must merge (V5), and no side may break up meanwhile (V6). After that no view
+//! changes (V6), and the idle traffic is low (V8).
 //!
-//! [`join`] is one for the beginning of a run: agents that start together come in together (V7).
+//! [`join`] is an episode for the beginning of a run: agents that start together join together (V7).
 
 use std::collections::BTreeSet;
 
@@ -28,61 +28,60 @@ use crate::{
     world::{World, recovered},
 };
 
-/// How long a fault without consequences is looked at, and a cluster that has come together again.
+/// How long the cluster is observed after a harmless fault, and after it has merged again.
 const LOOK: Duration = Duration::from_secs(20);
-/// In clusters of up to this size everybody watches everybody.
+/// Largest cluster in which every node watches all others.
 const EVERYBODY: usize = 9;
-/// How long a long split lasts: reports of the other side are forgotten meanwhile.
+/// Duration of a long split, in which the reports of the other side are forgotten.
 const LONG: Duration = Duration::from_secs(80);
-/// How long all may take to come together again.
+/// Time limit for all hosts to merge again.
 const TOGETHER: Duration = Duration::from_secs(120);
-/// Over how long the cost of a quiet cluster is measured.
+/// Duration of one measurement of a quiet cluster's traffic.
 const CALM: Duration = Duration::from_secs(5);
-/// How many times that may pass before all holds are over.
+/// Maximum number of repeated measurements until all holds have ended.
 const HOLDS: usize = 8;
-/// Most links with heartbeats at the full rate, in a cluster of more than these: to those that watch each other.
+/// Maximum number of a node's links with heartbeats at the full rate: the links between nodes that watch each other.
 const WATCHED: usize = 8;
-/// Most views of a small rest of a large cluster in which not everybody knows the others.
+/// Maximum number of views for a small remainder of a large cluster, whose nodes do not all know each other.
 const STRANGERS: usize = 4;
 
-/// What goes wrong.
+/// The fault of an episode.
 #[derive(Clone, PartialEq, Debug)]
 enum Episode {
-    /// A pair does not hear each other, or one of them does not hear the other; then a third host is killed, if there
-    /// is one here.
+    /// The route between two hosts fails in one or both directions. Then a third host is killed, if `killed` names one.
     BadPair { a: usize, b: usize, both: bool, killed: Option<usize> },
     /// A host does not hear some of the others, or those do not hear it, or both.
     BadPaths { host: usize, others: Vec<usize>, there: bool, back: bool },
     /// One of two networks of a host is cut.
     OneNetwork { host: usize, network: usize },
-    /// A host hears nobody, or nobody hears it.
+    /// A host receives nothing, or nothing that it sends arrives.
     OneWay { host: usize, deaf: bool },
-    /// A host is cut off and back again, over and over.
+    /// A host is repeatedly cut off and reconnected.
     Flapping { host: usize },
-    /// A host's process is stopped; when another one is killed first, so long after that, or after the host's first
-    /// write for the transition that follows.
+    /// A host's process is paused. If another host is killed first, the pause begins `wait` after the kill, or after
+    /// the host's first write for the resulting transition.
     Pause { host: usize, killed: Option<usize>, midway: bool, wait: Duration, span: Duration },
-    /// A host's disk does not finish a write, and another host is killed: the first takes part in no transition, and
-    /// leads none.
+    /// A host's disk hangs in a write, and another host is killed. The first host neither takes part in a transition
+    /// nor leads one.
     StuckDisk { host: usize, killed: usize },
     /// Hosts are killed at once.
     Crash { hosts: Vec<usize> },
-    /// The hosts see only their own side, for so long.
+    /// The hosts reach only their own side, for `span`.
     Split { sides: Vec<Vec<usize>>, span: Duration },
 }
 
-/// Lets one of the episodes happen to a cluster of all hosts that has been quiet for a while.
+/// Plays a random episode in a cluster of all hosts that has been quiet for a while.
 pub fn play(world: &mut World) {
     Episode::draw(world).play(world);
 }
 
-/// Lets a disk hang in such a cluster, of three hosts at least.
+/// Plays the episode of a hanging disk in such a cluster, which needs at least three hosts.
 pub fn play_stuck_disk(world: &mut World) {
     Episode::draw_stuck_disk(world).play(world);
 }
 
 impl Episode {
-    /// Lets it happen to a cluster of all hosts that has been quiet for a while.
+    /// Plays this episode in a cluster of all hosts that has been quiet for a while.
     fn play(&self, world: &mut World) {
         world.say(|| format!("EPISODE {self:?}"));
         if world.dice.chance(0.5) {
@@ -167,7 +166,7 @@ impl Episode {
         }
     }
 
-    /// The disk of the host that leads, or of any other.
+    /// Draws a hanging disk, of the controller or of any other host.
     fn draw_stuck_disk(world: &mut World) -> Self {
         let controller = controller(world).filter(|_| world.dice.chance(0.7));
         let drawn = world.dice.some(2, world.hosts.len());
@@ -176,13 +175,13 @@ impl Episode {
     }
 }
 
-/// The host that led to the view.
+/// Returns the controller of the current view.
 fn controller(world: &World) -> Option<usize> {
     let view = world.hosts[0].node.as_ref().and_then(|node| node.view().view)?;
     (0..world.hosts.len()).find(|&host| host::name(host) == view.id.controller)
 }
 
-/// Nothing changes though something is broken (V6).
+/// Applies a fault, and checks that no view changes (V6).
 fn nothing(world: &mut World, fault: &Fault) {
     let begun = world.check.installs.len();
     fault.apply(world);
@@ -193,12 +192,13 @@ fn nothing(world: &mut World, fault: &Fault) {
     }
 }
 
-/// These hosts have installed one view since `begun`, and it has exactly them as members.
+/// Checks that these hosts have installed one view since `begun`, with exactly them as members.
 fn one_view(world: &mut World, invariant: &'static str, begun: usize, hosts: &[usize]) {
     for &host in hosts {
         let sizes = installed(world, begun, host);
-        // Of a large cluster a small rest may be strangers to each other, since nobody watches all the others there.
-        // They have to find each other, and those whom nobody remembers are found only when all is mended.
+        // The nodes of a small remainder of a large cluster may not know each other, since no node watches all others
+        // there. They must find each other first, and nodes that no peer remembers are found only after all faults are
+        // repaired.
         let strangers = world.hosts.len() > EVERYBODY && hosts.len() * 3 <= world.hosts.len() * 2;
         let came_together = strangers && sizes.len() <= STRANGERS && sizes.is_sorted();
         if sizes != [hosts.len()] && !came_together {
@@ -208,7 +208,7 @@ fn one_view(world: &mut World, invariant: &'static str, begun: usize, hosts: &[u
     }
 }
 
-/// How many members the views had that a host has installed since `begun`.
+/// Returns the sizes of the views that a host has installed since `begun`.
 fn installed(world: &World, begun: usize, host: usize) -> Vec<usize> {
     world.check.installs[begun..].iter().filter(|install| install.host == host).map(|install| install.size).collect()
 }
@@ -228,7 +228,7 @@ fn one_way(world: &mut World, host: usize, deaf: bool) {
     one_view(world, "V6", begun, &left);
 }
 
-/// A host is reached by some only: it is in or out, and stays so (V6).
+/// Checks that a host that only some others reach is either in or out of the view, and stays so (V6).
 fn bad_paths(world: &mut World, host: usize, some: &[usize], there: bool, back: bool) {
     let begun = world.check.installs.len();
     for &other in some {
@@ -242,7 +242,7 @@ fn bad_paths(world: &mut World, host: usize, some: &[usize], there: bool, back: 
     }
 }
 
-/// Each time it is back for nearly as long as it would have to be good.
+/// Makes a host flap. Each time it is back for slightly less time than it needs to count as stable.
 fn flapping(world: &mut World, host: usize) {
     let begun = world.check.installs.len();
     let left = others(world, &[host]);
@@ -257,7 +257,7 @@ fn flapping(world: &mut World, host: usize) {
     one_view(world, "V6", begun, &left);
 }
 
-/// Who slept blames nobody, and nobody but those concerned goes out (V6).
+/// Checks that a paused host blames no other host, and that only the affected hosts leave the view (V6).
 fn pause(world: &mut World, host: usize, killed: Option<usize>, midway: bool, wait: Duration, span: Duration) {
     let begun = world.check.installs.len();
     let out: BTreeSet<usize> = killed.into_iter().chain([host]).collect();
@@ -321,8 +321,8 @@ fn split(world: &mut World, sides: &[Vec<usize>], span: Duration) {
     }
 }
 
-/// What was whole is not torn apart when sides come together: views only grow, and there are few of them.
-/// Where not everybody watches everybody, a side may be found piece by piece.
+/// Checks that no side breaks up while the sides merge: views only grow, and there are few of them. In a cluster where
+/// not every node watches all others, a side may be found piece by piece.
 fn only_growing(world: &mut World, begun: usize, sides: usize) {
     if world.hosts.len() > EVERYBODY {
         return;
@@ -337,7 +337,7 @@ fn only_growing(world: &mut World, begun: usize, sides: usize) {
     }
 }
 
-/// Nothing happens any more, and once all holds are over that costs little (V8).
+/// Checks that no view changes any more, and that the traffic is low once all holds have ended (V8).
 fn quiet(world: &mut World) {
     let begun = world.check.installs.len();
     world.run_for(LOOK);
@@ -360,22 +360,22 @@ fn quiet(world: &mut World) {
     }
 }
 
-/// Frames that it may cost a node when an instance starts or ends.
+/// Number of frames that a node may send when an instance starts or ends.
 const WORK: u64 = 40;
 
-/// What costs too much in a while, if anything: a few links with heartbeats at the full rate, slow ones on the others,
-/// and nothing else, is enough.
+/// Measures the traffic for a while, and describes any excess. The budget is heartbeats at the full rate on a few
+/// links, slow heartbeats on the others, and nothing else.
 fn cost(world: &mut World) -> Option<String> {
     let (before, begun) = (world.traffic.clone(), world.runners.worked());
     world.run_for(CALM);
     let tries = world.runners.worked() - begun;
     let (links, networks) = (world.hosts.len() - 1, world.network.networks);
-    // Voters have links as good as those of watchers to each other.
+    // Links between voters have the full rate, like those between watchers.
     let full = if world.hosts[0].profile.bootstrap_expect > 0 { WATCHED + MAX_VOTERS - 1 } else { WATCHED };
-    // Ten a second, and one in five seconds; clocks differ by one in a hundred.
+    // The full rate is ten a second, and the slow rate one in five seconds. Clocks differ by 1%.
     let a_second = links.min(full) * 10 + links.saturating_sub(full).div_ceil(5);
     let beats = a_second * networks * CALM.as_secs() as usize;
-    // What keeps failing is tried again for ever, and all hear of it.
+    // A failing instance is retried for ever, and all nodes are notified.
     let work = tries * WORK;
     let most = (beats + beats / 50 + links * networks) as u64 + work;
     (0..world.hosts.len()).find_map(|host| {
@@ -386,12 +386,12 @@ fn cost(world: &mut World) -> Option<String> {
     })
 }
 
-/// How a run begins that starts agents together: all, or all but some and then those, each time in one transition (V7).
+/// Starts the agents together: all at once, or in two groups. Each group must join in one transition (V7).
 pub fn join(world: &mut World, dice: &mut Dice) {
     let hosts = world.hosts.len();
     let drawn = dice.some(hosts, hosts);
-    // The seeds are there from the beginning, or those who are would not find each other, or look for them now and
-    // then.
+    // The seeds are in the first group. Otherwise its nodes would not find each other, or would keep looking for the
+    // seeds.
     let seeds = drawn.iter().rposition(|host| world.seeds().contains(host)).map_or(0, |last| last + 1);
     let first = if dice.chance(0.4) { hosts } else { dice.between(1, hosts - 1).max(seeds) };
     for part in [&drawn[..first], &drawn[first..]] {

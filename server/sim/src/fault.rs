@@ -1,24 +1,24 @@
-//! What may go wrong.
+//! The kinds of faults that the simulator injects.
 
 use quorate_core::types::Duration;
 
 use crate::dice::Dice;
 
-/// Lies in wait for a host's next write, and so strikes while a promise is being made durable, in the middle of a
-/// transition; or for the next start of a service there, and so strikes in the middle of recovery.
+/// A fault with a trigger. A trigger on a host's next write strikes in the middle of a transition, while a promise is
+/// being stored. A trigger on the next start of a service there strikes in the middle of recovery.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Trap {
-    /// Whose write.
+    /// The host whose write or start is the trigger.
     pub host: usize,
-    /// How much longer that write takes.
+    /// The extra duration of that write.
     pub write: Duration,
-    /// How long after its beginning the fault strikes.
+    /// The delay from the trigger to the fault.
     pub wait: Duration,
     /// The fault.
     pub fault: Box<Fault>,
 }
 
-/// Something that goes wrong, or is mended.
+/// A fault, or the repair of one.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Fault {
     /// The agent is killed.
@@ -44,21 +44,22 @@ pub enum Fault {
     CutPair(usize, usize, Option<usize>),
     /// Nothing gets to or from a host on one network.
     CutNetwork(usize, usize),
-    /// These hosts, and the others, see only each other.
+    /// A partition: these hosts reach only each other, and so do the rest.
     Split(Vec<usize>),
-    /// Frames to and from a host are lost, this share of them.
+    /// This share of the frames to and from a host is lost.
     Lossy(usize, f64),
-    /// Everything to a host takes this much longer.
+    /// All frames to a host get this extra delay.
     Slow(usize, Duration),
     /// The host's disk takes up to this long to sync.
     SlowDisk(usize, Duration),
-    /// The agent is killed, its host cut off, and the agent started: what it forgot it may now do again by itself.
+    /// The agent is killed, its host is cut off, and the agent is restarted. Alone, it may repeat actions that it has
+    /// forgotten.
     Alone(usize),
-    /// Something will go wrong at the next write.
+    /// A fault that the host's next write triggers.
     Trap(Trap),
-    /// Something will go wrong when a service starts there.
+    /// A fault that the next start of a service on the host triggers.
     Ambush(Trap),
-    /// All networks are as good as they were.
+    /// All network faults end.
     Heal,
 }
 

@@ -1,4 +1,4 @@
-//! Both levels of a cluster of clusters: one world for each site, and one for their seats.
+//! Simulation of both levels of a cluster of clusters: one world for each site, and one for their seats.
 //!
 //! ```text
 //!   sites[i]: a core for each node --its primary and epoch, every 10 ms--> above.hosts[i]: the core of the seat
@@ -36,7 +36,7 @@ const TICK: Duration = Duration::from_millis(10);
 const TICKS: u32 = 10;
 /// An agent waits this long before it takes the seat again.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Most voters of each cluster.
+/// Maximum number of voters in each cluster.
 const VOTERS: usize = 5;
 
 /// The primary of a site, and the epoch of its grant.
@@ -57,9 +57,9 @@ pub struct Hierarchy {
 #[derive(Clone, Debug, Default)]
 struct Seat {
     reign: Option<Reign>,
-    /// How often that machine had started when it took the seat.
+    /// The start count of that machine when it took the seat.
     start: u64,
-    /// When it had the right to lead last.
+    /// The last time at which it had the right to lead.
     acted: Time,
     /// The machine that had the seat last, and when it may take it again.
     pause: Option<(usize, Time)>,
@@ -88,7 +88,8 @@ pub struct Rate {
 }
 
 impl Hierarchy {
-    /// Sites of these sizes with default settings, whose agents do not run yet. `between` and `tune` are for the seats.
+    /// Creates sites of these sizes with default settings. Their agents do not run yet. `between` and `tune` apply to
+    /// the seats.
     #[must_use]
     pub fn new(seed: u64, sizes: &[usize], between: Network, tune: Tune) -> Self {
         let mut above = World::new(seed, sizes.len(), between, tune);
@@ -151,12 +152,13 @@ impl Hierarchy {
         self.above.check.violation()
     }
 
-    /// Lets `span` pass, rounded up to 100 ms.
+    /// Runs the simulation for `span`, rounded up to 100 ms.
     pub fn run_for(&mut self, span: Duration) {
         self.run_while(span, |_| false);
     }
 
-    /// Lets time pass until `done`, looking every 100 ms; gives up after `limit`. Returns whether it came true.
+    /// Runs the simulation until `done`, which is checked every 100 ms, or for at most `limit`. Returns whether `done`
+    /// became true.
     pub fn run_while(&mut self, limit: Duration, done: impl Fn(&Self) -> bool) -> bool {
         let end = self.above.time + limit;
         while !done(self) {
@@ -168,7 +170,7 @@ impl Hierarchy {
         true
     }
 
-    /// Lets `span` pass, and returns its cost.
+    /// Runs the simulation for `span`, and returns its cost.
     pub fn cost(&mut self, span: Duration) -> Cost {
         self.worlds_mut().for_each(|world| world.traffic.fill(Traffic::default()));
         self.run_for(span);
@@ -218,7 +220,7 @@ impl Hierarchy {
         }
     }
 
-    /// Ends the seat of a site with the reign of its primary, and starts it at the next one.
+    /// Ends the seat of a site when its primary loses the leadership, and starts the seat at the next primary.
     fn follow(&mut self, site: usize, reign: Option<Reign>) {
         let (seat, now) = (&mut self.seats[site], self.above.time);
         if let Some((machine, before)) = seat.reign {
@@ -271,7 +273,7 @@ pub fn works(world: &World, hosts: &[usize]) -> bool {
     is_led && world.agree(hosts) && hosts.iter().all(|&host| serves(&world.hosts[host]) == Some(true))
 }
 
-/// The first hosts may vote, and form the cluster.
+/// Makes the first hosts candidates for votes, which form the cluster.
 fn name_voters(world: &mut World) {
     let voters = world.hosts.len().min(VOTERS);
     for host in &mut world.hosts {

@@ -1,4 +1,4 @@
-//! One host: a core, its clock, its disk, and whether it runs.
+//! A simulated host: its core, its clock, its disk, and whether its agent runs.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -15,21 +15,21 @@ use crate::{disk::Disk, site::Site};
 /// Virtual time since the start of the run.
 pub type Time = Instant;
 
-/// What settings a host's agent gets; the same for all hosts of a run but for the identity.
+/// A function that adjusts an agent's settings. All hosts of a run get the same settings, except for the identity.
 pub type Tune = fn(&mut Settings);
 
-/// One host.
+/// A simulated host.
 #[derive(Clone, Debug)]
 pub struct Host {
     /// Its number.
     pub number: usize,
     /// The core, while the agent runs.
     pub node: Option<Node>,
-    /// Who the agent is, at its latest start.
+    /// The identity of the agent at its latest start.
     pub identity: Identity,
     /// How often its agent was started.
     pub starts: u64,
-    /// The agent was asked to leave. It may hand over for a while before it does.
+    /// Whether the agent was asked to leave. It may hand over for a while before it does.
     pub departs: bool,
     /// Its disk.
     pub disk: Disk,
@@ -37,7 +37,7 @@ pub struct Host {
     pub site: Option<Site>,
     /// When the last write of the site ends.
     pub written: Time,
-    /// The number of its disk, and how many it has had.
+    /// The number of its current disk, and how many disks it has had.
     number_of_disk: u64,
     disks: u64,
     /// Its disk was restored from a backup.
@@ -46,15 +46,15 @@ pub struct Host {
     pub rate: f64,
     /// The whole machine is suspended.
     pub suspended: bool,
-    /// Until when the process is stopped, and what waits for it.
+    /// The end of the process's pause, and the events that wait for it.
     pub paused: Option<(Time, Vec<Event>)>,
-    /// Connection numbers of the agent, to connections of the world.
+    /// Maps the agent's connection ids to the connections of the world.
     pub conns: BTreeMap<ConnId, u64>,
-    /// Least and most time of a sync.
+    /// Minimum and maximum duration of a sync.
     pub sync: (Duration, Duration),
-    /// What the agent says of itself.
+    /// The profile that the agent announces.
     pub profile: Arc<Profile>,
-    /// Most views the agent may keep.
+    /// Maximum number of views that the agent may keep.
     pub history: usize,
     next_accepted: u64,
     started: Time,
@@ -88,7 +88,7 @@ impl Host {
         }
     }
 
-    /// Starts the agent on what the disk holds.
+    /// Starts the agent with the state on its disk.
     ///
     /// # Panics
     /// When the settings are out of range: the run is set up wrongly.
@@ -124,7 +124,7 @@ impl Host {
         self.started = now;
     }
 
-    /// The disk is empty: the next agent is another node of the same name.
+    /// Replaces the disk with an empty one, so that the next agent is a new node with the same name.
     pub fn replace(&mut self) {
         self.disk.replace();
         self.disks += 1;
@@ -132,15 +132,15 @@ impl Host {
         self.is_restored = false;
     }
 
-    /// A copy of the disk, as a backup has it.
+    /// Returns a backup of the disk.
     #[must_use]
     pub fn back_up(&self) -> (Disk, u64) {
         (self.disk.clone(), self.number_of_disk)
     }
 
-    /// The disk is what it was when it was copied.
+    /// Restores the disk from a backup.
     pub fn restore(&mut self, (disk, number): (Disk, u64)) {
-        // One that has all that was promised and started since is as good as the disk itself.
+        // A backup that lacks no promise or start is as good as the disk itself.
         self.is_restored = number != self.number_of_disk || !disk.has_all_of(&self.disk);
         (self.disk, self.number_of_disk) = (disk, number);
     }
@@ -152,11 +152,11 @@ impl Host {
         Now { at: Instant::from_nanos(at), wall: WallTime(1_700_000_000_000 + time.as_nanos() / 1_000_000) }
     }
 
-    /// When the host's monotonic clock will show `at`, or a little more.
+    /// Returns the time of the run at which the host's monotonic clock shows `at`, or slightly more.
     #[must_use]
     pub fn when(&self, at: Instant) -> Time {
         let time = Time::from_nanos((at.as_nanos() as f64 / self.rate) as u64 + 1);
-        // Rounding may have it one short, and a timer that always comes too early would hold time up.
+        // Rounding may give one nanosecond too little, and a timer that always fires early would stall the simulation.
         if self.now(time).at < at { time + Duration::from_nanos(1) } else { time }
     }
 
@@ -170,14 +170,14 @@ impl Host {
         out
     }
 
-    /// Whether the agent is on its way out.
+    /// Whether the agent is leaving.
     #[must_use]
     pub fn is_leaving(&self, time: Time) -> bool {
         let status = self.node.as_ref().and_then(|node| node.node(self.now(time), &self.identity.name));
         status.is_some_and(|status| status.standing == Standing::Leaving)
     }
 
-    /// A number for a connection that the agent accepts.
+    /// Returns the id for a connection that the agent accepts.
     pub fn accept(&mut self, conn: u64) -> ConnId {
         self.next_accepted += 1;
         let id = ConnId(self.next_accepted * 2 - 1);
@@ -198,7 +198,7 @@ pub fn number(name: &NodeName) -> usize {
     name.as_str().get(1..).and_then(|number| number.parse().ok()).unwrap_or(usize::MAX)
 }
 
-/// Of a start: its number on the disk, and which start of the host it is.
+/// Returns the identity of an agent start. `count` is the disk's start count, and `start` is the host's.
 fn identity(number: usize, disk: u64, (count, start): (u64, u64)) -> Identity {
     let mut id = [0; 16];
     id[..8].copy_from_slice(&(number as u64).to_be_bytes());
@@ -233,7 +233,7 @@ pub fn parse(address: &Address) -> Option<(usize, usize)> {
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }
 
-/// Which machine of a site an address leads to.
+/// Returns the machine of a site that an address leads to.
 #[must_use]
 pub fn machine(address: &Address) -> usize {
     address.as_str().split(':').nth(2).and_then(|machine| machine.parse().ok()).unwrap_or_default()

@@ -1,11 +1,12 @@
-//! Many cores in one process, with a clock, a network and disks that a seed decides.
+//! Deterministic cluster simulator: many cores in one process, with a virtual clock, network and disks driven by a
+//! seed.
 //!
 //! ```text
 //!   plan (faults) --> World: queue of events, hosts, network, disks --> Checkers of the invariants
 //! ```
 //!
-//! One seed is one run: the same seed gives the same run, to the last frame. [`run::random`] makes up a cluster and a
-//! series of faults and checks everything at every step; `quorate-sim --seed N --trace` shows it.
+//! The same seed always gives the same run, frame by frame. [`run::random`] generates a cluster and a series of faults,
+//! and checks the invariants at every step. `quorate-sim --seed N --trace` shows the run.
 
 pub mod check;
 pub mod containment;

@@ -1,5 +1,5 @@
-//! All agents of a quiet cluster are restarted in maintenance: services run on, and nobody starts anything. When it
-//! ends an agent is away.
+//! Maintenance scenario: all agents of a quiet cluster restart in maintenance. Services must keep running, and none may
+//! start. One agent is down when the maintenance ends.
 
 use quorate_core::types::Duration;
 
@@ -8,12 +8,12 @@ use crate::{
     world::{World, recovered},
 };
 
-/// How long it may take until what runs is known to run on, whatever becomes of its agent.
+/// Time limit until all running instances are known to be in maintenance, and so independent of their agents.
 const BEGINS: Duration = Duration::from_secs(10);
-/// For how long agents may be away: longer than it takes to have their services run elsewhere.
+/// How long agents may be down: longer than a failover of their services would take.
 const AWAY: Duration = Duration::from_secs(8);
 
-/// Lets that happen.
+/// Runs the scenario, in a quarter of the runs.
 pub fn pass(world: &mut World, dice: &mut Dice) {
     if !dice.chance(0.25) {
         return;
@@ -34,13 +34,13 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         world.start(host);
     }
     world.run_for(AWAY);
-    // What was starting may be ready by now.
+    // Instances that were starting may be ready by now.
     let now = world.instances();
     if !before.iter().all(|one| now.contains(one)) || world.runners.launched != launched {
         let what = format!("{before:?} ran when maintenance began, now {now:?}");
         return world.check.fail(world.time, "maintenance", what);
     }
-    // What runs on a node that is away is started nowhere else (S1).
+    // The instances of a node that is away must not start elsewhere (S1).
     let host = dice.below(world.hosts.len());
     world.crash(host);
     world.run_for(AWAY);

@@ -1,5 +1,6 @@
-//! Seats move in a quiet cluster of clusters, one or several or all at once, each within the time for which its peers wait.
-//! There is no new view, and nothing that was confirmed is lost (H2). A late greeting of an earlier seat is refused (H1).
+//! Scenario of seat moves in a quiet cluster of clusters: one, several or all seats move, each within its peers'
+//! timeout. No new view may follow, and no confirmed change may be lost (H2). A late greeting of an earlier seat is
+//! refused (H1).
 
 use quorate_core::{
     Effect, Event,
@@ -15,28 +16,28 @@ use crate::{
     world::World,
 };
 
-/// How long it may take until all is as before: the votes of the old seat must have ended.
+/// Time limit for the cluster to recover from a move: the votes of the old seat must have expired.
 const AGAIN: Duration = Duration::from_secs(10);
-/// For how long nothing more may happen.
+/// How long the cluster must stay quiet afterwards.
 const LOOK: Duration = Duration::from_secs(10);
-/// Most rounds of a run.
+/// Maximum number of rounds in a run.
 const MOST: usize = 4;
 
-/// Whether all services do well wherever they run.
+/// Whether all services are healthy on every host.
 fn is_steady(world: &World) -> bool {
     let does_well = |service: &Service| (0..world.hosts.len()).all(|host| !world.fails(service, host));
     world.catalog().is_some_and(|catalog| catalog.services.values().all(|service| does_well(service)))
 }
 
-/// What is to run on where it is. The next seat does not know of failures, and what does not keep its place may come back to
-/// a site where it has failed.
+/// Returns the instances that must keep running where they are. The next seat does not know of failures, so a service
+/// that does not keep its place may return to a site where it has failed.
 fn staying(world: &World) -> Vec<(usize, Slot, u64)> {
     let catalog = world.catalog().unwrap_or_default();
     let keeps = |slot: &Slot| catalog.services.get(&slot.service).is_some_and(|service| service.placement.keep);
     world.instances().into_iter().filter(|(_, slot, _)| keeps(slot)).collect()
 }
 
-/// What ran before and does not run on.
+/// Returns an instance that ran before and no longer runs.
 fn stopped(before: &[(usize, Slot, u64)], after: &[(usize, Slot, u64)]) -> Option<(usize, Slot, u64)> {
     before.iter().find(|one| !after.contains(one)).cloned()
 }
@@ -48,7 +49,7 @@ fn link_failures(world: &World, site: usize) -> u64 {
     world.hosts.iter().filter_map(failures).sum()
 }
 
-/// An earlier seat of a site wakes up and greets a copy of each peer that knows the present one.
+/// Wakes an earlier seat of a site, which greets a copy of each peer that knows the current seat.
 fn greet_late(world: &mut World, site: usize, hello: &Hello) {
     let welcomes = |peer: &&Host| {
         let mut peer = Host::clone(peer);
@@ -66,12 +67,12 @@ fn greet_late(world: &mut World, site: usize, hello: &Hello) {
     }
 }
 
-/// Lets that happen.
+/// Runs the scenario.
 pub fn pass(world: &mut World, dice: &mut Dice) {
     let hosts = world.hosts.len();
     for _ in 0..dice.between(1, MOST) {
         let (views, lost) = (world.check.installed.len(), world.check.coordinated.seen.lost);
-        // What keeps failing is tried elsewhere, and may take others along.
+        // A service that keeps failing is tried elsewhere, and may take others along.
         let running = if is_steady(world) { staying(world) } else { Vec::new() };
         let count = dice.between(1, hosts);
         let moving = dice.some(count, hosts);

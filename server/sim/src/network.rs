@@ -1,4 +1,4 @@
-//! The networks between hosts: delay, loss, doubling, reordering, cuts in one direction or both.
+//! Simulated networks between hosts: delay, loss, duplication, reordering, and cuts in one or both directions.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use quorate_core::types::Duration;
 
 use crate::dice::Dice;
 
-/// How frames fare on one way from a host to another on one network.
+/// The properties of the route from one host to another on one network.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Way {
-    /// Least delay.
+    /// Minimum delay.
     pub delay: Duration,
     /// Random part of the delay, on top.
     pub jitter: Duration,
@@ -19,32 +19,32 @@ pub struct Way {
     pub cut: bool,
 }
 
-/// How all networks behave.
+/// The behaviour of all networks.
 #[derive(Clone, Debug)]
 pub struct Network {
     /// How many networks there are: each host has one address on each.
     pub networks: usize,
-    /// Whether frames may be lost, doubled and reordered one by one, worse than any transport in use. Otherwise each
-    /// connection is a stream: loss is delay, and what is sent into a cut arrives when it heals.
+    /// Whether single frames may be lost, duplicated and reordered, which is worse than any transport in use. Otherwise
+    /// each connection is a stream: loss becomes delay, and frames sent into a cut arrive when it heals.
     pub datagrams: bool,
     /// Share of frames that arrive twice (datagrams only).
     pub doubled: f64,
-    /// How long a host tries to connect before it gives up: less where it is told that no way leads there.
+    /// Timeout of a connection attempt. It is shorter where the host is told that there is no route.
     pub connect: Duration,
-    /// How often a way has changed.
+    /// Number of route changes so far.
     pub changes: u64,
     usual: Way,
     ways: BTreeMap<(usize, usize, usize), Way>,
 }
 
-/// What becomes of a frame.
+/// The fate of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     /// It arrives after this time.
     Arrives(Duration),
-    /// It never does.
+    /// It never arrives.
     Lost,
-    /// It waits for the way to heal.
+    /// It waits until the route heals.
     Stalled,
 }
 
@@ -64,13 +64,13 @@ impl Network {
         }
     }
 
-    /// The way from one host to another on a network.
+    /// Returns the route from one host to another on a network.
     #[must_use]
     pub fn way(&self, from: usize, to: usize, network: usize) -> Way {
         self.ways.get(&(from, to, network)).copied().unwrap_or(self.usual)
     }
 
-    /// Changes a way.
+    /// Changes a route.
     pub fn change(&mut self, from: usize, to: usize, network: usize, change: impl FnOnce(&mut Way)) {
         self.changes += 1;
         let way = self.ways.entry((from, to, network)).or_insert(self.usual);
@@ -80,26 +80,26 @@ impl Network {
         }
     }
 
-    /// Changes a way on every network.
+    /// Changes a route on every network.
     pub fn change_all(&mut self, from: usize, to: usize, change: impl Fn(&mut Way)) {
         for network in 0..self.networks {
             self.change(from, to, network, &change);
         }
     }
 
-    /// Makes everything as good as it was.
+    /// Ends all network faults.
     pub fn heal(&mut self) {
         self.changes += 1;
         self.ways.clear();
     }
 
-    /// Whether frames get through both ways.
+    /// Whether frames get through in both directions.
     #[must_use]
     pub fn open(&self, a: usize, b: usize, network: usize) -> bool {
         !self.way(a, b, network).cut && !self.way(b, a, network).cut
     }
 
-    /// Whether a network between two hosts is as it always was, both ways.
+    /// Whether the routes between two hosts on a network are unchanged, in both directions.
     #[must_use]
     pub fn is_usual(&self, a: usize, b: usize, network: usize) -> bool {
         !self.ways.contains_key(&(a, b, network)) && !self.ways.contains_key(&(b, a, network))
@@ -111,7 +111,7 @@ impl Network {
         self.ways.values().any(|way| !way.cut && *way != self.usual)
     }
 
-    /// Decides about one frame.
+    /// Decides the fate of one frame.
     pub fn fate(&self, from: usize, to: usize, network: usize, dice: &mut Dice) -> Fate {
         let way = self.way(from, to, network);
         if way.cut {

@@ -1,4 +1,4 @@
-//! Faults, drawn at random: what may go wrong in a run, and when it is mended.
+//! Draws the random faults and repairs of a run, and applies them to the world.
 
 use quorate_core::types::Duration;
 
@@ -24,7 +24,7 @@ impl Fault {
             let gap = dice.span(ms(0), ms(4000));
             return Self::Move(a, gap, dice.chance(0.5).then(|| gap + dice.span(ms(0), ms(3000))));
         }
-        // Faults that concern leases alone are drawn only where there are any.
+        // Faults that concern only leases are drawn only in runs with leases.
         match dice.below(if serving {
             145
         } else if quorate {
@@ -59,7 +59,7 @@ impl Fault {
         }
     }
 
-    /// Lets it happen.
+    /// Applies the fault to the world.
     pub fn apply(&self, world: &mut World) {
         world.say(|| format!("FAULT {self:?}"));
         let hosts = world.hosts.len();

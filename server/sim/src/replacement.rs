@@ -1,5 +1,6 @@
-//! Replaced machines: one after the other gets an empty disk and keeps its name, as soon as the one before votes again.
-//! The others keep quorum, and the new one takes its place among the voters by itself (Q6).
+//! Scenario of machine replacement: one machine after the other gets an empty disk and keeps its name, as soon as the
+//! previous one votes again. The others keep quorum, and the new node takes its place among the voters automatically
+//! (Q6).
 
 use std::collections::BTreeSet;
 
@@ -7,11 +8,11 @@ use quorate_core::types::{Duration, NodeId};
 
 use crate::{dice::Dice, world::World};
 
-/// How long a node may take to leave, with services to be stopped before.
+/// Time limit for a node to leave, including the stop of its services.
 const LEAVING: Duration = Duration::from_secs(60);
-/// How long a new machine may take until all is as it was before.
+/// Time limit for the cluster to be whole again with a new machine.
 const RETURN: Duration = Duration::from_secs(10);
-/// Most machines that are replaced in a run.
+/// Maximum number of machines that are replaced in a run.
 const MOST: usize = 4;
 
 /// Replaces some machines of a cluster of all hosts that has quorum.
@@ -38,7 +39,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
     }
 }
 
-/// Whether all are in one view that has quorum, and all voters in force are nodes of today.
+/// Whether all hosts are in one view that has quorum, and all voters in force are current nodes.
 pub(crate) fn is_whole(world: &World) -> bool {
     let all: Vec<usize> = (0..world.hosts.len()).collect();
     let here: BTreeSet<NodeId> = world.hosts.iter().map(|host| host.identity.id).collect();

@@ -1,23 +1,22 @@
-//! Machines that come back with a data folder that is not what the cluster knows of them: restored from a backup that
-//! is some starts old, or new and made by a clock that is behind. The others keep quorum, and the machine votes again
-//! as a new one (U5).
+//! Scenario of machines that return with an outdated data folder: restored from a backup that is some starts old, or
+//! created anew under a clock that is behind. The others keep quorum, and the machine votes again as a new node (U5).
 
 use quorate_core::types::Duration;
 
 use crate::{dice::Dice, host::Host, replacement::is_whole, world::World};
 
-/// How long one may be held back that was started again and again.
+/// Maximum time for which a node that restarted repeatedly is held back.
 const HOLD: Duration = Duration::from_secs(60);
-/// Most machines that come back in a run.
+/// Maximum number of machines that return in a run.
 const MOST: usize = 3;
-/// Most views that may follow a return: without the machine, with it as it was, without it again, and with it as a new
-/// one.
+/// Maximum number of views after a return: without the machine, with its old identity, without it again, and with its
+/// new identity.
 const VIEWS: usize = 4;
 
-/// How many more there may be when the others reach each other only by way of it: they fall apart, and come together.
+/// Number of extra views if the others reach each other only through the machine: they split, and merge again.
 const APART: usize = 3;
 
-/// Whether others reach each other only by way of this host.
+/// Whether other hosts reach each other only through this host.
 fn relays(world: &World, host: usize) -> bool {
     let name = &world.hosts[host].identity.name;
     let links = |host: &Host| host.node.as_ref().map(|node| node.nodes(host.now(world.time))).unwrap_or_default();
@@ -25,7 +24,7 @@ fn relays(world: &World, host: usize) -> bool {
     channels.any(|channel| channel.active && channel.relay.as_ref() == Some(name))
 }
 
-/// Lets some machines of a cluster of all hosts that has quorum come back in such a way.
+/// Runs the scenario for some machines, in a cluster of all hosts that has quorum.
 pub fn pass(world: &mut World, dice: &mut Dice) {
     let hosts = world.hosts.len();
     if hosts < 3 {
@@ -45,7 +44,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
                 );
             }
         }
-        // One that was started again and again is held back for a while: others may reach it only by way of this one.
+        // A node that restarted repeatedly is held back for a while, so others may reach it only through this host.
         let is_between = relays(world, host);
         let restored = dice.chance(0.5);
         world.say(|| {

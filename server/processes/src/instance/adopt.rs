@@ -1,4 +1,4 @@
-//! What there is in a folder: taken over, if it runs.
+//! Adoption of an instance: inspects its folder, and reconnects to its runner if that still runs.
 
 use std::{io, path::Path, time::Duration};
 
@@ -7,58 +7,59 @@ use tokio::{sync::mpsc, time::sleep};
 use super::{Instance, connect::connect};
 use crate::{end::End, event::Event, facts::Facts, folder::Folder, process::ProcessId, remains::Remains};
 
-/// How often a runner is looked for that is just beginning or leaving, and how long it is waited each time.
+/// Number of attempts to reach a runner that is starting or exiting, and the pause between attempts.
 const LOOKS: (u32, Duration) = (50, Duration::from_millis(100));
 
-/// What there is in a folder.
+/// The state of the instance in a folder.
 #[derive(Debug)]
 pub enum Found {
-    /// A runner, now connected. Its events begin with what has happened so far. Boxed, for it is the larger part.
+    /// A runner, which is connected. Its event stream begins with the past events. Boxed because of its size.
     Running(Box<Instance>, mpsc::Receiver<Event>),
-    /// Nothing is left of it; this is how it ended.
+    /// No process of the instance is left. The value says how it ended.
     Gone(End),
-    /// There never was anything.
+    /// The folder never had an instance.
     Nothing,
-    /// The runner has died, and left behind what it ran.
+    /// The runner has died, and has left its instance behind.
     Remains(Remains),
 }
 
-/// Why it cannot be found out what there is.
+/// The reason why the state of an instance cannot be determined.
 #[derive(Debug, thiserror::Error)]
 pub enum AdoptError {
     /// The folder cannot be read.
     #[error("the folder of the instance cannot be read: {0}")]
     Folder(#[source] io::Error),
-    /// The runner is there, but does not answer: it is suspended, or starved. It still acts by itself, if it can.
+    /// The runner exists but does not answer: it is suspended or starved. It still acts on its own if it can.
     #[error("runner {} is there, but does not answer: {why}", .runner.pid)]
     Silent {
         /// The runner.
         runner: ProcessId,
-        /// What was tried last.
+        /// The error of the last attempt.
         #[source]
         why: io::Error,
     },
 }
 
 impl AdoptError {
-    /// Returns the runner if it is there without its socket.
+    /// Returns the runner if it is alive but has lost its socket.
     #[must_use]
     pub fn unreachable_runner(&self) -> Option<ProcessId> {
         let Self::Silent { runner, why } = self else { return None };
         matches!(why.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused).then_some(*runner)
     }
 
-    /// Asks such a runner to end its instance. Returns whether there is one.
+    /// Sends SIGTERM to a runner without a socket, so that it ends its instance. Returns whether there is such a
+    /// runner.
     pub fn terminate_unreachable(&self) -> bool {
         self.unreachable_runner().is_some_and(|runner| runner.signal(rustix::process::Signal::TERM).is_ok())
     }
 }
 
 impl Instance {
-    /// Makes the folder of the instance again if it was lost, so that [`adopt`] finds what is left.
+    /// Recreates the folder of the instance if it was lost, so that [`adopt`] finds the remaining processes.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// File system errors.
     pub fn repair_folder(&self, folder: &Path) -> io::Result<()> {
         let snapshot = self.snapshot();
         Folder::new(folder)
@@ -66,10 +67,10 @@ impl Instance {
     }
 }
 
-/// Connects to the runner in a folder, or says what is left of it.
+/// Connects to the runner in a folder, or reports what is left of its instance.
 ///
 /// # Errors
-/// [`AdoptError`]. Then nothing is known, and nothing must be started in its place.
+/// [`AdoptError`]. The state of the instance is then unknown, and the caller must not start a replacement.
 pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
     let folder = Folder::new(folder);
     let mut looks = 0;
@@ -82,13 +83,13 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
             facts => facts.map_err(AdoptError::Folder)?,
         };
         let Some(facts) = facts else {
-            // Somebody may have removed the file of a runner that is still there.
+            // The facts file may have been removed while its runner is still alive.
             let Ok((instance, events)) = connect(&folder.socket()).await else { return Ok(Found::Nothing) };
             return Ok(found(instance, events).await);
         };
         if !facts.has_runner() {
             let end = match folder.end() {
-                // Nothing of it is there, however it ended.
+                // No process survives a reboot, so it does not matter how the instance ended.
                 Err(_) if !facts.are_of_this_boot() => None,
                 end => end.map_err(AdoptError::Folder)?.filter(|end| end.run == facts.run),
             };
@@ -99,7 +100,7 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
             Err(why) => why,
         };
         looks += 1;
-        // A runner has its socket before its facts, and until after its end.
+        // A runner creates its socket before its facts file, and keeps the socket until it has recorded the end.
         let has_lost_socket = why.kind() == io::ErrorKind::NotFound && looks > 1 && folder.is_in_use();
         if looks == LOOKS.0 || has_lost_socket || why.kind() == io::ErrorKind::TimedOut {
             return Err(AdoptError::Silent { runner: facts.runner, why });
@@ -108,7 +109,8 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
     }
 }
 
-/// A runner that only stayed to tell how it ended may leave, and is waited for: the folder is its own until then.
+/// Releases a runner that only stayed to report the end of its instance, and waits for its exit: it owns the folder
+/// until then.
 async fn found(instance: Instance, events: mpsc::Receiver<Event>) -> Found {
     let Some(end) = instance.snapshot().end.clone() else { return Found::Running(Box::new(instance), events) };
     let _ = instance.bye();
@@ -145,7 +147,7 @@ mod tests {
         }
     }
 
-    /// A machine that lost its power while an instance ran, or while it ended: whatever is left of the files.
+    /// Simulates a power loss while an instance ran or ended, with each state in which that can leave the files.
     #[tokio::test]
     async fn what_was_there_before_a_boot_is_cleaned_away_without_its_end() {
         for torn in [None, Some(""), Some("{\"run\":")] {

@@ -1,4 +1,4 @@
-//! The connection to a runner: a task that writes, one that reads.
+//! The agent's connection to a runner, with a writer task and a reader task.
 
 use std::{io, path::Path, time::Duration};
 
@@ -19,14 +19,14 @@ use crate::{
     wire::{self, AWAITS_DEPENDENTS, CHANGES_COMMANDS, KEEPS, MAX_LINE, Order, Report},
 };
 
-/// How long a runner may take to say hello.
+/// Timeout for the runner's hello message.
 const HELLO: Duration = Duration::from_secs(10);
-/// Orders that wait.
+/// Capacity of the order queue.
 const ORDERS: usize = 64;
-/// Events that wait. When nobody takes them the runner keeps them, and then only those that count.
+/// Capacity of the event queue. When it is full, the runner queues the events, and then keeps only the essential ones.
 const EVENTS: usize = 256;
 
-/// Connects to the runner behind a socket. The events begin with what has happened before.
+/// Connects to the runner at a socket. The event stream begins with the past events.
 pub(super) async fn connect(socket: &Path) -> io::Result<(Instance, mpsc::Receiver<Event>)> {
     let (reader, writer) = UnixStream::connect(socket).await?.into_split();
     let mut reader = BufReader::new(reader);
@@ -74,10 +74,11 @@ async fn read(mut from: BufReader<OwnedReadHalf>, events: mpsc::Sender<Event>, b
         let _ = events.send(event).await;
     }
     while let Ok(Some(line)) = read_line(&mut from, MAX_LINE).await {
-        // What a runner of another version says may not be understood; what counts is asked for again by adopting it.
+        // A runner of another version may send an unknown message. Adopting the runner again fetches the essential
+        // state.
         let Ok(Report::Event(event)) = wire::decode(&line) else { break };
         gone |= matches!(event, Event::Gone(_));
-        // Nobody has to listen.
+        // The receiver may have been dropped.
         let _ = events.send(event).await;
     }
     if !gone {
@@ -85,7 +86,7 @@ async fn read(mut from: BufReader<OwnedReadHalf>, events: mpsc::Sender<Event>, b
     }
 }
 
-/// The next line; nothing when there is none.
+/// Reads the next line. Returns `None` at the end of the stream.
 pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin), limit: usize) -> io::Result<Option<Vec<u8>>> {
     let mut line = Vec::new();
     from.take(limit as u64).read_until(b'\n', &mut line).await?;

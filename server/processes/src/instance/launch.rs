@@ -1,4 +1,4 @@
-//! Launching: from a folder and a program to a runner that is connected.
+//! Launch of an instance: starts a runner for a program in a folder, and connects to it.
 
 use std::{ffi::OsString, io, path::Path, process::Stdio, time::Duration};
 
@@ -25,35 +25,34 @@ use crate::{
     wire::{self, MAX_LINE},
 };
 
-/// How long a runner may take to answer.
+/// Timeout for the runner's answer to a launch.
 const ANSWER: Duration = Duration::from_secs(30);
 
-/// Why nothing was launched. Nothing of it is left running, except where it says so.
+/// The reason why a launch failed. No process is left running, unless the variant says so.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
     /// The runner refused, or could not start the program.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// There is something in the folder that runs, or has to be cleaned away first.
+    /// The folder has an instance that runs, or that must be cleaned up first.
     #[error("the folder is in use: {0}")]
     InUse(&'static str),
-    /// Its state cannot be found out.
+    /// The state of the folder cannot be determined.
     #[error(transparent)]
     Folder(#[from] AdoptError),
     /// The runner itself could not be started.
     #[error("the runner cannot be started: {0}")]
     Runner(#[source] io::Error),
-    /// The runner is not there, or not to be reached. Whatever it may have started has to be looked for with
-    /// [`adopt`].
+    /// The runner is gone or unreachable. The caller must use [`adopt`] to find any processes that it started.
     #[error("the runner was started, but does not answer: {0}")]
     Silent(#[source] io::Error),
 }
 
 impl Instance {
-    /// Starts a program below a new runner. The folder is made if it is not there, and must not be that of an instance
-    /// which runs. `runner_command` is the program, with its arguments, that calls [`crate::runner::main`].
+    /// Starts a program under a new runner. Creates the folder if necessary; the folder must not belong to a running
+    /// instance. `runner_command` is the program, with its arguments, that calls [`crate::runner::main`].
     ///
-    /// When this is given up before it is done, the runner may be there or not: [`adopt`] tells.
+    /// If the future is cancelled, the runner may or may not exist: use [`adopt`] to find out.
     ///
     /// # Errors
     /// [`LaunchError`].
@@ -65,7 +64,7 @@ impl Instance {
         launch.program.check()?;
         let folder = Folder::make(folder).map_err(|why| Refusal::System(why.to_string()))?;
         if is_live(&folder)? {
-            // Not even connected to: that would take the connection from whoever has it.
+            // Do not connect: a new connection would replace the runner's current one.
             return Err(LaunchError::InUse("its runner is there"));
         }
         match adopt(folder.path()).await? {
@@ -77,19 +76,19 @@ impl Instance {
         }
         folder.clear().map_err(|why| Refusal::System(why.to_string()))?;
         let mut child = spawn(&folder, runner_command, launch.run).map_err(LaunchError::Runner)?;
-        // The runner starts nothing before it is asked.
+        // The runner starts no process before it gets the launch request.
         child.id().into_iter().for_each(file_limit::restore);
         let answer = timeout(ANSWER, ask(&mut child, &launch)).await;
         let answer = answer.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         if answer.is_err() {
-            // Without an answer it is of no use, and what it has started would be left with nobody.
+            // A runner that does not answer is useless, and its processes would have no supervision.
             let _ = child.start_kill();
         }
-        // Somebody has to wait for it once it ends; until then the agent may have ended itself.
+        // Reap the runner when it exits. The agent may exit before that.
         let ended = tokio::spawn(async move { child.wait().await });
         match answer.map_err(LaunchError::Silent)? {
             Answer::Refused(refusal) => {
-                // The folder is its own until then.
+                // The runner owns the folder until it exits.
                 let _ = timeout(ANSWER, ended).await;
                 Err(refusal.into())
             }
@@ -98,7 +97,7 @@ impl Instance {
     }
 }
 
-/// Whether a runner is there that has not yet told how its instance ended.
+/// Whether the folder has a live runner that has not yet recorded the end of its instance.
 fn is_live(folder: &Folder) -> Result<bool, AdoptError> {
     let facts = folder.facts().map_err(AdoptError::Folder)?;
     let Some(facts) = facts.filter(Facts::has_runner) else { return Ok(false) };
@@ -111,7 +110,7 @@ fn spawn(folder: &Folder, runner_command: &[OsString], run: RunId) -> io::Result
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "there is no command for it"));
     };
     let mut command = Command::new(program);
-    // A program that starts itself goes by this path. `ps` then shows the runner under the name of the program.
+    // A program uses this path to start itself. With `arg0`, `ps` shows the runner under the name of the program.
     if program == "/proc/self/exe" {
         command.arg0(std::env::args_os().next().unwrap_or_default());
     }

@@ -1,4 +1,4 @@
-//! The agent's end of an instance: a handle for orders, and a stream of events.
+//! The agent's interface to an instance: a handle for orders, and a stream of events.
 
 mod adopt;
 mod connect;
@@ -24,13 +24,13 @@ use crate::{
     wire::Order,
 };
 
-/// Most dependents that fit into one line.
+/// Maximum number of dependents that fit into one protocol line.
 const MAX_DEPENDENTS: usize = 400;
 
-/// One start of a service. When the last clone of it is dropped the connection is closed, and the runner does what the
-/// program's `orphan` says.
+/// Handle to one run of a service. Dropping the last clone closes the connection, and the runner then applies the
+/// program's `orphan` policy.
 ///
-/// Orders are handed over without waiting; what became of them is told by events.
+/// Orders are queued without waiting. Events report their results.
 #[derive(Clone, Debug)]
 pub struct Instance {
     orders: mpsc::Sender<Order>,
@@ -38,10 +38,10 @@ pub struct Instance {
     snapshot: Snapshot,
 }
 
-/// Why an order was not handed over.
+/// The reason why an order was not queued.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum InstanceError {
-    /// There is no connection any more.
+    /// The connection is closed.
     #[error("the connection to the runner is lost")]
     Lost,
     /// The runner does not keep up: it is suspended, or starved.
@@ -50,25 +50,25 @@ pub enum InstanceError {
 }
 
 impl Instance {
-    /// Which start of the service it is.
+    /// Returns the id of the run.
     #[must_use]
     pub fn run(&self) -> RunId {
         self.snapshot.run
     }
 
-    /// Its runner.
+    /// Returns the process of the runner.
     #[must_use]
     pub fn runner(&self) -> ProcessId {
         self.snapshot.runner
     }
 
-    /// Where it stood when this handle was made.
+    /// Returns the state of the instance at the time when this handle was created.
     #[must_use]
     pub fn snapshot(&self) -> &Snapshot {
         &self.snapshot
     }
 
-    /// It may run until then, and no longer. Takes back what was allowed before, also when that was more.
+    /// Sets the time until which the instance may run. Replaces the previous right, even if that lasted longer.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -76,7 +76,8 @@ impl Instance {
         self.order(Order::Renew(right))
     }
 
-    /// It is to end, and is killed after `timeout` (otherwise that of its program). Said again, only sooner.
+    /// Stops the instance, and kills it after `timeout` (default: the program's timeout). A repeated call can only
+    /// shorten the time.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -84,8 +85,8 @@ impl Instance {
         self.order(Order::Stop { timeout })
     }
 
-    /// All its processes are to be stopped where they are. When it has to end while they are, they go on to do so; if its
-    /// right to run is over, they are killed.
+    /// Freezes all processes of the instance. If it must end while frozen, they resume in order to exit; if its right
+    /// to run has expired, they are killed.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -93,7 +94,7 @@ impl Instance {
         self.order(Order::Freeze)
     }
 
-    /// They are to go on; if its right to run is over, only when that is renewed.
+    /// Resumes the frozen processes. If the right to run has expired, they resume only after its renewal.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -101,7 +102,7 @@ impl Instance {
         self.order(Order::Thaw)
     }
 
-    /// Its program is sent a signal; where none runs, whatever it has left running is.
+    /// Sends a signal to the program, or, if no program runs, to the processes that it has left.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -109,8 +110,8 @@ impl Instance {
         self.order(Order::Signal(signal))
     }
 
-    /// It is to run on, whatever becomes of its right to run and of this agent, and nobody looks at it; or that is over.
-    /// A runner that was started by an earlier version cannot do that: then nothing is said to it.
+    /// Turns maintenance on or off. In maintenance the instance keeps running without monitoring, regardless of its
+    /// right to run and of this agent. A runner of an earlier version lacks this feature, and is not sent the order.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -118,13 +119,15 @@ impl Instance {
         self.order(Order::Keep(keep))
     }
 
-    /// Whether it runs on in that way: what the runner was told last. It reads that also when this agent has ended since.
+    /// Watches the last maintenance flag that was sent to the runner. The runner reads it even if this agent has exited
+    /// since.
     #[must_use]
     pub fn kept(&self) -> watch::Receiver<bool> {
         self.kept.clone()
     }
 
-    /// Names the neighbouring folders whose instances end before this one when the agent is gone. The first 400 count.
+    /// Sets the sibling folders whose instances end before this one when the agent is gone. Only the first 400 are
+    /// used.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -141,8 +144,8 @@ impl Instance {
         self.order(Order::Monitor { command: monitor.clone(), interval: *interval, timeout: *monitor_timeout })
     }
 
-    /// Gives the stop the time of this program, if that is longer. A stop command that is also the kill command is replaced, since
-    /// its arguments may name the time.
+    /// Raises the stop timeout to that of `program`, if that is longer. A stop command that is also the kill command is
+    /// replaced, since its arguments may contain the timeout.
     ///
     /// # Errors
     /// [`InstanceError`].
@@ -154,7 +157,7 @@ impl Instance {
         self.order(Order::ExtendStop { timeout: program.stop_timeout, command })
     }
 
-    /// The runner need not wait for anybody once nothing is left.
+    /// Lets the runner exit as soon as no process of the instance is left.
     ///
     /// # Errors
     /// [`InstanceError`].

@@ -1,4 +1,4 @@
-//! Everybody below a process, found from above: that costs what they cost, however many others there are.
+//! Finds all descendants of a process, top-down. The cost depends only on their number, not on other processes.
 
 use std::{
     collections::BTreeSet,
@@ -8,14 +8,14 @@ use std::{
 
 use super::{ProcessId, Stat, Table};
 
-/// There if the kernel has lists of children (`CONFIG_PROC_CHILDREN`).
+/// This file exists if the kernel has lists of children (`CONFIG_PROC_CHILDREN`).
 const LISTS: &str = "/proc/thread-self/children";
-/// Bytes of such a list that are read at once. The kernel may leave somebody out when a sibling ends between two reads.
+/// Size in bytes of one read of such a list. The kernel may omit a child when a sibling exits between two reads.
 const READ: usize = 4096;
 
-/// Everybody below `ancestor`, without it, parents before their children.
+/// Returns all descendants of `ancestor`, parents before their children.
 ///
-/// Somebody may be missed who loses its parent meanwhile. Among processes of which none runs, nobody is.
+/// A process that loses its parent meanwhile may be missed. If none of the processes is running, none is missed.
 pub(crate) fn below(ancestor: i32) -> io::Result<Vec<Stat>> {
     if fs::exists(LISTS)? { Ok(descend(ancestor)) } else { Ok(Table::read()?.below(ancestor)) }
 }
@@ -32,12 +32,12 @@ fn descend(ancestor: i32) -> Vec<Stat> {
     let mut seen = BTreeSet::from([ancestor]);
     while let Some(parent) = open.pop() {
         let children = children(parent.pid);
-        // Otherwise its number has changed hands, and these are somebody else's.
+        // If the pid was reused, these children belong to another process.
         if children.is_empty() || ProcessId::of(parent.pid) != Some(parent.id()) {
             continue;
         }
         for pid in children {
-            // Who has another parent by now, or another number, is not below this one any more.
+            // Skip a child whose parent or pid has changed meanwhile: it is no longer below this process.
             let child = Stat::read(pid).filter(|child| child.parent == parent.pid && seen.insert(pid));
             found.extend(child);
             open.extend(child);
@@ -51,7 +51,7 @@ fn children(parent: i32) -> Vec<i32> {
     let threads = fs::read_dir(format!("/proc/{parent}/task")).into_iter().flatten().flatten();
     let mut text = Vec::with_capacity(READ);
     for thread in threads {
-        // A thread that has ended has none: its children have another parent.
+        // A thread that has exited has no children: they were reparented.
         let _ = File::open(thread.path().join("children")).and_then(|mut list| list.read_to_end(&mut text));
     }
     text.split(|byte| *byte == b' ').filter_map(|word| std::str::from_utf8(word).ok()?.parse().ok()).collect()

@@ -1,4 +1,4 @@
-//! A process, for certain.
+//! Process identity that is safe against the reuse of pids.
 
 use std::io;
 
@@ -10,18 +10,18 @@ use serde::{Deserialize, Serialize};
 
 use super::stat::Stat;
 
-/// A process: its number, and when it started, for numbers are given again.
+/// The identity of a process: its pid and its start time, because pids are reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProcessId {
-    /// Its number.
+    /// The pid.
     pub pid: i32,
     /// When it started, in ticks of the kernel since boot.
     pub start: u64,
 }
 
 impl ProcessId {
-    /// The process that has this number now.
+    /// Returns the process that currently has this pid.
     #[must_use]
     pub fn of(pid: i32) -> Option<Self> {
         Stat::read(pid).map(|stat| stat.id())
@@ -36,7 +36,7 @@ impl ProcessId {
             .ok_or_else(|| io::Error::other("/proc does not know this process"))
     }
 
-    /// Whether it still runs; one that has ended and was not waited for does not.
+    /// Whether the process still runs. A zombie does not.
     #[must_use]
     pub fn is_alive(self) -> bool {
         Stat::read(self.pid).is_some_and(|stat| stat.id() == self && !stat.has_ended())
@@ -48,7 +48,7 @@ impl ProcessId {
         Stat::read(self.pid).is_some_and(|stat| stat.state == b'T') && self.signal(Signal::CONT).unwrap_or(false)
     }
 
-    /// Sends it a signal, to it and nobody else. Whether it was there.
+    /// Sends a signal to exactly this process. Returns whether the process existed.
     pub(crate) fn signal(self, signal: Signal) -> io::Result<bool> {
         let Some(pid) = Pid::from_raw(self.pid) else { return Ok(false) };
         let held = match pidfd_open(pid, PidfdFlags::empty()) {
@@ -57,15 +57,15 @@ impl ProcessId {
             Err(Errno::NOSYS) => return self.signal_by_number(signal),
             Err(why) => return Err(why.into()),
         };
-        // Held, the number cannot change its owner any more: if it has the right one now, it is the right one.
+        // The pidfd refers to one process. If the pid still belongs to the expected process, so does the pidfd.
         if Self::of(self.pid) != Some(self) {
             return Ok(false);
         }
         was_there(pidfd_send_signal(&held, signal))
     }
 
-    /// The same on Linux before 5.3, which cannot hold a process: it may end between the look and the signal, and its number be given
-    /// to another one at that moment.
+    /// Fallback for Linux before 5.3, which has no pidfd. The process may exit between the check and the signal, and
+    /// its pid may be reused at that moment.
     fn signal_by_number(self, signal: Signal) -> io::Result<bool> {
         match Pid::from_raw(self.pid) {
             Some(pid) if Self::of(self.pid) == Some(self) => was_there(kill_process(pid, signal)),
@@ -75,7 +75,7 @@ impl ProcessId {
 }
 
 impl Stat {
-    /// The process it is about.
+    /// Returns the identity of the process.
     pub(crate) fn id(&self) -> ProcessId {
         ProcessId { pid: self.pid, start: self.start }
     }

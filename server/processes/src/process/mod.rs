@@ -1,7 +1,7 @@
-//! Processes of this machine: who they are and who descends from whom.
+//! The process tree of this machine: identities of processes, and their descendants.
 //!
-//! Nothing here is remembered: each look is a new walk, through all of `/proc` or down from one process. A walk is not one
-//! moment, so who must not miss anybody walks again until nothing new is found.
+//! Nothing is cached: each query is a new walk, through all of `/proc` or down from one process. A walk is not atomic,
+//! so a caller that must not miss a process repeats it until it finds no new one.
 
 mod below;
 mod id;
@@ -19,12 +19,12 @@ use rustix::process::{getpid, set_child_subreaper};
 
 /// Makes this process the parent of all descendants whose own parent has ended.
 ///
-/// For a runner that is what it is there for. An agent may do so, too: then even a process that has cleaned its
-/// environment and was forked away is still below the agent when its runner was killed. Whoever does so has to expect
-/// children that it did not start, and to wait for them.
+/// A runner always does this. An agent may do it too: then even a detached process that has cleared its environment
+/// stays below the agent when its runner was killed. The caller must expect children that it did not start, and must
+/// reap them.
 ///
 /// # Errors
-/// When the system does not know how.
+/// When the kernel does not support subreapers.
 pub fn become_subreaper() -> io::Result<()> {
     Ok(set_child_subreaper(Some(getpid()))?)
 }

@@ -1,6 +1,6 @@
-//! One line of `/proc/<pid>/stat`.
+//! Parser for `/proc/<pid>/stat`.
 
-/// What the kernel says of a process.
+/// The kernel's status of a process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Stat {
     pub pid: i32,
@@ -16,27 +16,28 @@ impl Stat {
         Self::parse(&std::fs::read(format!("/proc/{pid}/stat")).ok()?)
     }
 
-    /// It has ended; at most somebody has yet to wait for it.
+    /// Whether the process has exited. It may still be a zombie.
     pub(crate) fn has_ended(&self) -> bool {
         matches!(self.state, b'Z' | b'X' | b'x')
     }
 
-    /// It was stopped, and does nothing until it is told to go on.
+    /// Whether the process is stopped until it is resumed.
     pub(crate) fn is_stopped(&self) -> bool {
         matches!(self.state, b'T' | b't')
     }
 
-    /// It does nothing more, or nothing until it is told to go on.
+    /// Whether the process is stopped or has exited.
     pub(crate) fn is_still(&self) -> bool {
         self.is_stopped() || self.has_ended()
     }
 
-    /// It waits in the kernel for something that no signal but the last ends.
+    /// Whether the process is in uninterruptible sleep: it waits in the kernel, and at most SIGKILL ends the wait.
     pub(crate) fn is_uninterruptible(&self) -> bool {
         self.state == b'D'
     }
 
-    /// The name in the middle is chosen by the process and may hold anything, also what looks like the rest.
+    /// Parses a line. The process chooses its name, which may contain anything, even text that looks like the other
+    /// fields.
     fn parse(line: &[u8]) -> Option<Self> {
         let end = line.iter().rposition(|byte| *byte == b')')?;
         let pid = std::str::from_utf8(line.split(|byte| *byte == b' ').next()?).ok()?;

@@ -1,10 +1,10 @@
-//! All processes, as one walk through `/proc` saw them.
+//! A table of all processes, from one walk through `/proc`.
 
 use std::{collections::BTreeMap, fs};
 
 use super::Stat;
 
-/// All processes, as one walk saw them.
+/// All processes that one walk found.
 #[derive(Debug)]
 pub(crate) struct Table {
     all: Vec<Stat>,
@@ -20,7 +20,7 @@ impl Table {
         &self.all
     }
 
-    /// Everybody below `ancestor`, without it, parents before their children.
+    /// Returns all descendants of `ancestor`, parents before their children.
     pub(crate) fn below(&self, ancestor: i32) -> Vec<Stat> {
         let mut children: BTreeMap<i32, Vec<Stat>> = BTreeMap::new();
         for stat in &self.all {
@@ -28,7 +28,7 @@ impl Table {
         }
         let (mut found, mut open) = (Vec::new(), vec![ancestor]);
         while let Some(parent) = open.pop() {
-            // Taken out, so that a walk that saw a circle, because numbers changed hands meanwhile, ends.
+            // Remove the entry, so that the loop ends even if reused pids have made a cycle.
             for stat in children.remove(&parent).unwrap_or_default().into_iter().filter(|stat| stat.pid != ancestor) {
                 open.push(stat.pid);
                 found.push(stat);

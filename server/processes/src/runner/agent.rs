@@ -1,4 +1,4 @@
-//! Who is connected, and what happens when nobody is.
+//! The runner's handling of agents that connect and disconnect.
 
 use std::{os::unix::net::UnixStream, thread::sleep, time::Duration};
 
@@ -12,11 +12,12 @@ use super::{
 };
 use crate::{end::Why, folder::Folder, moment::Moment, program::Orphan, wire::Report};
 
-/// Time between two looks at the dependents.
+/// Interval between two checks of the dependents.
 const POLL: Duration = Duration::from_millis(10);
 
 impl Machine {
-    /// The newest takes over: an agent that has started anew need not wait until the old connection is noticed to be gone.
+    /// Handles a new connection, which replaces the old one. So a restarted agent need not wait until the loss of the
+    /// old connection is noticed.
     pub(super) fn on_connected(&mut self, stream: UnixStream) {
         let number = self.agent.number + 1;
         let connection = match Connection::open(number, stream, self.sender.clone()) {
@@ -42,7 +43,7 @@ impl Machine {
         self.on_alone();
     }
 
-    /// The agent was away for too long, or did not come at all.
+    /// Handles the timeout for an agent that was away for too long, or never connected.
     pub(super) fn on_missed(&mut self) {
         self.agent.missed_at = None;
         if std::mem::take(&mut self.agent.awaited) {
@@ -79,7 +80,7 @@ impl Machine {
             Orphan::CarryOn if self.right.end().is_none() => {
                 self.agent.missed_at = Some(Moment::now().after(program.orphan_timeout));
             }
-            // The right to run will be over.
+            // The right to run will expire.
             Orphan::CarryOn => {}
         }
     }

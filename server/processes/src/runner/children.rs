@@ -1,8 +1,8 @@
-//! Children that have ended.
+//! Waits for the runner's child processes, and reaps them.
 //!
-//! A thread waits until some child has, but leaves it to be waited for: only the runner's main thread, which also starts
-//! processes, takes them out of the kernel's list. So no number changes its owner while the runner still means the old
-//! one, and the kernel's "no child" means that nothing is left of an instance: every descendant's ancestor is a child of
+//! A thread waits until a child has exited, but does not reap it. Only the runner's main thread, which also starts
+//! processes, reaps children. So no pid is reused while the runner still refers to the old process. The kernel's "no
+//! child" means that no process of the instance is left, because every descendant has an ancestor that is a child of
 //! this subreaper.
 
 use std::{
@@ -18,18 +18,18 @@ use rustix::{
 use super::{input::Input, thread::thread};
 use crate::exit::Exit;
 
-/// The thread that waits.
+/// Handle to the thread that waits for children.
 pub(super) struct Children {
     look: SyncSender<()>,
 }
 
-/// What there is to know of the children.
+/// The result of an attempt to reap a child.
 pub(super) enum Next {
-    /// This one has ended.
+    /// This child has exited.
     Ended(i32, Exit),
-    /// There are some, and they run.
+    /// There are children, and all of them still run.
     Running,
-    /// There is none.
+    /// There are no children.
     None,
 }
 
@@ -44,7 +44,7 @@ impl Children {
                         other => break other,
                     }
                 };
-                // Without any child there is nothing to wait for until the next was started.
+                // Without children there is nothing to wait for until the next one is started.
                 if ended.is_ok() && inputs.send(Input::Child).is_err() {
                     return;
                 }
@@ -53,12 +53,12 @@ impl Children {
         Ok(Self { look })
     }
 
-    /// Has the thread wait, for there are children.
+    /// Makes the thread wait for the exit of a child. Call it when there are children.
     pub(super) fn watch(&self) {
         let _ = self.look.try_send(());
     }
 
-    /// Takes one that has ended.
+    /// Reaps one child that has exited, without blocking.
     pub(super) fn next(&self) -> Next {
         loop {
             match wait(WaitOptions::NOHANG) {

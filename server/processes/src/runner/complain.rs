@@ -1,10 +1,11 @@
-//! What the runner says of itself.
+//! The runner's own error messages.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::writer::write_later;
 
-/// Says what went wrong, to the file that the launcher has made its stderr; so often and no more, for that has no limit.
+/// Writes an error message to stderr, a file that the launcher has set. The number of messages is limited, because the
+/// file's size is not.
 pub(super) fn complain(what: std::fmt::Arguments<'_>) {
     const MOST: u32 = 1000;
     static SAID: AtomicU32 = AtomicU32::new(0);

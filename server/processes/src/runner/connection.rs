@@ -1,7 +1,7 @@
-//! Agents that connect.
+//! The runner's socket listener, and its connections to agents.
 //!
-//! A connection has a thread that reads and one that writes, so that an agent that is frozen holds up neither the loop
-//! nor the service. What waits to be written is bounded.
+//! A connection has a reader thread and a writer thread, so that a frozen agent blocks neither the loop nor the
+//! service. The write queue is bounded.
 
 use std::{
     fs::{self, Permissions},
@@ -21,10 +21,10 @@ use crate::{
     wire::{self, MAX_LINE, Order, Report},
 };
 
-/// Lines that wait to be written.
+/// Capacity of the write queue, in lines.
 const QUEUE: usize = 256;
 
-/// Takes connections, one after the other.
+/// Accepts connections, one after the other.
 pub(super) fn listen(folder: &Folder, inputs: SyncSender<Input>) -> io::Result<()> {
     let path = folder.socket();
     let listener = UnixListener::bind(&path)?;
@@ -38,7 +38,7 @@ pub(super) fn listen(folder: &Folder, inputs: SyncSender<Input>) -> io::Result<(
     })
 }
 
-/// An agent that is connected.
+/// The connection to an agent.
 pub(super) struct Connection {
     pub number: u64,
     stream: UnixStream,
@@ -64,7 +64,7 @@ impl Connection {
         Ok(Self { number, stream, lines, written })
     }
 
-    /// Whether it was taken: there may be too much that waits.
+    /// Queues a report. Returns false if the queue is full or the report cannot be encoded.
     pub(super) fn say(&self, report: &Report) -> bool {
         let Ok(line) = wire::encode(report) else { return false };
         !matches!(self.lines.try_send(line), Err(TrySendError::Full(_)))
@@ -74,7 +74,7 @@ impl Connection {
         let _ = self.stream.shutdown(Shutdown::Both);
     }
 
-    /// Waits, but not for ever, until everything was written.
+    /// Waits up to `limit` until the queue is written.
     pub(super) fn finish(self, limit: Duration) {
         drop(self.lines);
         let _ = self.written.recv_timeout(limit);
@@ -88,7 +88,7 @@ fn read(number: u64, stream: UnixStream, inputs: &SyncSender<Input>) {
         match wire::decode::<Order>(&line) {
             Ok(order) if inputs.send(Input::Order(number, order.clone())).is_err() => return,
             Ok(_) => {}
-            // Of a later agent, perhaps. Closing the connection might end the service.
+            // The order may come from a newer agent. Closing the connection might end the service.
             Err(why) => complain(format_args!("an order is not understood: {why}")),
         }
     }

@@ -1,25 +1,25 @@
-//! What the runner was given and must not keep.
+//! Closes the inherited file descriptors that the runner must not keep.
 //!
-//! Descriptors that the agent opened are closed when the runner is executed. Those that the agent was given itself, by
-//! whoever started it, may not be: a lock or a pipe among them would be held for as long as the service runs. Safe code
-//! cannot close what it did not open, but it can have the kernel do so: they are marked, and the runner executes itself. An
-//! agent marks its own at its start, and spares its runners that.
+//! Descriptors that the agent opened are closed when the runner is executed. Descriptors that the agent inherited may
+//! stay open, and a lock or a pipe among them would be held for as long as the service runs. Safe code cannot close a
+//! descriptor that it did not open. So the runner marks them close-on-exec, and executes itself again. An agent marks
+//! its own descriptors at its start, which spares its runners this step.
 
 use std::{env, fs, io, os::unix::process::CommandExt as _, process::Command};
 
-/// Set when that was done: it is not done twice.
+/// Environment variable that is set for the second execution, so that there is no third.
 const DONE: &str = "QUORATE_RUNNER_ALONE";
-/// Of stdin, stdout, stderr, and the look itself.
+/// Expected number of open descriptors: stdin, stdout, stderr, and the one that lists them.
 const EXPECTED: usize = 4;
 
-/// Keeps everything but stdin, stdout and stderr from whatever this process executes from now on. To be called from a
-/// program's `main` before it starts any thread.
+/// Marks all descriptors except stdin, stdout and stderr as close-on-exec. Call it from a program's `main` before any
+/// thread starts.
 pub fn pass_nothing_on() {
     close_fds::set_fds_cloexec(3, &[]);
 }
 
-/// Lets go of everything but stdin, stdout and stderr. Returns at once when there is nothing else, and otherwise in a new
-/// life of this process.
+/// Closes all descriptors except stdin, stdout and stderr. Returns at once if there are no others. Otherwise the
+/// process executes itself again, and the call returns there.
 pub(super) fn let_go() -> io::Result<()> {
     if env::var_os(DONE).is_some() || fs::read_dir("/proc/self/fd")?.count() <= EXPECTED {
         return Ok(());

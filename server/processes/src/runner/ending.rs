@@ -1,4 +1,4 @@
-//! Ending an instance: asked, then killed, until nothing is left.
+//! Stops an instance: first gracefully, then with SIGKILL, until no process is left.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -18,23 +18,23 @@ use crate::{
     program::Kind,
 };
 
-/// How long a runner waits for somebody to hear that nothing is left.
+/// How long a runner stays after the end of its instance, to report that end to an agent.
 const LINGER: Duration = Duration::from_secs(10);
-/// From one round of killing to the next: at first, and at last.
+/// Initial and maximum pause between two rounds of killing.
 const ROUNDS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
-/// A process that is still there so long after it was killed is stuck.
+/// A process that still exists this long after SIGKILL is stuck.
 const STUCK: Duration = Duration::from_secs(5);
-/// From a kill command that failed to the next.
+/// Pause before a failed kill command is repeated.
 const AGAIN: Duration = Duration::from_secs(1);
-/// How much of the time of an end is left for the kill command.
+/// The part of a stop's timeout that is reserved for the kill command.
 const RESERVE: Duration = Duration::from_millis(100);
-/// How long the log may take to be complete.
+/// Timeout for the last writes of the log.
 const LOG: Duration = Duration::from_secs(2);
-/// Longest delay of the report of an end by a disk that hangs.
+/// Maximum time by which a hanging disk delays the report of an end.
 const END_FILE: Duration = Duration::from_secs(5);
 
 impl Machine {
-    /// Ends the instance; when it is being ended already, sooner if that is what this means. The first reason stays.
+    /// Ends the instance. If it is already ending, the deadline can only move earlier, and the first reason stays.
     pub(super) fn end(&mut self, why: Why, timeout: Duration) {
         let kill = matches!(&self.launch.program.kind, Kind::Commands { kill: Some(_), .. });
         let to_stop = if kill { timeout.saturating_sub(RESERVE) } else { timeout };
@@ -73,7 +73,8 @@ impl Machine {
         }
     }
 
-    /// The start command does what has to be undone. When it is being ended already, it was faster than that.
+    /// Handles `BEGUN=1`: the start command does something that must be undone. If a stop is already under way, runs
+    /// the stop command.
     pub(super) fn on_begun(&mut self) {
         let was_known = std::mem::replace(&mut self.undo, true);
         if let (Phase::Ending(ending), Kind::Commands { stop, timeout, .. }) = (&self.phase, &self.launch.program.kind)
@@ -84,14 +85,14 @@ impl Machine {
         }
     }
 
-    /// An agent has come that does not know why it could not be killed.
+    /// Forgets the last reported failure of the kill command, so that a new agent gets the report too.
     pub(super) fn say_again(&mut self) {
         if let Phase::Ending(ending) = &mut self.phase {
             ending.not_killed.clear();
         }
     }
 
-    /// What ends takes longer, as it has said; not when its right to run is over.
+    /// Extends the deadline of a stop at the service's request, unless its right to run has expired.
     pub(super) fn extend_end(&mut self, more: Duration) {
         if let Phase::Ending(ending) = &mut self.phase
             && !self.lapsed
@@ -118,12 +119,12 @@ impl Machine {
         matches!(&self.phase, Phase::Ending(ending) if ending.doomed)
     }
 
-    /// Runs the stop command; what else of commands runs now, it would not expect.
+    /// Runs the stop command. First kills any other command that runs, because the stop command does not expect one.
     fn command(&mut self, stop: &[String], limit: Duration) {
         if let Some(job) = self.job.take() {
             self.kill_job(job.pid);
         }
-        // It may have to talk to what was frozen, if that may go on.
+        // The stop command may need the frozen processes, so resume them if they may run.
         let signal = if self.is_doomed() { Signal::KILL } else { Signal::CONT };
         self.send_everybody(signal, None);
         match self.begin_job(stop, Role::Stop, Some(limit)) {
@@ -147,7 +148,7 @@ impl Machine {
         }
     }
 
-    /// Tells the agent the reason of a failed stop, unless it has that already.
+    /// Reports the reason of a failed stop to the agent, unless that reason was already reported.
     fn report_failed_stop(&mut self, why: String) {
         if let Phase::Ending(ending) = &mut self.phase
             && why != ending.not_killed
@@ -157,7 +158,7 @@ impl Machine {
         }
     }
 
-    /// Runs the kill command. It may take longer than the instance may: what is the runner's own is killed before.
+    /// Runs the kill command. It may outlast the instance's deadline, so the runner's own processes are killed first.
     fn kill_by_command(&mut self, kill: &[String], limit: Duration) {
         self.send_everybody(Signal::KILL, None);
         match self.begin_job(kill, Role::Kill, Some(limit)) {
@@ -172,7 +173,7 @@ impl Machine {
         match outcome {
             StopOutcome::Done if was_late => self.on_ended_by_command(StopOutcome::Killed),
             StopOutcome::Done | StopOutcome::Killed | StopOutcome::Confirmed => self.on_ended_by_command(outcome),
-            // A command that knows better removes the confirmation, so that has to outlast a whole command.
+            // A command that finds the confirmation wrong removes it, so the confirmation must outlast a whole command.
             StopOutcome::Failed(_) if was_confirmed && self.is_confirmed() => {
                 self.on_ended_by_command(StopOutcome::Confirmed);
             }
@@ -218,8 +219,9 @@ impl Machine {
         }
     }
 
-    /// Asks everybody once: the program's group as one, so that nobody it forks meanwhile is missed, then all others. Who
-    /// must not go on is not asked. With `stop_main_only`, asks only the main process while that runs.
+    /// Sends the stop signal once to all processes: first to the program's group as a whole, so that no new fork is
+    /// missed, then to the others. Processes that must not resume get no stop signal. With `stop_main_only`, signals
+    /// only the main process while that runs.
     pub(super) fn ask(&mut self) {
         if self.is_doomed() {
             return self.go_on_ending(Moment::now());
@@ -231,13 +233,14 @@ impl Machine {
             let group = self.send_group(signal.signal());
             self.send_everybody(signal.signal(), group);
         }
-        // Whoever is frozen, or was stopped by somebody else, could not end.
+        // A process that is frozen, or that another program has stopped, could not exit.
         self.send_everybody(Signal::CONT, None);
     }
 
-    /// Asks what is left after the end of the main process. Its group gets one signal, so the commands of a cleanup get none.
+    /// Sends the stop signal to the processes that outlive the main process. Its group gets one signal, so the commands
+    /// of a cleanup get none.
     pub(super) fn ask_rest(&mut self, group: i32) {
-        // The number of an empty group may belong to another program by now.
+        // The id of an empty group may have been reused by another program.
         let is_left = !self.is_doomed() && self.processes().iter().any(|stat| stat.group == group);
         let Some(leader) = Pid::from_raw(group).filter(|_| is_left) else { return self.ask() };
         let signal = self.launch.program.stop_signal.signal();
@@ -246,7 +249,7 @@ impl Machine {
         self.send_everybody(Signal::CONT, None);
     }
 
-    /// Sends the program's group a signal. Which that is, if there is a program.
+    /// Sends a signal to the program's process group. Returns the group, if a program runs.
     fn send_group(&self, signal: Signal) -> Option<i32> {
         let group = self.job.as_ref()?.group;
         if let Err(why) = kill_process_group(Pid::from_raw(group)?, signal) {
@@ -255,8 +258,8 @@ impl Machine {
         Some(group)
     }
 
-    /// Kills all that is left, the program's group first, for a walk takes time. Whoever is still there is looked for again:
-    /// it may have forked, or the kernel holds it.
+    /// Kills all remaining processes, the program's group first because a walk takes time. Checks again later: a
+    /// process may have forked, or be stuck in the kernel.
     pub(super) fn go_on_ending(&mut self, now: Moment) {
         if let Phase::Ending(Ending { stage: Stage::Again { .. }, .. }) = &self.phase
             && let Kind::Commands { kill: Some(kill), timeout, .. } = self.launch.program.kind.clone()
@@ -283,7 +286,7 @@ impl Machine {
         }
     }
 
-    /// There is no child any more, and so no process of the instance.
+    /// Handles the exit of the last child, which means that no process of the instance is left.
     pub(super) fn on_nothing_left(&mut self) {
         match &self.phase {
             Phase::Clearing(_) => {
@@ -311,7 +314,7 @@ impl Machine {
             }
         });
         let _ = written.recv_timeout(END_FILE);
-        // Without the file, only the name of this process tells that nothing is left.
+        // Without the file, only the name of this process shows that the instance has ended.
         let _ = std::fs::write("/proc/self/comm", "quorate-ended");
         self.report_end(&end);
         self.phase = Phase::Gone(Box::new(end.clone()), Moment::now().after(LINGER));

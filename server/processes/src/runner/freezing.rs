@@ -1,4 +1,4 @@
-//! Freezing an instance: every process stopped where it is.
+//! Freezes an instance with SIGSTOP to all its processes, and thaws it.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{event::Event, moment::Moment, process::Stat};
 
-/// Until the next look: while somebody still runs, and when nobody does.
+/// Time until the next check: while a process still runs, and when all are frozen.
 const AGAIN: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
 impl Machine {
@@ -41,15 +41,15 @@ impl Machine {
         self.freeze();
     }
 
-    /// Stops everybody who runs, until two walks in a row find the same processes, of which none runs. One alone may miss who
-    /// was forked by somebody that ended, and so fell to the runner, after the runner's children were read. The next walk
-    /// finds it among them, and nobody whom the first has found still can fork or end.
+    /// Stops all running processes, until two walks in a row find the same processes and none of them runs. A single
+    /// walk may miss an orphan that was reparented to the runner after the runner's children were read. The next walk
+    /// finds that orphan, and no process that the first walk found stopped can fork or exit.
     pub(super) fn freeze(&mut self) {
         let (mut still, mut before) = (false, None);
         for walk in 0..WALKS {
             let all = self.processes();
             let running: Vec<_> = all.iter().filter(|stat| !stat.is_still()).collect();
-            // Whoever is held got its signal in an earlier walk, and is stopped before it runs again.
+            // A held process got its signal in an earlier walk, and stops before it runs again.
             if !running.iter().all(|stat| walk > 0 && is_held(stat, &all)) {
                 send_all(running.into_iter().map(Stat::id), Signal::STOP);
                 before = None;
@@ -77,7 +77,7 @@ impl Machine {
         }
         self.frozen = None;
         self.send_everybody(Signal::CONT, None);
-        // Time stood still for them: whatever is waited for begins anew.
+        // The processes could not act while frozen, so all timeouts restart.
         let now = Moment::now();
         let program = &self.launch.program;
         self.silent_at = self.silent_at.and(program.watchdog).map(|interval| now.after(interval));
@@ -91,8 +91,8 @@ impl Machine {
     }
 }
 
-/// Whether it waits in the kernel for a child that is stopped. A parent that has called `vfork` is not stopped itself until
-/// the child has executed its program or ended (vfork(2)), and the child is stopped before it does.
+/// Whether the process waits in the kernel for a stopped child. A parent that has called `vfork` does not stop until
+/// the child has executed its program or exited (vfork(2)), and the child is stopped before that.
 fn is_held(stat: &Stat, all: &[Stat]) -> bool {
     stat.is_uninterruptible() && all.iter().any(|child| child.parent == stat.pid && child.is_stopped())
 }

@@ -1,4 +1,4 @@
-//! Tells the cluster, in place of an agent that has ended, that nothing is left of an instance.
+//! The hook that reports the end of an instance to the cluster when the agent is gone.
 
 use std::{
     io::{self, Write as _},
@@ -24,10 +24,10 @@ impl Machine {
     }
 }
 
-/// The command is a child of the runner, which waits for all of them.
+/// Starts the hook as a child of the runner, which waits for all its children.
 fn start(hook: &Hook) -> io::Result<()> {
     let [program, arguments @ ..] = hook.argv.as_slice() else { return Err(io::ErrorKind::InvalidInput.into()) };
     let mut child = Command::new(program).args(arguments).stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
-    // A pipe has room for all of it.
+    // The whole input fits into the pipe.
     child.stdin.take().map_or(Ok(()), |mut input| input.write_all(hook.input.as_bytes()))
 }

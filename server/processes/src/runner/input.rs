@@ -1,13 +1,13 @@
-//! What the runner's one loop takes in.
+//! The inputs of the runner's event loop.
 
 use std::os::unix::net::UnixStream;
 
 use crate::wire::Order;
 
-/// Inputs that wait for the loop.
+/// Capacity of the input queue.
 pub(super) const QUEUE: usize = 256;
 
-/// What happened.
+/// An input of the event loop.
 pub(super) enum Input {
     /// Some child has ended.
     Child,
@@ -15,14 +15,14 @@ pub(super) enum Input {
     Timer,
     /// An agent has connected.
     Connected(UnixStream),
-    /// The agent on this connection said something.
+    /// The agent on this connection has sent an order.
     Order(u64, Order),
     /// This connection has ended.
     Disconnected(u64),
     /// The service has sent datagrams.
     Notices,
-    /// The dependents have ended after the loss of the agent, or their time is over.
+    /// The dependents have ended after the loss of the agent, or the wait for them has timed out.
     DependentsEnded,
-    /// Somebody asks the runner itself to end.
+    /// The runner itself is asked to terminate.
     Terminate,
 }

@@ -1,4 +1,4 @@
-//! What the programs of a service do: which of them runs, and what its end means.
+//! Jobs of a service (daemon, task or command): starts them, and handles their exits and timeouts.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ use crate::{
     refusal::Refusal,
 };
 
-/// The exit code of a monitor command that says that nothing runs.
+/// The exit code of a monitor command for "not running".
 const NOT_RUNNING: i32 = 7;
-/// Exit codes by which an agent says that something it needs is not installed, or that its parameters are wrong.
+/// Exit codes of a resource agent for "not installed" and "not configured".
 const UNUSABLE: [i32; 2] = [5, 6];
-/// Exit codes of one that says that it runs: as it should, promoted, degraded, promoted and degraded.
+/// Exit codes of a monitor command for a service that runs: healthy, promoted, degraded, promoted and degraded.
 const RUNNING: [i32; 4] = [0, 8, 190, 191];
 
 impl Machine {
@@ -53,7 +53,7 @@ impl Machine {
         Ok(())
     }
 
-    /// A daemon says which of its processes counts. Only one of its own can.
+    /// Handles a daemon's notification of its main process. Only a process of the instance is accepted.
     pub(super) fn on_main_process(&mut self, pid: i32) {
         let is_own = self.processes().iter().any(|stat| stat.pid == pid);
         let Some(job) = self.job.as_mut().filter(|job| job.role == Role::Daemon && is_own && job.pid != pid) else {
@@ -65,7 +65,7 @@ impl Machine {
         self.tell(Event::Started { pid });
     }
 
-    /// A child has ended: a job, or something that was forked away.
+    /// Handles the exit of a child: a job, or a detached process.
     pub(super) fn on_exit(&mut self, pid: i32, exit: Exit) {
         let Some(job) = self.job.take_if(|job| job.pid == pid) else { return };
         let ExitReasons { first, last } = self.exit_reasons();
@@ -93,8 +93,8 @@ impl Machine {
         self.log.as_ref().map(Log::take_reasons).unwrap_or_default()
     }
 
-    /// What came of a command that ends the instance. An agent that is not installed or configured as it must be says so to every
-    /// action: where `start` has never succeeded, there is nothing to stop.
+    /// Returns the outcome of a stop or kill command. A resource agent that is not installed or not configured reports
+    /// that for every action: if `start` has never succeeded, there is nothing to stop.
     fn outcome(&self, exit: Exit, said: Option<String>) -> StopOutcome {
         match exit {
             Exit::Code(0) => StopOutcome::Done,
@@ -133,7 +133,7 @@ impl Machine {
         self.tell(Event::Ready);
     }
 
-    /// A job has taken too long.
+    /// Handles the timeout of a job.
     pub(super) fn on_late_job(&mut self) {
         let Some(job) = self.job.take() else { return };
         let killed = self.kill_job(job.pid);
@@ -178,7 +178,7 @@ impl Machine {
         }
     }
 
-    /// Kills what a task has left behind, and looks again soon.
+    /// Kills the processes that a task has left behind, and schedules the next check.
     pub(super) fn clear(&mut self) {
         kill(&self.processes());
         self.phase = Phase::Clearing(Moment::now().after(Duration::from_millis(50)));

@@ -1,4 +1,4 @@
-//! The loop: one input after the other, and what is due before each of them.
+//! The runner's event loop: handles one input at a time, and expired deadlines before each input.
 
 use std::{
     fs::File,
@@ -33,12 +33,12 @@ use crate::{
     wire::{Order, Report, VERSION},
 };
 
-/// How long the last words may take to be written.
+/// Timeout for writing the last reports to the agent.
 const LAST_WORDS: Duration = Duration::from_secs(1);
-/// Longest wait of a start for the record of its process.
+/// Maximum time that a start waits until its process is recorded in the facts file.
 const FIRST_FACTS: Duration = Duration::from_secs(1);
 
-/// What a runner is made of.
+/// The components from which a runner is built.
 pub(super) struct Parts {
     pub launch: Launch,
     pub spawner: Spawner,
@@ -51,7 +51,7 @@ pub(super) struct Parts {
     pub inputs: Receiver<Input>,
 }
 
-/// The runner.
+/// The state machine of the runner.
 pub(super) struct Machine {
     pub(super) launch: Launch,
     pub(super) spawner: Spawner,
@@ -68,23 +68,23 @@ pub(super) struct Machine {
     pub(super) agent: Agent,
     pub(super) right: Right,
     pub(super) lapsed: bool,
-    /// It runs on, whatever becomes of its right and of the agent, and is not looked at.
+    /// Whether the instance is in maintenance: it runs without monitoring, regardless of its right and of the agent.
     pub(super) kept: bool,
     pub(super) frozen: Option<Frozen>,
     pub(super) ready: bool,
-    /// The service has reported a failure, and no agent was told yet.
+    /// Whether the service has reported a failure that no agent has received yet.
     untold_failure: bool,
     pub(super) exit: Option<Exit>,
     /// Whether the stop command has something to undo.
     pub(super) undo: bool,
     /// When the monitor command is to run next.
     pub(super) look_at: Option<Moment>,
-    /// When the watchdog's silence will have been too long.
+    /// The deadline for the next watchdog notification.
     pub(super) silent_at: Option<Moment>,
     status: Option<String>,
     /// The folders of the instances that end first when the agent is gone.
     pub(super) dependents: Vec<Folder>,
-    /// Whether the runner waits for that.
+    /// Whether the runner waits for the dependents to end.
     pub(super) awaits_dependents: bool,
 }
 
@@ -127,11 +127,11 @@ impl Machine {
         self.facts.runner
     }
 
-    /// Writes down who this is, starts the program, and writes down who that is.
+    /// Records the runner in the facts file, starts the program, and records its process too.
     pub(super) fn start(mut self) -> Result<Self, Refusal> {
         let system = |why: io::Error| Refusal::System(why.to_string());
         self.spawner.folder().write_facts(&self.facts).map_err(system)?;
-        // Whoever launched this may have been late, or suspended.
+        // The launcher may have been delayed or suspended.
         if self.right.is_over(Moment::now()) {
             return Err(Refusal::RightOver);
         }
@@ -142,7 +142,8 @@ impl Machine {
         Ok(self)
     }
 
-    /// Has the facts written again. If that fails, the processes of the instance are still found by their environment.
+    /// Rewrites the facts file in the background. If that fails, the processes of the instance are still found by their
+    /// environment.
     pub(super) fn update_facts(&self) -> Receiver<()> {
         let (folder, facts) = (self.spawner.folder().clone(), self.facts.clone());
         write_later(move || {
@@ -155,7 +156,7 @@ impl Machine {
         })
     }
 
-    /// Works until nothing is left to be done.
+    /// Runs the event loop until the runner's work is done.
     pub(super) fn run(mut self) {
         while !matches!(self.phase, Phase::Left) {
             if let Err(why) = self.timer.set(self.next()) {
@@ -179,16 +180,18 @@ impl Machine {
         }
     }
 
-    /// The folder, unless it was removed while this runs: another runner may be in the one that is there now.
+    /// Returns the folder, unless it was removed during this run: a new folder at that path may belong to another
+    /// runner.
     pub(super) fn own_folder(&self) -> Option<&Folder> {
         Some(self.spawner.folder()).filter(|folder| folder.is_working_folder())
     }
 
     fn take(&mut self, input: Input) {
-        // First what is due: a right that was over while this process was suspended was over, whatever came since.
+        // Deadlines come first: a right that expired while this process was suspended has lapsed, even if a renewal
+        // came since.
         self.due(Moment::now());
         match input {
-            // Both only wake the loop: what is due and who has ended is looked at after every input.
+            // Both only wake the loop, which checks deadlines and exited children after every input.
             Input::Child | Input::Timer => {}
             Input::Connected(stream) => self.on_connected(stream),
             Input::Disconnected(number) => self.on_disconnected(number),
@@ -212,7 +215,7 @@ impl Machine {
             }
             Order::Monitor { command, interval, timeout } => self.set_monitor(command, interval, timeout),
             Order::ExtendStop { timeout, command } => self.extend_stop(timeout, command),
-            // The next start of the agent knows no order.
+            // A restarted agent does not know the sequence in which the instances must end.
             Order::Stop { timeout: None } if self.awaits_dependents => {}
             Order::Stop { timeout } => self.end(Why::Stopped, timeout.unwrap_or(self.launch.program.stop_timeout)),
             Order::Freeze => self.on_freeze(),
@@ -253,7 +256,8 @@ impl Machine {
                 job.said = Some(status.clone());
             }
         }
-        // What a command starts speaks for itself alone: the command tells when all is done.
+        // `READY=1` from a process that a command starts does not count: the command itself reports when the service is
+        // ready.
         let is_daemon = matches!(self.launch.program.kind, crate::Kind::Daemon { .. });
         let is_first = notice == Notice::Ready && !self.ready && is_daemon;
         self.tell(Event::Notify(notice));
@@ -270,7 +274,7 @@ impl Machine {
         }
     }
 
-    /// Does what is due.
+    /// Handles the deadlines that have expired.
     fn due(&mut self, now: Moment) {
         let is_over = |moment: Option<Moment>| moment.is_some_and(|moment| moment <= now);
         if !self.kept && !self.lapsed && self.right.is_over(now) {
@@ -288,7 +292,7 @@ impl Machine {
                 self.look();
             }
             if let Some(silent) = self.launch.program.watchdog.filter(|_| is_over(self.silent_at)) {
-                // Until it is heard of: an agent that comes later has to know, too.
+                // Repeat until the service notifies again, so that an agent that connects later gets the event too.
                 self.silent_at = Some(now.after(silent));
                 self.tell(Event::Unhealthy { silent });
             }
@@ -304,7 +308,7 @@ impl Machine {
         }
     }
 
-    /// When something is due next.
+    /// Returns the next deadline.
     fn next(&self) -> Option<Moment> {
         let phase = match &self.phase {
             Phase::Clearing(at) | Phase::Gone(_, at) => Some(*at),
@@ -321,7 +325,7 @@ impl Machine {
         [phase, right, self.agent.missed_at].into_iter().chain(work).flatten().min()
     }
 
-    /// Takes all children that have ended, and notices when none is left.
+    /// Reaps all children that have exited, and notices when none is left.
     pub(super) fn reap(&mut self) {
         loop {
             match self.children.next() {
@@ -336,7 +340,7 @@ impl Machine {
         }
     }
 
-    /// All processes of the instance; none when `/proc` cannot be read, which is tried again.
+    /// Returns all processes of the instance, or none if `/proc` cannot be read. The read is retried later.
     pub(super) fn processes(&self) -> Vec<Stat> {
         below(self.facts.runner.pid).unwrap_or_else(|why| {
             complain(format_args!("/proc cannot be read: {why}"));
@@ -344,12 +348,12 @@ impl Machine {
         })
     }
 
-    /// Tells the agent, if there is one that listens.
+    /// Sends an event to the agent, if one is connected.
     pub(super) fn tell(&mut self, event: Event) {
         let lossy = event.is_lossy();
         let Some(connection) = self.agent.connection() else { return };
         if !connection.say(&Report::Event(event)) && !lossy {
-            // It would miss something that counts. When it connects anew it hears where the instance stands.
+            // The agent would miss an essential event. When it reconnects, it gets a snapshot of the instance.
             let number = connection.number;
             self.on_disconnected(number);
         }
@@ -386,13 +390,14 @@ impl Machine {
         let ending = matches!(self.phase, Phase::Ending(_));
         match self.launch.program.lapse {
             Lapse::CarryOn => {}
-            // What is being ended cannot be frozen as well: then it ends sooner.
+            // An instance that is ending cannot be frozen as well, so it ends sooner instead.
             Lapse::Freeze if !ending => self.freeze_for_lapse(),
             Lapse::Freeze | Lapse::Stop => self.end(Why::Lapsed, self.launch.program.loss_timeout),
         }
     }
 
-    /// When that is over its right lasts until the agent names another one, and looks start again: what was due meanwhile tells nothing.
+    /// Turns maintenance on or off. After maintenance, the right lasts until the agent sends another one, and
+    /// monitoring restarts: deadlines that passed meanwhile are ignored.
     fn on_keep(&mut self, keep: bool) {
         if std::mem::replace(&mut self.kept, keep) == keep {
             return;

@@ -16,11 +16,11 @@
 //!   log/         the output, in threads of its own
 //! ```
 //!
-//! The loop waits for nothing but its inputs: neither for an agent, nor for the disk that the log is on, nor for a
-//! process. Only before the first process is started and after the last has ended does it write files itself. After a failed
-//! stop, it waits up to 1 s for the file of a confirmation.
+//! The loop waits only for its inputs: never for an agent, the disk of the log, or a process. It writes files itself
+//! only before the first process starts and after the last has ended. After a failed stop, it waits up to 1 s for the
+//! confirmation file.
 //!
-//! It keeps nothing of the agent open, and passes nothing on (descriptors.rs).
+//! The runner keeps no descriptor of the agent open, and passes none on (descriptors.rs).
 
 mod agent;
 mod children;
@@ -71,12 +71,13 @@ use crate::{
     wire::{self, MAX_LAUNCH},
 };
 
-/// What it is called among processes, so that whoever ends agents by name does not mean it.
+/// The runner's process name. It differs from the agent's, so that killing agents by name spares the runners.
 pub(crate) const NAME: &str = "quorate-runner";
 
-/// Is the runner: takes a launch from stdin, answers on stdout, and returns when nothing is left of the service.
+/// Entry point of the runner: reads a launch from stdin, answers on stdout, and returns when no process of the service
+/// is left.
 ///
-/// The working folder is that of the instance. To be called from a program's `main` before it starts any thread.
+/// The working folder must be the folder of the instance. Call it from a program's `main` before any thread starts.
 #[must_use]
 pub fn main() -> ExitCode {
     match descriptors::let_go().map_err(|why| Refusal::System(why.to_string())).and_then(|()| begin()) {
@@ -105,7 +106,7 @@ fn begin() -> Result<Machine, Refusal> {
     let started = prepare(launch, spawner, lock).map_err(system)?.start();
     match started {
         Ok(machine) => {
-            // Whoever launched this may be gone. Then nobody connects, and that is noticed.
+            // The launcher may be gone. Then no agent connects, and the runner notices that.
             let _ = answer(&Answer::Running { runner: machine.id() });
             Ok(machine)
         }
@@ -116,9 +117,9 @@ fn begin() -> Result<Machine, Refusal> {
     }
 }
 
-/// Away from the terminal and the name of whoever started this.
+/// Detaches from the launcher's terminal, becomes a subreaper, and sets the process name.
 fn detach() -> io::Result<()> {
-    // A leader of its group has been given one of its own already.
+    // This fails for a group leader, which already has its own group.
     let _ = rustix::process::setsid();
     become_subreaper()?;
     fs::write("/proc/self/comm", NAME)
@@ -131,7 +132,7 @@ fn read_launch() -> Result<Launch, Refusal> {
     wire::decode(&line).map_err(|why| Refusal::Invalid(format!("the launch makes no sense: {why}")))
 }
 
-/// Sockets and threads, before there is a process that might need them.
+/// Creates the sockets and threads, before any process can need them.
 fn prepare(launch: Launch, spawner: Spawner, lock: File) -> io::Result<Machine> {
     let null = File::options().read(true).write(true).open("/dev/null")?;
     rustix::stdio::dup2_stdin(&null)?;
@@ -164,7 +165,7 @@ fn listen_to_signals(inputs: SyncSender<Input>) -> io::Result<()> {
     })
 }
 
-/// Answers whoever launched this, and lets go of them.
+/// Sends the response to the launcher, and disconnects from it.
 fn answer(answer: &Answer) -> io::Result<()> {
     let told = wire::encode(answer).and_then(|line| {
         let mut out = io::stdout().lock();

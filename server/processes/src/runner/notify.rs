@@ -1,6 +1,7 @@
-//! What a service says of itself: the datagrams of `sd_notify`.
+//! Receives and parses the `sd_notify` datagrams of a service.
 //!
-//! Whoever can reach the socket can speak for the service: it belongs to the service's user and nobody else may write.
+//! Any process that can write to the socket can notify for the service. So the socket belongs to the service's user,
+//! and no other user may write.
 
 use std::{
     fs::{self, Permissions},
@@ -18,13 +19,13 @@ use rustix::{
 use super::{input::Input, thread::thread};
 use crate::{account::Account, event::Notice, folder::Folder};
 
-/// Bytes of a datagram.
+/// Maximum size of a datagram, in bytes.
 const MAX_DATAGRAM: usize = 8 * 1024;
 /// Datagrams that are read at once, so that a flood does not hold up the loop. Linux queues 10 by default, and 512 under systemd.
 const MAX_BATCH: usize = 1024;
-/// Longest span that a service can ask for.
+/// Maximum duration that a service can request.
 const LONGEST: Duration = Duration::from_secs(3600);
-/// Bytes of a status.
+/// Maximum length of a status, in bytes.
 const MAX_STATUS: usize = 1024;
 
 /// The socket of the service. A thread waits for datagrams, and only the runner's loop reads them: so the loop can read
@@ -61,7 +62,7 @@ impl Notices {
         iter::from_fn(next).take(MAX_BATCH).flatten().collect()
     }
 
-    /// Has the thread wait for the next datagram.
+    /// Makes the thread wait for the next datagram.
     pub(super) fn watch(&self) {
         let _ = self.watch.try_send(());
     }
@@ -84,7 +85,7 @@ fn parse(datagram: &[u8]) -> Vec<Notice> {
     text.lines().filter_map(notice).collect()
 }
 
-/// At most an hour, as all times of a definition.
+/// Parses microseconds. The result is at most an hour, like all durations of a definition.
 fn micros(text: &str) -> Option<Duration> {
     Some(Duration::from_micros(text.parse().ok()?).min(LONGEST))
 }

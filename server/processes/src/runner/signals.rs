@@ -1,4 +1,4 @@
-//! Signals to the processes of an instance: to some of them, or to all.
+//! Sends signals to some or all processes of an instance.
 
 use std::collections::BTreeSet;
 
@@ -10,11 +10,11 @@ use crate::{
     signal::SignalName,
 };
 
-/// Walks in a row while there is still somebody new, or who runs.
+/// Maximum number of walks in a row while new or running processes are still found.
 pub(super) const WALKS: u32 = 8;
 
 impl Machine {
-    /// Sends a signal to the program, or where none runs to whatever was left running.
+    /// Sends a signal to the program, or, if no program runs, to the processes that it has left.
     pub(super) fn send(&mut self, signal: SignalName) {
         let program = self.job.as_ref().filter(|job| matches!(job.role, Role::Daemon | Role::Task | Role::Start));
         let to = match program {
@@ -24,8 +24,8 @@ impl Machine {
         send_all(to, signal.signal());
     }
 
-    /// Sends a signal to everybody outside a group, until two walks in a row find nobody new: one alone may miss who loses
-    /// its parent meanwhile, perhaps by this very signal.
+    /// Sends a signal to all processes outside the group `but`, until two walks in a row find no new process. A single
+    /// walk may miss a process that loses its parent meanwhile, perhaps through this signal.
     pub(super) fn send_everybody(&self, signal: Signal, but: Option<i32>) {
         let (mut reached, mut quiet) = (BTreeSet::new(), 0);
         for _ in 0..WALKS {
@@ -47,7 +47,7 @@ impl Machine {
         all.iter().map(Stat::id).collect()
     }
 
-    /// Kills what a job has left in its process group.
+    /// Kills the processes that a job has left in its process group.
     pub(super) fn kill_group(&self, group: i32) {
         kill(&self.processes().into_iter().filter(|stat| stat.group == group).collect::<Vec<_>>());
     }
@@ -57,8 +57,8 @@ pub(super) fn kill(processes: &[Stat]) {
     send_upwards(processes, Signal::KILL);
 }
 
-/// To children before their parents: with the end of a parent a group of its session may have nobody left who cares for it,
-/// and then the kernel lets those of it go on that are stopped.
+/// Signals children before their parents. The exit of a parent may orphan a process group of its session, and the
+/// kernel then resumes the stopped processes of that group.
 fn send_upwards(processes: &[Stat], signal: Signal) {
     send_all(processes.iter().rev().map(Stat::id), signal);
 }

@@ -1,4 +1,4 @@
-//! What the loop remembers of an instance.
+//! The state of the runner's event loop: phase, current job, agent, and progress of a stop or freeze.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -9,10 +9,10 @@ use crate::{
     process::ProcessId,
 };
 
-/// How long whoever launched a runner may take to connect.
+/// Timeout for the launcher's first connection to the runner.
 const FIRST: Duration = Duration::from_secs(30);
 
-/// Where an instance stands.
+/// The lifecycle phase of an instance.
 ///
 /// ```text
 ///   Starting --exit 0 of a task--> Clearing --nothing left--> Up
@@ -22,30 +22,30 @@ const FIRST: Duration = Duration::from_secs(30);
 pub(super) enum Phase {
     /// A task or a start command runs.
     Starting,
-    /// A task is done; what it left behind is killed, next at this moment.
+    /// A task is done, and its remaining processes are being killed. The next round is at this moment.
     Clearing(Moment),
-    /// A daemon runs, a task is done, or what commands manage is there.
+    /// A daemon runs, a task is done, or the resource that commands manage is active.
     Up,
     Ending(Ending),
-    /// Nothing is left; the runner stays until then.
+    /// No process is left. The runner stays until this moment.
     Gone(Box<End>, Moment),
     /// The runner's work is done.
     Left,
 }
 
-/// A program of the service that runs and is waited for.
+/// A running program of the service, whose exit the runner waits for.
 pub(super) struct Job {
     pub pid: i32,
     /// The process group that it was started in.
     pub group: i32,
     pub role: Role,
-    /// When it has taken too long.
+    /// The moment at which the job times out.
     pub deadline: Option<Moment>,
-    /// What it said last of itself.
+    /// The last status text that the job sent.
     pub said: Option<String>,
 }
 
-/// What it is there for.
+/// The purpose of a job.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     Daemon,
@@ -56,16 +56,16 @@ pub(super) enum Role {
     Kill,
 }
 
-/// The agent, or its absence.
+/// The state of the connection to the agent.
 pub(super) struct Agent {
     pub connection: Option<Connection>,
-    /// Connections there have been.
+    /// Number of connections so far.
     pub number: u64,
-    /// It was never there.
+    /// Whether the runner still waits for the first connection.
     pub awaited: bool,
-    /// When its absence will have been too long.
+    /// The deadline for an agent to connect.
     pub missed_at: Option<Moment>,
-    /// It has nothing more to say.
+    /// Whether the agent has sent `Bye`.
     pub bye: bool,
 }
 
@@ -87,18 +87,19 @@ impl Agent {
     }
 }
 
-/// How far the end of an instance is.
+/// The progress of a stop.
 pub(super) struct Ending {
     pub why: Why,
-    /// The begin of the stop.
+    /// The start of the stop.
     pub since: Moment,
-    /// When asking is over.
+    /// The deadline of the graceful stop, after which the processes are killed.
     pub kill_at: Moment,
-    /// It was frozen and its right was over: whoever went on to end in order would work beside what was started elsewhere.
+    /// Whether the instance was frozen with an expired right. A graceful stop would then run beside the replacement on
+    /// another node.
     pub doomed: bool,
     pub stage: Stage,
     pub stop: Option<StopOutcome>,
-    /// Why the kill command failed last.
+    /// The reason of the last failure of the kill command.
     pub not_killed: String,
     /// Whether an operator had confirmed the end when the kill command began.
     pub was_confirmed: bool,
@@ -106,7 +107,8 @@ pub(super) struct Ending {
     pub late: Vec<ProcessId>,
 }
 
-/// The stop command or the kill command runs (for commands), the latter has failed, all are asked, all are killed.
+/// The stage of a stop: the stop or kill command runs, the kill command has failed, all processes got the stop signal,
+/// or all were killed.
 pub(super) enum Stage {
     Commanded,
     Again { at: Moment },
@@ -115,7 +117,7 @@ pub(super) enum Stage {
 }
 
 impl Ending {
-    /// When there is something to do.
+    /// Returns the next deadline of the stop.
     pub(super) fn next(&self) -> Option<Moment> {
         match &self.stage {
             // The deadline is that of the job.
@@ -131,8 +133,8 @@ impl Ending {
 pub(super) struct Frozen {
     pub by_agent: bool,
     pub by_lapse: bool,
-    /// Nobody ran when it was looked at last, and the agent knows.
+    /// Whether no process ran at the last check, and the agent was notified.
     pub told: bool,
-    /// When to look again: somebody else may have let one go on.
+    /// The time of the next check: another program may have resumed a process.
     pub again_at: Moment,
 }

@@ -2,7 +2,7 @@
 
 use std::{io, thread::Builder};
 
-/// Bytes of a thread's stack.
+/// Stack size of a thread, in bytes.
 const STACK: usize = 256 * 1024;
 
 /// Starts a thread.

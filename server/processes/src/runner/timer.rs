@@ -1,4 +1,4 @@
-//! One timer, on the clock that counts suspensions: after one it is late at once, and not so much later.
+//! The runner's timer. Its clock counts suspend time, so a deadline that passed during a suspend fires at once.
 
 use std::{
     io,
@@ -36,10 +36,10 @@ impl Timer {
         Ok(Self { clock })
     }
 
-    /// When it goes off next, instead of whatever was set before.
+    /// Sets the next expiry, and replaces the previous one.
     pub(super) fn set(&self, moment: Option<Moment>) -> io::Result<()> {
         let none = Timespec { tv_sec: 0, tv_nsec: 0 };
-        // Zero would be never.
+        // Zero would disarm the timer.
         let value = moment.map_or(none, |moment| Moment(moment.0.max(1)).timespec());
         let spec = Itimerspec { it_interval: none, it_value: value };
         timerfd_settime(&*self.clock, TimerfdTimerFlags::ABSTIME, &spec)?;

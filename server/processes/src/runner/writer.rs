@@ -15,7 +15,7 @@ static QUEUE: LazyLock<Option<Sender<Work>>> = LazyLock::new(|| {
     thread("writer", move || all.into_iter().for_each(|work| work())).ok().map(|()| queue)
 });
 
-/// Does some work after all earlier work. The receiver gets its result.
+/// Queues work behind all earlier work. The receiver gets its result.
 pub(super) fn write_later<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Receiver<T> {
     let (done, receiver) = channel();
     let work = move || drop(done.send(work()));

@@ -1,4 +1,4 @@
-//! The runner as its own program, and what services under test need beyond a shell.
+//! The runner as a standalone program for tests, and a notification tool for test services.
 //!
 //! Without arguments it is the runner; `notify TEXT` sends a datagram to `NOTIFY_SOCKET`, `say TEXT` waits until it is read, too.
 

@@ -1,4 +1,4 @@
-//! Checks of things that are there, are not, or do not answer.
+//! Tests of health checks against targets that are up, are down, or do not answer.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -19,7 +19,7 @@ async fn listener() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-/// Answers each connection with this, after its request.
+/// Starts a server that sends `answer` after the request of each connection.
 async fn answering(answer: &'static str) -> SocketAddr {
     let (listener, address) = listener().await;
     tokio::spawn(async move {
@@ -31,7 +31,8 @@ async fn answering(answer: &'static str) -> SocketAddr {
     address
 }
 
-/// Nothing listens there. The port stays taken for as long as the process lives, so that nobody else gets it.
+/// Returns an address without a listener. The port stays bound until the process exits, so that no other process gets
+/// it.
 fn closed() -> SocketAddr {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -89,7 +90,7 @@ async fn command() {
     let missing = Check::Command { argv: vec!["quorate-no-such-program".into()], run_as: None };
     assert!(matches!(missing.probe(LIMIT).await, Err(Unwell::Check(_))));
 
-    // The whole group is killed, also what it has in the background.
+    // The whole group is killed, including its background processes.
     let folder = tempfile::tempdir().unwrap();
     let pids = folder.path().join("pids");
     let script = format!("sleep 1000 & echo $$ $! > {0}.new; mv {0}.new {0}; wait", pids.display());
@@ -115,7 +116,7 @@ async fn a_command_runs_as_the_user_of_the_service() {
         let run_as = Some(RunAs { user: Some(user.to_owned()), group: None, variables });
         Check::Command { argv: ["sh", "-c", script].map(str::to_owned).to_vec(), run_as }
     };
-    // It has one group alone, and finds nothing of the environment of this process.
+    // The check has only one group, and inherits nothing from the environment of this process.
     for script in [
         "test $(id -un) = nobody",
         "test \"$(id -G)\" = \"$(id -g nobody)\"",

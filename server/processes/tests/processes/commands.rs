@@ -1,4 +1,4 @@
-//! Services that are three commands.
+//! Tests of services that consist of start, monitor and stop commands.
 
 use std::{fs, process::Command, time::Duration};
 
@@ -77,7 +77,7 @@ async fn only_what_a_start_has_begun_is_undone() {
         assert_eq!(end.why, Why::StartFailed("the start command exited with 69".into()));
         assert_eq!((end.stop, place.file("undone").exists()), (begun.then_some(StopOutcome::Done), begun));
     }
-    // It is to end before that, and begins nevertheless.
+    // This start command ignores the stop signal, and sends `BEGUN=1` afterwards.
     let hears_nothing = "trap '' TERM; touch up; until test -e go; do sleep 0.05; done; $TOOL say BEGUN=1; sleep 1000";
     for (start, begun) in [("touch up; sleep 1000", false), (hears_nothing, true)] {
         let place = Place::new();
@@ -157,13 +157,13 @@ async fn exit_reasons_arrive_while_the_log_hangs() {
     assert_eq!(end.why, Why::StartFailed("the start command exited with 1: first".into()));
 }
 
-/// What they manage is no process of the runner: it is not gone before the kill command says so.
+/// The resource is not a process of the runner, so it is gone only when the kill command succeeds.
 #[tokio::test]
 async fn the_kill_command_runs_until_it_succeeds() {
     let place = Place::new();
     let kill = "echo >> kills; test -e may-go && exit 0; $TOOL say 'STATUS=it does not go'; exit 1";
     let mut program = with_kill(commands(&place, "exit 0", "exit 0", "echo 1 > asked; exec sleep 1000"), kill);
-    // Long enough to say that it was asked.
+    // Long enough for the process to report the stop signal.
     program.stop_timeout = Duration::from_secs(3);
     let mut live = place.launch(program, Right::Forever).await;
     live.event(Event::Ready).await;
@@ -175,7 +175,7 @@ async fn the_kill_command_runs_until_it_succeeds() {
     assert_eq!(place.number("asked").await, 1);
     assert!(fs::read_to_string(place.file("kills")).unwrap().lines().count() >= 2);
 
-    // It is not needed when the stop command has done all.
+    // The kill command does not run when the stop command succeeds.
     let place = Place::new();
     let mut live = place.launch(with_kill(commands(&place, "exit 0", "exit 0", "exit 0"), kill), Right::Forever).await;
     live.event(Event::Ready).await;
@@ -183,7 +183,7 @@ async fn the_kill_command_runs_until_it_succeeds() {
     assert!(!place.file("kills").exists());
 }
 
-/// Waits until what the start has left does nothing any more.
+/// A script that waits until the process left by the start command has exited.
 const WAIT_FOR_LEFT: &str = r#"
     while :; do
         case "$(cut -d ' ' -f 3 /proc/$(cat left)/stat 2>/dev/null)" in '' | Z | X) exit 0 ;; esac
@@ -204,7 +204,8 @@ async fn what_they_left_that_is_frozen_without_a_right_is_killed_before_it_is_un
     assert_eq!((end.why, end.stop), (Why::Stopped, Some(StopOutcome::Done)));
 }
 
-/// The kill command has the time that every command has, and what the runner can kill itself need not wait for it.
+/// The kill command has the normal command timeout. The runner kills its own processes without waiting for that
+/// command.
 #[tokio::test]
 async fn the_kill_command_may_take_its_time_when_the_processes_are_gone() {
     let place = Place::new();

@@ -1,4 +1,4 @@
-//! However a service behaves, nothing of it is left.
+//! Tests that a stop leaves no process behind, however the service behaves.
 
 use std::{
     fs::{self, File},
@@ -10,7 +10,7 @@ use rustix::process::Signal;
 
 use crate::support::{Place, signal, state, wait_for};
 
-/// Forks away as thoroughly as it can: out of its group, its session and its environment, with its parent gone.
+/// A script that detaches as far as it can: from its group, its session, its environment and its parent.
 const ESCAPES: &str = r#"
     env -i setsid sh -c 'sh -c "trap \"\" TERM HUP; echo \$\$ > first; while :; do sleep 1; done" & exit 0' &
     (setsid sh -c 'echo $$ > second; exec sleep 1000' &) &
@@ -77,7 +77,7 @@ async fn a_frozen_one_ends_in_order() {
 #[tokio::test]
 async fn one_that_is_held_by_its_vfork_can_be_frozen() {
     let place = Place::new();
-    // The child waits for somebody who writes, before it executes its program; its parent waits for that.
+    // The child waits for a writer of the FIFO before it executes its program, and the parent waits for the child.
     let script = r#"exec python3 -c '
 import os
 os.mkfifo("held")

@@ -1,4 +1,4 @@
-//! The output of services.
+//! Tests of the logs of services.
 
 use std::fs;
 

@@ -1,7 +1,7 @@
-//! Services as real processes below real runners.
+//! Integration tests that run services as real processes under real runners.
 //!
-//! Each test has a folder and a run of its own, waits for what it expects and not for time to pass, and ends with
-//! nothing left of its run: that is checked by a look at all processes that does not use the crate's own.
+//! Each test has its own folder and run, and waits for conditions instead of fixed times. At its end no process of its
+//! run may be left. A scan of all processes checks that, independently of the crate's own code.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 

@@ -1,4 +1,4 @@
-//! What cannot be started is said so, in types, and leaves nothing.
+//! Tests that a refused start returns a typed error, and leaves nothing behind.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Runners that were killed, and what they leave behind.
+//! Tests of the clean-up after a runner was killed.
 
 use std::{fs, time::Duration};
 
@@ -41,10 +41,10 @@ async fn what_a_killed_runner_leaves_is_swept_away() {
     assert!(matches!(adopt(&place.folder()).await, Ok(Found::Gone(_))));
 }
 
-/// What commands have set up that is no process is undone, by force where there is a command for that.
+/// Resources that commands have set up are undone too, with the kill command if there is one.
 #[tokio::test]
 async fn what_commands_of_a_killed_runner_have_done_is_undone() {
-    // Longer than processes may take to go: how long commands may take is their own.
+    // Longer than the limit for processes: commands have their own timeout.
     const UNDO: &str = "sleep 1; echo 1 > undone";
     for kill in [None, Some(sh(&format!("test -e may-go || exit 1; {UNDO}")))] {
         let place = Place::new();

@@ -1,4 +1,4 @@
-//! The right to run, and agents that come and go.
+//! Tests of the right to run, and of agents that disconnect and reconnect.
 
 use std::{fs, time::Duration};
 
@@ -9,7 +9,7 @@ use crate::support::{Place, is_frozen, signal, state, wait_for};
 
 const COUNTS: &str = "i=0; while :; do i=$((i+1)); echo $i > new; mv new count; sleep 0.05; done";
 
-/// Over soon, and not before a service has started.
+/// Returns a right that expires soon, but not before a service has started.
 fn soon() -> Right {
     Right::Until(Moment::now().after(Duration::from_secs(5)))
 }
@@ -24,9 +24,9 @@ async fn when_the_agent_says_nothing_more_it_is_over() {
     let place = Place::new();
     let mut program = place.daemon("trap '' TERM; while :; do sleep 1; done");
     program.loss_timeout = Duration::from_secs(1);
-    // Far longer: what counts is the time for a loss.
+    // Far longer, to show that `loss_timeout` applies.
     program.stop_timeout = Duration::from_secs(3600);
-    // The connection stays, as that of an agent that is frozen does.
+    // The connection stays open, as it does with a frozen agent.
     let mut live = place.launch(program, soon()).await;
     live.event(Event::Lapsed).await;
     assert_eq!(live.gone().await.why, Why::Lapsed);
@@ -63,7 +63,7 @@ async fn a_runner_that_was_suspended_acts_when_it_wakes() {
     let pid = live.started().await;
     signal(live.instance.runner().pid, Signal::STOP);
     over(right).await;
-    // Too late: it was over.
+    // The renewal comes too late: the right has already expired.
     live.instance.renew(Right::Forever).unwrap();
     assert!(state(pid).is_some());
     signal(live.instance.runner().pid, Signal::CONT);
@@ -81,7 +81,7 @@ async fn a_lapse_may_freeze_and_a_renewal_thaws() {
     live.event(Event::Lapsed).await;
     live.event(Event::Frozen).await;
     assert!(is_frozen(pid));
-    // What it is told to do by somebody else, it does not do for long.
+    // If another program resumes the process, the runner soon freezes it again.
     signal(pid, Signal::CONT);
     wait_for("it is frozen again", || is_frozen(pid).then_some(())).await;
     live.instance.thaw().unwrap();
@@ -92,7 +92,8 @@ async fn a_lapse_may_freeze_and_a_renewal_thaws() {
     live.stop().await;
 }
 
-/// Whatever ends it, and whoever has frozen it: it must not go on beside what was started elsewhere, not even to end.
+/// A frozen instance without a right must not resume beside its replacement, not even to exit, whatever froze or ends
+/// it.
 #[tokio::test]
 async fn what_is_frozen_without_a_right_is_killed_where_it_is() {
     enum Ends {

@@ -1,4 +1,4 @@
-//! Services that start, or do not.
+//! Tests of successful and failed starts of services.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, time::Duration};
 
@@ -54,7 +54,7 @@ async fn one_that_never_gets_ready_can_be_stopped() {
 async fn the_runner_stands_apart_from_the_agent() {
     let place = Place::new();
     let mine = fs::File::create(place.file("mine")).unwrap();
-    // As if whoever started the agent had left it open for all.
+    // Simulates a descriptor that the agent inherited without close-on-exec.
     let given = fs::File::create(place.file("given")).unwrap();
     fcntl_setfd(&given, FdFlags::empty()).unwrap();
     let mut live = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
@@ -139,7 +139,7 @@ async fn a_service_runs_as_its_user_and_finds_nothing_of_the_agents_environment(
         return;
     }
     let place = Place::new();
-    // The build's own folder may be closed to others.
+    // Other users may have no access to the build folder.
     let tool = place.file("tool");
     fs::copy(TOOL, &tool).unwrap();
     fs::set_permissions(&tool, fs::Permissions::from_mode(0o755)).unwrap();
@@ -160,7 +160,8 @@ async fn a_service_runs_as_its_user_and_finds_nothing_of_the_agents_environment(
 #[tokio::test]
 async fn a_daemon_says_how_long_it_takes_and_which_process_counts() {
     let place = Place::new();
-    // The first process hands over and ends; the second takes longer to end than it may, and says so.
+    // The first process names the second as main process, and exits. The second needs more than its stop timeout, and
+    // requests an extension.
     let script = r#"(trap '"$TOOL" notify EXTEND_TIMEOUT_USEC=60000000; sleep 4; "$TOOL" notify STATUS=clean; exit 3' TERM
         while :; do sleep 0.1; done) &
         "$TOOL" notify "MAINPID=$!"; "$TOOL" notify READY=1; exit 0"#;
@@ -218,7 +219,7 @@ async fn a_failure_that_a_daemon_reports_while_no_agent_is_there_reaches_the_nex
     live.stop().await;
 }
 
-/// An operator removes a data folder and starts the agent again, while a service of before has not ended yet.
+/// An operator removes a data folder and restarts the agent, while an earlier service has not ended yet.
 #[tokio::test]
 async fn a_runner_whose_folder_was_replaced_leaves_the_new_one_alone() {
     let place = Place::new();

@@ -1,4 +1,4 @@
-//! A place for one service under test, and waiting.
+//! Test fixtures: a temporary folder for one service, and functions that wait for conditions.
 
 use std::{
     ffi::OsString,
@@ -15,13 +15,13 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::sync::mpsc::Receiver;
 
-/// Far more than anything takes on a machine that does something else, too.
+/// Timeout of waits, with a wide margin for a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
-/// The runner, and the tool of services.
+/// The program that is both the runner and the notification tool of services.
 pub(crate) const TOOL: &str = env!("CARGO_BIN_EXE_quorate-runner-for-tests");
 
-/// A place for one service.
+/// The temporary folder and the run id of one service.
 pub(crate) struct Place {
     root: TempDir,
     pub run: RunId,
@@ -96,13 +96,13 @@ impl Place {
         }
     }
 
-    /// What a service wrote into a file, as soon as it did.
+    /// Waits until a service has written a number into a file, and returns it.
     pub(crate) async fn number(&self, name: &str) -> i32 {
         let read = || fs::read_to_string(self.file(name)).ok()?.strip_suffix('\n')?.parse().ok();
         wait_for(name, read).await
     }
 
-    /// How it ended, once it has. A runner that only stays to tell so is heard, and may leave.
+    /// Waits for the end of the instance, and returns it. Releases a runner that only stays to report the end.
     pub(crate) async fn ended(&self) -> End {
         wait_for("its end", || self.folder().join("end.json").exists().then_some(())).await;
         match adopt(&self.folder()).await {
@@ -117,7 +117,7 @@ impl Place {
         wait_for("the end of all processes", || self.left().is_empty().then_some(())).await;
     }
 
-    /// All processes that were born with this run, and its runner, which works in its folder.
+    /// Returns all processes with this run in their environment, and the runner, which is found by its working folder.
     pub(crate) fn left(&self) -> Vec<i32> {
         let wanted = format!("QUORATE_RUN={}", self.run);
         let is_ours = |pid: &i32| {
@@ -143,7 +143,7 @@ impl Drop for Place {
 }
 
 impl Live {
-    /// The next event that is wanted; those before it are kept in `seen`.
+    /// Waits for the next event that `wanted` accepts. Earlier events are kept in `seen`.
     pub(crate) async fn wait<T>(&mut self, what: &str, mut wanted: impl FnMut(&Event) -> Option<T>) -> T {
         let next = async {
             loop {
@@ -194,14 +194,14 @@ pub(crate) fn signal(pid: i32, signal: Signal) {
     let _ = Pid::from_raw(pid).map(|pid| kill_process(pid, signal));
 }
 
-/// Whether it runs: a letter of its state, nothing when it does not or has ended.
+/// Returns the state letter of a process, or `None` if it does not exist or has exited.
 pub(crate) fn state(pid: i32) -> Option<char> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let letter = stat.rsplit(')').next()?.trim_start().chars().next()?;
     (!matches!(letter, 'Z' | 'X')).then_some(letter)
 }
 
-/// Whether it does nothing until it may go on. Whoever has called `vfork` is held by its child, which is stopped.
+/// Whether a process is frozen. A process that has called `vfork` is blocked by its stopped child.
 pub(crate) fn is_frozen(pid: i32) -> bool {
     matches!(state(pid), Some('T' | 'D'))
 }

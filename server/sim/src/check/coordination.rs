@@ -1,5 +1,5 @@
-//! Checkers of sessions, names and barriers: of what agents publish, which must be one history (S2, E1, B1), and of
-//! what clients believe (S1).
+//! Checkers of sessions, names and barriers. The changes that agents publish must form one history (S2, E1, B1), and
+//! the locks that clients believe they hold must be compatible (S1).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,36 +16,37 @@ use quorate_core::{
 use super::Checkers;
 use crate::host::{Host, Time};
 
-/// What is known of coordination in a run.
+/// The checker state for coordination.
 #[derive(Clone, Debug, Default)]
 pub struct Coordinated {
-    /// What each revision changed, as it was published first.
+    /// The changes of each revision, as they were first published.
     log: BTreeMap<(Epoch, Revision), Vec<News>>,
     /// The position of each host in the stream.
     places: BTreeMap<usize, (Epoch, Revision)>,
-    /// The states that ever began.
+    /// The origin epochs of all coordination states so far.
     origins: BTreeSet<Epoch>,
     /// The hosts that were absent when the newest state began, and have not received it since.
     latecomers: BTreeSet<usize>,
-    /// How often each host had started when a grant began. A state begins before any agent tells of it, and a host that
+    /// The start count of each host when a grant began. A state begins before any agent publishes it, and a host that
     /// restarts in between has lost it.
     starts: BTreeMap<Epoch, Vec<u64>>,
-    /// Who is at each generation of a barrier, and how it ended.
+    /// The participants and the outcome of each barrier generation.
     generations: BTreeMap<(Epoch, Path, u64), Generation>,
-    /// Up to where each state has changed without anybody telling how: before a member had a copy that was committed.
+    /// For each state, the revision up to which changes may be unpublished: they preceded a member's first committed
+    /// copy.
     untold: BTreeMap<Epoch, Revision>,
-    /// The highest token of each exclusive name, and whose it was.
+    /// The highest token of each exclusive name, and its session.
     tokens: BTreeMap<Path, (Token, SessionId)>,
-    /// What clients believe to hold.
+    /// The lock that each client believes it holds.
     beliefs: BTreeMap<usize, Belief>,
-    /// How much was seen, to know that something was.
+    /// Coverage counters, which show that the run exercised coordination.
     pub seen: Seen,
 }
 
-/// How much was seen.
+/// Coverage counters of coordination.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
-    /// Things that changed.
+    /// Published changes.
     pub news: u64,
     /// Locks granted to clients.
     pub locks: u64,
@@ -61,44 +62,45 @@ pub struct Seen {
 
 #[derive(Clone, Debug, Default)]
 struct Generation {
-    /// Some may have arrived, or gone, without anybody telling.
+    /// Whether sessions may have arrived or left without a published change.
     unsure: bool,
-    /// When it was released or aborted.
+    /// The revision at which it was released or aborted.
     ended: Revision,
     arrived: BTreeSet<SessionId>,
     released: bool,
     aborted: bool,
 }
 
-/// A client believes to hold a lock.
+/// A client's belief that it holds a lock.
 #[derive(Clone, Debug)]
 pub struct Belief {
-    /// Which.
+    /// The path of the lock.
     pub path: Path,
     /// Its session.
     pub session: SessionId,
-    /// How.
+    /// The mode of the lock.
     pub mode: Mode,
     /// The token it was given.
     pub token: Token,
 }
 
-/// A reader of what changed, which goes from agent to agent.
+/// A reader of the change stream that moves from agent to agent.
 #[derive(Clone, Debug, Default)]
 pub struct Follower {
     cursor: Option<(Epoch, Revision)>,
 }
 
 impl Coordinated {
-    /// An agent goes on from a copy: what happened up to there is told by nobody, unless others have done so. What a seat was
-    /// about to tell when it moved is not told either, although later news may be.
+    /// Records that an agent continues from a snapshot: the changes up to there stay unpublished, unless other agents
+    /// have published them. The changes that a seat was about to publish when it moved stay unpublished too, although
+    /// later ones may be published.
     fn miss(&mut self, origin: Epoch, revision: Revision, is_seat: bool) {
         let told = self.log.range(..=(origin, revision)).next_back();
         if !is_seat && told.is_some_and(|(place, _)| *place == (origin, revision)) {
             return;
         }
         let Some(untold) = self.untold.get_mut(&origin) else {
-            // It has just begun: nothing has happened yet.
+            // The state has just begun, and has no changes yet.
             self.untold.insert(origin, Revision::default());
             return;
         };
@@ -108,7 +110,7 @@ impl Coordinated {
         open.for_each(|(_, known)| known.unsure = true);
     }
 
-    /// A node has quorum under this epoch.
+    /// Records that a node has quorum under this epoch.
     pub(super) fn on_grant(&mut self, epoch: Epoch, hosts: &[Host]) {
         self.starts.entry(epoch).or_insert_with(|| hosts.iter().map(|host| host.starts).collect());
     }
@@ -124,7 +126,8 @@ impl Coordinated {
 }
 
 impl Checkers {
-    /// An agent tells those who watch what changed, or that everything may have.
+    /// Checks an update that an agent publishes to its subscribers: changes, or a notice that everything may have
+    /// changed.
     pub(super) fn coordination(&mut self, time: Time, host: usize, hosts: &[Host], update: &Update) {
         let Update { origin, revision, news } = update;
         let (origin, revision) = (*origin, *revision);
@@ -145,7 +148,7 @@ impl Checkers {
     /// S2: a new state begins only if a majority of the voters lost its memory.
     fn on_origin(&mut self, time: Time, host: usize, hosts: &[Host], origin: Epoch) {
         if origin == Epoch::default() {
-            // It has none for now.
+            // The host has no state yet.
             return;
         }
         if self.coordinated.origins.last() == Some(&origin) {
@@ -155,7 +158,7 @@ impl Checkers {
             return;
         }
         self.coordinated.on_grant(origin, hosts);
-        // Who is not in the view was given up, for it was away for longer than voters keep their place.
+        // A voter outside the view counts as lost: it was away for longer than voters keep their place.
         let view = hosts[host].node.as_ref().and_then(|node| node.view().view);
         let away = |number: usize| view.as_ref().is_some_and(|view| view.member(&crate::host::name(number)).is_none());
         if let Some(before) = self.coordinated.origins.last() {
@@ -166,7 +169,7 @@ impl Checkers {
             let voters: BTreeSet<NodeId> = voters.iter().map(|voter| voter.id).collect();
             // While the voters change, it is enough that a majority of one set lost its memory.
             let sets = node.and_then(|node| node.rests_on()).cloned().unwrap_or_default();
-            // A voter whose data folder is no more is lost, too.
+            // A voter whose data folder no longer exists is lost too.
             let remembers = |voter: &&NodeId| {
                 let host = hosts.iter().position(|host| host.identity.id == **voter);
                 host.is_some_and(|number| {
@@ -191,7 +194,7 @@ impl Checkers {
         self.coordinated.latecomers = (0..hosts.len()).filter(|number| away(*number)).collect();
     }
 
-    /// S2 and E1: all agents tell one history, each of them without a gap and in order.
+    /// S2 and E1: all agents publish the same history, each without gaps and in order.
     fn on_news(&mut self, time: Time, host: usize, origin: Epoch, revision: Revision, news: Vec<News>) {
         let place = (origin, revision);
         match self.coordinated.log.get(&place) {
@@ -218,7 +221,7 @@ impl Checkers {
         }
     }
 
-    /// B1: a generation is released once, never after it was aborted, and never before all are there.
+    /// B1: a generation is released once, never after it was aborted, and never before all parties have arrived.
     fn on_change(&mut self, time: Time, origin: Epoch, news: &News) {
         self.coordinated.seen.news += 1;
         if let What::Ended { end: End::Expired, .. } = news.what {
@@ -260,7 +263,7 @@ impl Checkers {
         }
     }
 
-    /// S1: a client is told that it holds a lock. `acts` says whether another client still believes that it may act.
+    /// S1: checks the grant of a lock to a client. `acts` says whether another client still believes that it may act.
     pub fn granted(&mut self, time: Time, client: usize, belief: Belief, acts: impl Fn(usize) -> bool) {
         let Belief { path, session, mode, token } = &belief;
         self.coordinated.seen.locks += 1;
@@ -275,8 +278,8 @@ impl Checkers {
         self.believes(time, client, belief, acts);
     }
 
-    /// S1: of all clients that believe to hold a lock, all can share it, also where the state was lost that one of them
-    /// got it from.
+    /// S1: all clients that believe they hold a lock must be able to share it, even if the state that granted it to one
+    /// of them was lost.
     pub fn believes(&mut self, time: Time, client: usize, belief: Belief, acts: impl Fn(usize) -> bool) {
         let same = |(other, known): &(&usize, &Belief)| **other != client && known.path == belief.path && acts(**other);
         let others: Vec<_> = self.coordinated.beliefs.iter().filter(same).collect();
@@ -292,25 +295,25 @@ impl Checkers {
         self.coordinated.beliefs.insert(client, belief);
     }
 
-    /// A client does not believe any more that it holds anything.
+    /// Records that a client no longer believes that it holds a lock.
     pub fn doubts(&mut self, client: usize) {
         self.coordinated.beliefs.remove(&client);
     }
 
-    /// What a client believes to hold.
+    /// Returns the lock that a client believes it holds.
     #[must_use]
     pub fn belief(&self, client: usize) -> Option<&Belief> {
         self.coordinated.beliefs.get(&client)
     }
 
-    /// E1: a reader resumes on a host and is told all that changed since, and nothing twice.
+    /// E1: a reader that resumes on a host gets all changes since its cursor, and none twice.
     pub fn follow(&mut self, time: Time, reader: &mut Follower, host: &Host) {
         let Some(node) = &host.node else { return };
         let Some((state, _)) = node.coordinated().filter(|(state, committed)| state.revision() <= *committed) else {
             return;
         };
         let here = (state.origin(), state.revision());
-        // A seat shows what the next one will have.
+        // A seat shows only state that the next seat will have too.
         if host.site.as_ref().is_some_and(|site| site.outlet.stored_log().is_none_or(|stored| stored < here)) {
             return;
         }
@@ -331,7 +334,7 @@ impl Checkers {
                 let what = format!("a reader at n{} with {cursor:?} is not told of {missed:?}", host.number);
                 self.fail(time, "E1", what);
             }
-            // What happened before anybody had a copy that all of it was committed of was not published, but is told.
+            // Changes from before the first fully committed copy were not published, but the reader gets them.
             for (revision, news) in by_revision {
                 let known = self.coordinated.log.entry((here.0, revision)).or_insert_with(|| news.clone());
                 if *known != news {
@@ -347,5 +350,5 @@ impl Checkers {
     }
 }
 
-/// How many each barrier of a run waits for.
+/// Number of parties that each barrier of a run waits for.
 pub const PARTIES: u32 = 3;

@@ -1,4 +1,4 @@
-//! Q4: a node that is together with a majority of the voters never loses quorum, whatever the other nodes do.
+//! Checker of Q4: a node that is connected to a majority of the voters never loses quorum, whatever the other nodes do.
 
 use std::collections::BTreeMap;
 
@@ -15,19 +15,20 @@ use crate::{
     network::Network,
 };
 
-/// For how long hosts must have been undisturbed, with quorum, to be held to the promise: by then every earlier fault
-/// has been noticed, and views have followed.
+/// How long hosts must have been undisturbed, with quorum, before Q4 applies to them. By then every earlier fault has
+/// been noticed, and the views have followed.
 const CALM: Duration = Duration::from_secs(6);
 /// The same for seats, which are slower.
 const SEATS_CALM: Duration = Duration::from_secs(20);
-/// Ways that take longer are no good ones.
+/// Maximum delay of a route that counts as healthy.
 const PROMPT: Duration = Duration::from_millis(20);
 
-/// What has disturbed whom, and when.
+/// The checker of Q4: records when each host and route was last disturbed.
 #[derive(Clone, Debug, Default)]
 pub struct Gaps {
     hosts: Vec<Record>,
-    /// When each pair last had no good way to each other, by network; those that have none now are in `bad`.
+    /// The last time at which each pair of hosts had no healthy route, by network. The pairs that currently have none
+    /// are in `bad`.
     ways: BTreeMap<(usize, usize, usize), Time>,
     bad: Vec<(usize, usize, usize)>,
     changes: u64,
@@ -38,23 +39,23 @@ pub struct Gaps {
 #[derive(Clone, Debug, Default)]
 struct Record {
     start: u64,
-    /// When it last did not run, or was another start.
+    /// The last time at which the host was down or had restarted.
     disturbed: Time,
-    /// Until when its disk hung.
+    /// The time until which its disk hung.
     hangs: Time,
-    /// Since when it has had quorum.
+    /// The time since which it has had quorum.
     has: Option<Time>,
 }
 
 impl Gaps {
-    /// A host's disk hangs until then: it cannot take part in a transition, and may be left out.
+    /// Records that a host's disk hangs until `until`. The host cannot take part in a transition, and may be excluded.
     pub fn on_hang(&mut self, host: usize, until: Time) {
         if let Some(record) = self.hosts.get_mut(host) {
             record.hangs = record.hangs.max(until);
         }
     }
 
-    /// Looks at everybody after every event. Returns what is wrong.
+    /// Checks all hosts after every event. Returns a description of a violation.
     pub fn look(&mut self, time: Time, hosts: &[Host], network: &Network) -> Option<String> {
         self.hosts.resize_with(hosts.len(), Record::default);
         self.calm = if hosts.iter().any(|host| host.site.is_some()) { SEATS_CALM } else { CALM };
@@ -105,7 +106,7 @@ impl Gaps {
         }
     }
 
-    /// Whether two hosts have had a good way to each other for long enough.
+    /// Whether two hosts have had a healthy route to each other for long enough.
     fn meet(&self, time: Time, one: usize, other: usize) -> bool {
         let (a, b) = (one.max(other), one.min(other));
         a == b
@@ -115,7 +116,7 @@ impl Gaps {
             })
     }
 
-    /// A host has lost quorum. This is a violation if it is together with an undisturbed majority.
+    /// Checks a host's loss of quorum. The loss is a violation if the host is connected to an undisturbed majority.
     fn judge(&mut self, time: Time, hosts: &[Host], loser: usize, had: Time) -> Option<String> {
         let node = hosts[loser].node.as_ref()?;
         let status = node.quorum_status(hosts[loser].now(time));
@@ -125,14 +126,14 @@ impl Gaps {
             let is_long = |since: Time| time.since(since) >= self.calm;
             is_long(record.disturbed.max(record.hangs)) && has.is_some_and(is_long)
         };
-        // Whom half of the others cannot speak to is the one that has failed.
+        // A host that half of the others cannot reach counts as the failed one.
         let others: Vec<usize> =
             (0..hosts.len()).filter(|host| *host != loser && hosts[*host].node.is_some()).collect();
         let met = others.iter().filter(|other| self.meet(time, loser, **other)).count();
         if !calm(loser, Some(had)) || met * 2 <= others.len() && others.len() > 2 {
             return None;
         }
-        // Who is left out of the others' view has no right any more; whether a view may do that is for V6 to say.
+        // A host outside the others' view has no claim to quorum. V6 checks whether the view may exclude it.
         let keeps = |one: usize, other: usize| {
             let view = hosts[one].node.as_ref().and_then(|node| node.view().view);
             view.is_some_and(|view| view.contains(&hosts[other].identity))
@@ -145,7 +146,7 @@ impl Gaps {
             }
         }
         let is_here = |id: &NodeId| group.iter().any(|host| hosts[*host].identity.id == *id);
-        // While the voters change, a majority of those to come must be here, too.
+        // While the voters change, a majority of the new set must be present too.
         let is_backed_by_all = node.rests_on().is_none_or(|sets| is_backed(sets, is_here));
         (is_backed_by_all && voters.iter().filter(|id| is_here(id)).count() >= majority(voters.len())).then(|| {
             let names: Vec<_> = status.voters.iter().map(|voter| &voter.name).collect();

@@ -10,7 +10,8 @@
 //! service starts in an epoch in which its requirements were never ready. After a member has left a view, nothing
 //! starts there on orders of the view's grant.
 //!
-//! Claims about *now* would not be sound: what was ready a moment ago may have died, and nobody knows yet.
+//! Claims about the *current* state would not be sound: an instance that was ready a moment ago may have died
+//! unnoticed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,82 +29,84 @@ use quorate_core::{
 use super::Checkers;
 use crate::host::{Host, Time, number};
 
-/// A service starts on a host.
+/// The start of a service instance on a host.
 #[derive(Clone, Debug)]
 pub struct Launch {
-    /// Where.
+    /// The host.
     pub host: usize,
-    /// Which instance.
+    /// The instance.
     pub slot: Slot,
-    /// Of which service.
+    /// The definition of its service.
     pub service: Arc<Service>,
-    /// The token by which it may run.
+    /// The fencing token under which it may run.
     pub token: Option<Token>,
-    /// The grant.
+    /// The epoch of the grant.
     pub epoch: Epoch,
 }
 
-/// What is known of services and programs in a run.
+/// The checker state for services and participants.
 #[derive(Clone, Debug, Default)]
 pub struct Recovered {
     members: Vec<Follower>,
-    /// What has just started, or was just told to recover.
+    /// The instances that have just started, and the participants that were just ordered to recover.
     begun: Vec<Begun>,
-    /// Who has heard of each grant.
+    /// The hosts that know each grant.
     reported: BTreeMap<Epoch, BTreeSet<usize>>,
-    /// What was ready in each epoch, of which version.
+    /// The instances that were ready in each epoch, with their host and version.
     ready: BTreeSet<(Epoch, Slot, usize, u64)>,
-    /// Up to which level everything may have begun.
+    /// For each epoch, the level up to which everything may have started.
     open: BTreeMap<Epoch, u32>,
-    /// What a primary said of its placement last.
+    /// The last placement that a primary reported.
     placed: Option<RecoveryStatus>,
-    /// Services whose turn it was, for all that they depend on had been finished.
+    /// Services that were allowed to start, because all their dependencies had been finished.
     turns: BTreeSet<(Epoch, ServiceName)>,
-    /// What has failed, and was not ready since, as its agent knows; whether its runner has said that it is again.
+    /// Instances that have failed and, to their agent's knowledge, were not ready since. The value is whether the
+    /// runner has reported them ready again.
     failed: BTreeMap<(usize, Slot), bool>,
-    /// What was told to end, and was not ready since.
+    /// Instances that were ordered to stop, and were not ready since.
     stopped: BTreeSet<(usize, Slot)>,
-    /// Tasks that have ever done their work.
+    /// Tasks that have completed at least once.
     finished: BTreeSet<ServiceName>,
-    /// Until when what was started last may take to be ready.
+    /// The start deadline of the latest run of each instance.
     due: BTreeMap<(usize, Slot), Time>,
-    /// The highest token of each instance, and whose it was: which start of which host.
+    /// The highest token of each instance, with the host and the agent start that held it.
     tokens: BTreeMap<Slot, (Token, usize, u64)>,
     programs: BTreeMap<usize, Program>,
-    /// How much was seen, to know that something was.
+    /// Coverage counters, which show that the run exercised recovery.
     pub seen: Recoveries,
 }
 
-/// How much was seen.
+/// Coverage counters of recovery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Recoveries {
     /// Services that were started.
     pub launches: u64,
-    /// Programs that were told to recover.
+    /// Participants that were ordered to recover.
     pub calls: u64,
-    /// Programs that were isolated.
+    /// Participants that were isolated.
     pub isolated: u64,
 }
 
-/// One host.
+/// The checker's record of one host.
 #[derive(Clone, Debug, Default)]
 struct Follower {
     starts: u64,
-    /// By which grant it goes.
+    /// The epoch of the grant that the host follows.
     led: Option<Epoch>,
     /// Orders of this grant or an earlier one are void.
     left: Epoch,
-    /// Its instances changed.
+    /// Whether its instances have changed.
     changed: bool,
-    /// What has said that it is ready.
+    /// The instances that have reported readiness, with their versions.
     said: BTreeSet<(Slot, u64)>,
-    /// What it has decided last, if it leads.
+    /// The revision of its last decision, if it is the primary.
     revision: Option<(Epoch, u64)>,
-    /// What had failed before this start: until it goes by a grant, others know no better.
+    /// Instances that had failed before this start. Until the host follows a grant, other nodes still see them as
+    /// failed.
     failed: BTreeSet<Slot>,
 }
 
-/// A program that takes part.
+/// The checker's record of a participant.
 #[derive(Clone, Debug, Default)]
 struct Program {
     host: usize,
@@ -112,7 +115,7 @@ struct Program {
     isolated: bool,
     prepared: BTreeSet<Epoch>,
     recovered: BTreeSet<Epoch>,
-    /// Nobody had to wait for it.
+    /// The epochs in which recovery did not have to wait for this participant.
     excused: BTreeSet<Epoch>,
 }
 
@@ -120,22 +123,22 @@ struct Program {
 struct Begun {
     what: String,
     level: u32,
-    /// The service, unless it is a program.
+    /// The service, or `None` for a participant.
     service: Option<ServiceName>,
     epoch: Epoch,
     requires: Vec<ServiceName>,
-    /// What is wrong with it at once.
+    /// A violation that is evident from the start itself.
     fault: Option<&'static str>,
 }
 
 impl Recovered {
-    /// Nothing yet.
+    /// Returns the state for a new run.
     #[must_use]
     pub fn new(hosts: usize) -> Self {
         Self { members: vec![Follower::default(); hosts], ..Self::default() }
     }
 
-    /// An agent starts. A seat that has moved finds everything as it was.
+    /// Records the start of an agent. A seat that has moved keeps its state.
     pub(super) fn started(&mut self, time: Time, host: usize, moved: bool) {
         if moved {
             let member = &mut self.members[host];
@@ -145,7 +148,7 @@ impl Recovered {
         let Follower { starts, left, led, failed: before, .. } = std::mem::take(&mut self.members[host]);
         let late = self.due.iter().filter(|(_, due)| **due <= time).map(|(at, _)| at);
         let failed = self.failed.keys().chain(late).filter(|(at, _)| *at == host);
-        // After a start that nobody has noticed, others still know what they knew before it.
+        // After a start that no node has noticed, the others still have their earlier knowledge.
         let unnoticed = before.into_iter().filter(|_| led.is_none());
         let failed = failed.map(|(_, slot)| slot.clone()).chain(unnoticed).collect();
         self.failed.retain(|(at, _), _| *at != host);
@@ -153,18 +156,18 @@ impl Recovered {
         self.due.retain(|(at, _), _| *at != host);
     }
 
-    /// An agent leaves its view.
+    /// Records that an agent leaves its view.
     pub(super) fn left(&mut self, host: usize) {
         let member = &mut self.members[host];
         member.left = member.left.max(member.led.unwrap_or_default());
     }
 
-    /// An agent tells its watchers that an instance changed.
+    /// Records that an agent has published a change of an instance.
     pub(super) fn news(&mut self, host: usize) {
         self.members[host].changed = true;
     }
 
-    /// A process has said that it is ready.
+    /// Records that a process has reported readiness.
     pub fn said_ready(&mut self, host: usize, slot: &Slot, version: u64) {
         self.members[host].said.insert((slot.clone(), version));
         if let Some(again) = self.failed.get_mut(&(host, slot.clone())) {
@@ -172,17 +175,17 @@ impl Recovered {
         }
     }
 
-    /// A process has ended by itself, or does not do well.
+    /// Records that a process has exited on its own, or is unhealthy.
     pub fn failed(&mut self, host: usize, slot: &Slot) {
         self.failed.insert((host, slot.clone()), false);
     }
 
-    /// An agent ends a process.
+    /// Records that an agent stops a process.
     pub fn stopped(&mut self, host: usize, slot: &Slot) {
         self.stopped.insert((host, slot.clone()));
     }
 
-    /// A service starts.
+    /// Records the start of a service.
     pub fn launch(&mut self, time: Time, launch: Launch) {
         let Launch { host, slot, service, token, epoch } = launch;
         // Clocks differ.
@@ -207,17 +210,17 @@ impl Recovered {
         self.begun.push(Begun { what, level, service, epoch, requires, fault });
     }
 
-    /// A program takes part.
+    /// Records that a participant has joined.
     pub fn joined(&mut self, number: usize, host: usize) {
         let epoch = self.members[host].led;
         let program = self.programs.entry(number).or_default();
         program.host = host;
-        // It may not be told apart from itself before.
+        // The checker cannot always distinguish the participant from its earlier connection.
         program.excused.extend(epoch);
         (program.told, program.done, program.isolated) = (None, false, false);
     }
 
-    /// A program takes part no more.
+    /// Records that a participant has left.
     pub fn parted(&mut self, number: usize) {
         let epoch = self.program_epoch(number);
         self.programs.entry(number).or_default().excused.extend(epoch);
@@ -227,7 +230,7 @@ impl Recovered {
         self.programs.get(&number).and_then(|program| self.members[program.host].led)
     }
 
-    /// An agent tells a program something.
+    /// Records an agent's call to a participant.
     pub fn called(&mut self, number: usize, host: usize, level: u32, requires: &[ServiceName], call: &Call) {
         let led = self.members[host].led;
         let left = self.members[host].left;
@@ -239,7 +242,7 @@ impl Recovered {
                 if has_stopped {
                     program.prepared.insert(epoch);
                 }
-                // A program that has stopped has nothing to do when it is told to stop again.
+                // A participant that has stopped has nothing to do when it is ordered to stop again.
                 program.done = has_stopped && phase == Phase::Prepare;
                 (program.told, program.isolated) = (Some((epoch, phase)), false);
                 if phase != Phase::Prepare {
@@ -259,11 +262,11 @@ impl Recovered {
         }
     }
 
-    /// A program has done something.
+    /// Records that a participant has completed a phase.
     pub fn acknowledged(&mut self, number: usize, epoch: Epoch, phase: Phase) {
         let led = self.program_epoch(number);
         let Some(program) = self.programs.get_mut(&number) else { return };
-        // It may answer the agent before, while this one does not run.
+        // The participant may answer the previous agent while this one does not run.
         if program.told.is_none() && phase == Phase::Prepare {
             program.told = Some((epoch, phase));
         }
@@ -278,7 +281,7 @@ impl Recovered {
         }
     }
 
-    /// A member goes by another grant.
+    /// Records that a member follows a new grant.
     fn follow(&mut self, host: usize, epoch: Epoch) {
         self.reported.entry(epoch).or_default().insert(host);
         for program in self.programs.values_mut().filter(|program| program.host == host) {
@@ -324,7 +327,7 @@ impl Recovered {
         Some((open.fold(floor, u32::min), turns.map(|service| service.name.clone()).collect()))
     }
 
-    /// The services for which nobody has to wait.
+    /// Returns the services that recovery no longer has to wait for.
     fn done(&self, time: Time, status: &RecoveryStatus, catalog: &Catalog) -> BTreeSet<ServiceName> {
         let mut order: Vec<&Arc<Service>> = catalog.services.values().collect();
         order.sort_by_key(|service| status.levels.get(&service.name));
@@ -356,7 +359,8 @@ impl Recovered {
             || self.ready.contains(&(status.epoch, unit.slot.clone(), number(&unit.node), version))
     }
 
-    /// Whether nobody waits for a service, and it does not serve a node, or ends soon: what it requires itself is down.
+    /// Whether a service is down for a node: recovery no longer waits for it, and it either does not serve the node or
+    /// ends soon because one of its own requirements is down.
     fn is_down(
         &self,
         status: &RecoveryStatus,
@@ -372,8 +376,8 @@ impl Recovered {
                 || requires.any(|next| self.is_down(status, catalog, done, next, node)))
     }
 
-    /// Whether a service has been ready where it matters to a node, has neither failed nor been ended since, and the primary
-    /// has heard so.
+    /// Whether a service serves a node: the relevant instance has been ready, has neither failed nor been stopped
+    /// since, and the primary knows that it is ready.
     fn serves(&self, status: &RecoveryStatus, catalog: &Catalog, on: &ServiceName, node: &NodeName) -> bool {
         let units = || status.units.iter().filter(|unit| unit.wanted && unit.slot.service == *on);
         let is_up = |unit: &UnitStatus| {
@@ -389,7 +393,7 @@ impl Recovered {
         }
     }
 
-    /// What is wrong with what has just begun.
+    /// Checks the starts and calls since the last check, and returns the first violation.
     fn judge(&mut self) -> Option<(&'static str, String)> {
         for begun in std::mem::take(&mut self.begun) {
             let Begun { what, level, service, epoch, requires, fault } = begun;
@@ -417,7 +421,7 @@ impl Recovered {
 }
 
 impl Checkers {
-    /// After every event of a run with services.
+    /// Checks recovery after every event of a run with services.
     pub fn recovery(&mut self, time: Time, host: usize, hosts: &[Host], catalogs: &BTreeMap<u64, Arc<Catalog>>) {
         let Some(node) = &hosts[host].node else { return self.recovered.begun.clear() };
         let recovery = node.recovers();

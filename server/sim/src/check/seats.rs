@@ -1,10 +1,10 @@
 //! Checkers of seats, by the frames that they exchange.
 //!
-//! **H1.** Once a node was greeted by a seat, it takes nothing from an earlier seat of the same site.
+//! **H1.** After the greeting of a seat, a node accepts nothing from an earlier seat of the same site.
 //!
-//! **H9.** What a seat has told others binds the next ones, whatever the site has lost meanwhile: a seat promises no view
-//! with an incarnation that was promised before, does not vote for a grant that was given up, and has every entry of the
-//! coordination log that was confirmed.
+//! **H9.** The messages of a seat bind its successors, whatever the site has lost meanwhile. A seat promises no view
+//! with an incarnation that was promised before, does not vote for a grant that was given up, and has every confirmed
+//! entry of the coordination log.
 
 use std::collections::BTreeMap;
 
@@ -16,12 +16,12 @@ use quorate_core::{
 use super::Checkers;
 use crate::host::{Host, Time};
 
-/// What is known of seats.
+/// The checker state for seats.
 #[derive(Clone, Debug, Default)]
 pub struct Seats {
-    /// Which start of each site has greeted which start of each host.
+    /// The latest seat of each site that has greeted each start of each host.
     greeted: BTreeMap<(usize, u64, usize), u64>,
-    /// What the seats of each site have said.
+    /// The commitments that the seats of each site have sent.
     vows: BTreeMap<usize, Vows>,
     /// How often a seat has moved.
     pub moves: u64,
@@ -30,23 +30,23 @@ pub struct Seats {
 #[derive(Clone, Debug, Default)]
 struct Vows {
     start: u64,
-    /// By earlier seats, and by this one.
+    /// The commitments of earlier seats, and those of this seat.
     before: Said,
     now: Said,
-    /// This seat has said how far its log goes.
+    /// Whether this seat has reported the end of its log.
     recalled: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Said {
     promised: Option<ViewId>,
-    /// Up to before this grant it does not act.
+    /// The seat does not act under grants before this epoch.
     next: Epoch,
     held: (Epoch, Revision),
 }
 
 impl Vows {
-    /// What is wrong with a message, if anything.
+    /// Checks a message, and describes the violation if there is one.
     fn judge(&mut self, payload: &Payload) -> Option<String> {
         match payload {
             Payload::Promise { id, .. } => {
@@ -77,7 +77,7 @@ impl Vows {
 }
 
 impl Checkers {
-    /// A node starts. A seat knows which grants earlier seats have given up.
+    /// Checks at the start of a seat that it knows which grants earlier seats have given up.
     pub fn resumed(&mut self, time: Time, host: &Host) {
         let (Some(vows), Some(node)) = (self.seats.vows.get(&host.number), &host.node) else { return };
         let (next, (halted, _)) = (vows.before.next.max(vows.now.next), node.commitment());
@@ -90,13 +90,13 @@ impl Checkers {
         }
     }
 
-    /// Whether a host has let in the present seat of a site.
+    /// Whether a host has accepted the current seat of a site.
     #[must_use]
     pub fn knows_seat(&self, host: &Host, site: &Host) -> bool {
         self.seats.greeted.get(&(host.number, host.starts, site.number)) == Some(&site.starts)
     }
 
-    /// A seat sends a frame.
+    /// Checks a frame that a seat sends.
     pub fn said(&mut self, time: Time, host: usize, start: u64, frame: &Frame) {
         let vows = self.seats.vows.entry(host).or_default();
         if vows.start != start {
@@ -106,7 +106,7 @@ impl Checkers {
             *vows = Vows { start, before, ..Vows::default() };
         }
         let broken = match frame {
-            // It may pass on what another one says.
+            // The seat may also relay the frames of another node.
             Frame::Relay { source, frame, .. } if *source == crate::host::name(host) => {
                 return self.said(time, host, start, frame);
             }
@@ -123,7 +123,7 @@ impl Checkers {
         }
     }
 
-    /// A host takes a frame from a seat. `greets` says whether the seat introduces itself with it.
+    /// Checks a frame that a host accepts from a seat. `greets` says whether the frame is the seat's greeting.
     pub fn heard(&mut self, time: Time, host: (usize, u64), from: (usize, u64), greets: bool) {
         let newest = self.seats.greeted.get(&(host.0, host.1, from.0)).copied().unwrap_or_default();
         if !greets && from.1 < newest {
@@ -133,7 +133,7 @@ impl Checkers {
         }
     }
 
-    /// A host has let a seat in.
+    /// Records that a host has accepted a seat.
     pub fn let_in(&mut self, host: (usize, u64), from: (usize, u64)) {
         let newest = self.seats.greeted.entry((host.0, host.1, from.0)).or_default();
         *newest = from.1.max(*newest);

@@ -15,7 +15,7 @@ use crate::{
 /// After this time the last fault has no more consequences.
 const QUIET: Duration = Duration::from_secs(15);
 
-/// One run. Returns the upper world, which has the violations of both levels.
+/// Runs one seed. Returns the upper world, which has the violations of both levels.
 #[must_use]
 pub fn random(seed: u64, size: Size, trace: bool) -> World {
     let mut dice = Dice::new(seed ^ 0x2_1e7e);
@@ -45,7 +45,7 @@ pub fn random(seed: u64, size: Size, trace: bool) -> World {
     both.above
 }
 
-/// One fault, most often of the node that has the seat.
+/// Injects one fault, most often into the node that has the seat.
 pub fn strike(both: &mut Hierarchy, dice: &mut Dice) {
     let site = dice.below(both.sites.len());
     let nodes = both.sites[site].hosts.len();
@@ -106,7 +106,7 @@ fn split(both: &mut Hierarchy, dice: &mut Dice) {
     }
 }
 
-/// H6: two sites on one network that have each other's nodes as seeds stay apart. Returns what is wrong.
+/// H6: two sites on one network that have each other's nodes as seeds stay apart. Describes the violation, if any.
 fn mix_seeds(seed: u64) -> Option<String> {
     let tune = |settings: &mut Settings| {
         settings.cluster = ["even", "odd"][host::number(&settings.identity.name) % 2].into();

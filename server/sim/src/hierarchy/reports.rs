@@ -11,12 +11,12 @@ use quorate_core::{
 use crate::{host::Time, world::World};
 
 const PREFIX: &str = "_quorate/sites/";
-/// How long a seat waits for its session.
+/// Timeout of a seat's request for a session.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Size of a report without tickets and problems.
 const BYTES: usize = 64;
 
-/// When each site reports next.
+/// The time of the next report of each site.
 #[derive(Clone, Debug)]
 pub(super) struct Reports {
     due: Vec<Time>,

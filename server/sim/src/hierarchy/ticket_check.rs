@@ -16,7 +16,7 @@ pub(super) struct TicketCheck {
 }
 
 impl TicketCheck {
-    /// Returns an invariant that the present processes violate, and how.
+    /// Returns an invariant that the current processes violate, with a description.
     pub(super) fn violation(&mut self, sites: &[World]) -> Option<(&'static str, String)> {
         let mut users = BTreeMap::new();
         for (site, world) in sites.iter().enumerate() {

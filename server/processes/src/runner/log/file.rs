@@ -1,4 +1,4 @@
-//! The files of a log: never larger than they may be, never more.
+//! Writes and rotates log files, within their limits of size and number.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -10,20 +10,20 @@ use std::{
 
 use crate::{end::time_now, folder::numbered, program::LogLimits};
 
-/// Bytes that are written at once.
+/// Size of the write buffer, in bytes.
 const BUFFER: usize = 64 * 1024;
 
-/// The file that is written to, and the older ones beside it.
+/// The current log file, and the rotated files beside it.
 pub(super) struct LogFile {
     path: PathBuf,
     limits: LogLimits,
     file: Option<File>,
-    /// Bytes of the file, with those of the buffer.
+    /// Size of the file in bytes, including the buffer.
     size: u64,
     buffer: Vec<u8>,
     /// Lines in the buffer.
     lines: u64,
-    /// Dropped lines that the log has told of.
+    /// Number of dropped lines that a note in the log has already reported.
     told: u64,
 }
 
@@ -32,12 +32,12 @@ impl LogFile {
         Self { path, limits, file: None, size: 0, buffer: Vec::new(), lines: 0, told: 0 }
     }
 
-    /// Writes a line, with its end. Lines that cannot be written are dropped and counted.
+    /// Writes a line, including its newline. Lines that cannot be written are dropped and counted.
     pub(super) fn write(&mut self, line: &[u8], dropped: &AtomicU64) {
         let lost = dropped.load(Ordering::Relaxed);
         if lost > self.told && self.lines == 0 {
             let note = format!("{} runner {} lines were dropped\n", time_now(), lost - self.told);
-            // The note is no line of the service: it is not counted when it is lost as well.
+            // The note is not a line of the service, so its loss is not counted.
             if self.put(note.as_bytes()).and_then(|()| self.save()).is_ok() {
                 self.told = lost;
             }
@@ -51,7 +51,7 @@ impl LogFile {
         }
     }
 
-    /// Hands to the system what is buffered.
+    /// Writes the buffer to the file.
     pub(super) fn flush(&mut self, dropped: &AtomicU64) {
         if self.save().is_err() {
             self.lose(dropped, 0);
@@ -81,7 +81,7 @@ impl LogFile {
         Ok(())
     }
 
-    /// What is buffered is lost, and `more` lines; what the disk took of it is cut off, and the file is opened anew.
+    /// Counts the buffered lines and `more` lines as dropped. Truncates a partial write, and has the file reopened.
     fn lose(&mut self, dropped: &AtomicU64, more: u64) {
         let kept = self.size - self.buffer.len() as u64;
         dropped.fetch_add(self.lines + more, Ordering::Relaxed);

@@ -1,8 +1,8 @@
-//! Bytes into lines.
+//! Splits a byte stream into lines of bounded length.
 
-/// Bytes of a line; what is longer is cut.
+/// Maximum length of a line in bytes. Longer lines are truncated.
 pub(super) const MAX_LINE: usize = 8 * 1024;
-/// What stands where something was cut.
+/// The marker at the end of a truncated line.
 const CUT: &[u8] = b" [cut]";
 
 /// A line that is not complete yet.
@@ -13,7 +13,7 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    /// Takes what was read; `take` gets each line that is complete, without its end.
+    /// Consumes bytes, and calls `take` with each complete line, without its newline.
     pub(super) fn feed(&mut self, bytes: &[u8], take: &mut impl FnMut(&[u8])) {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let (text, complete) = part.strip_suffix(b"\n").map_or((part, false), |text| (text, true));
@@ -26,7 +26,7 @@ impl Lines {
         }
     }
 
-    /// There is no more: what is left is a line, too.
+    /// Handles the end of the stream: an incomplete line counts as a line.
     pub(super) fn end(&mut self, take: &mut impl FnMut(&[u8])) {
         if !self.open.is_empty() {
             self.give(take);

@@ -1,10 +1,11 @@
-//! The output of a service, kept in its folder.
+//! Captures the output of a service in log files in its folder.
 //!
 //! ```text
 //!   stdout, stderr --pipes--> a reader each (lines, stamps) --batches, a few at most--> one writer --> log, log.1 ...
 //! ```
 //!
-//! The readers never wait for the disk for long: a disk that hangs costs lines, which are counted, and not the service.
+//! The readers never wait long for the disk. A hanging disk drops lines, which are counted, but does not block the
+//! service.
 
 mod exit_reasons;
 mod file;
@@ -29,12 +30,12 @@ use pipe::{Batch, Pipe};
 use super::thread::thread;
 use crate::{folder::Folder, program::LogLimits};
 
-/// Batches that wait for the disk. Each has the contents of a pipe: 64 KiB at most, by default.
+/// Capacity of the queue of batches for the disk. A batch has the contents of a pipe: at most 64 KiB by default.
 const QUEUE: usize = 16;
-/// How often a reader looks whether there is room again, and how long it waits each time.
+/// Number of attempts of a reader to queue a batch, and the pause between attempts.
 const PATIENCE: (u32, Duration) = (50, Duration::from_millis(10));
 
-/// The ends that a service writes to, and the threads behind them.
+/// The pipes that a service writes to, and the threads that read them.
 pub(super) struct Log {
     out: PipeWriter,
     err: PipeWriter,
@@ -71,12 +72,12 @@ impl Log {
         if err.last.is_some() { err } else { out }
     }
 
-    /// Stdout and stderr for one more process.
+    /// Returns stdout and stderr for a new process.
     pub(super) fn ends(&self) -> io::Result<(PipeWriter, PipeWriter)> {
         Ok((self.out.try_clone()?, self.err.try_clone()?))
     }
 
-    /// Waits, but not for ever, until what was said is written. How many lines were dropped in all.
+    /// Waits up to `limit` until all output is written. Returns the total number of dropped lines.
     pub(super) fn close(self, limit: Duration) -> u64 {
         let Self { out, err, dropped, done, .. } = self;
         drop((out, err));
@@ -100,7 +101,8 @@ fn read(pipe: &Pipe, batches: &SyncSender<Batch>, dropped: &AtomicU64) {
     }
 }
 
-/// Whether the writer is stuck: then no more patience is had with it until it takes something.
+/// Queues a batch, or drops it. Returns whether the writer is stuck: then later calls do not wait until it accepts a
+/// batch again.
 fn hand_over(mut batch: Batch, to: &SyncSender<Batch>, dropped: &AtomicU64, stuck: bool) -> bool {
     let (times, wait) = if stuck { (1, Duration::ZERO) } else { PATIENCE };
     for _ in 0..times {

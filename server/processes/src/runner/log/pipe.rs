@@ -17,7 +17,7 @@ use rustix::{
 
 use super::{exit_reasons::ExitReasons, lines::Lines};
 
-/// Lines with their stamps, ready to be written.
+/// Lines with their timestamps, ready to be written.
 #[derive(Default)]
 pub(super) struct Batch {
     pub bytes: Vec<u8>,
