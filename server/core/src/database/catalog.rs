@@ -21,13 +21,13 @@ use crate::types::{
     service::{Count, Failover, Service, Units},
 };
 
-/// Most services of a cluster (L1).
+/// Maximum number of services of a cluster (L1).
 pub const MAX_SERVICES: usize = 1000;
-/// Most instances of all services that have a number of them, together (L1).
+/// Maximum total number of instances of the services with a fixed count (L1).
 pub const MAX_ALL_INSTANCES: usize = 10_000;
-/// Most nodes that are drained at once (L1).
+/// Maximum number of nodes that are drained at once (L1).
 pub const MAX_DRAINED: usize = 1000;
-/// Most bytes of all definitions together (L1).
+/// Maximum total size of all definitions, in bytes (L1).
 pub const MAX_CATALOG_BYTES: usize = 8 * 1024 * 1024;
 
 /// The site and the time at which the record of a ticket began.
@@ -44,18 +44,18 @@ pub struct Origin {
 pub struct Catalog {
     /// Rises with each change.
     pub revision: u64,
-    /// By name.
+    /// The service definitions, by name.
     pub services: BTreeMap<ServiceName, Arc<Service>>,
     /// Services that must not run. All others run.
     pub intents: BTreeMap<ServiceName, Intent>,
     /// Nodes on which no service is to run, and why.
     pub drained: BTreeMap<NodeName, String>,
-    /// Tasks that have done their work, by the version of which they did.
+    /// Finished tasks, each with the version of the definition that it ran.
     pub finished: BTreeMap<Finished, u64>,
-    /// What is in maintenance, and why. Nothing of it is started, stopped or checked.
+    /// The scopes in maintenance, each with the reason. Their instances are not started, stopped or checked.
     pub maintained: BTreeMap<Scope, String>,
-    /// Instances that run in maintenance, also without their agents. No other node starts such an instance until it is
-    /// known to have ended, or an agent checks it again.
+    /// Instances that keep running in maintenance, even without their agents. No other node starts such an instance
+    /// until it is known to have ended, or an agent checks it again.
     pub kept: Units,
     /// The origins of the entries of `kept` that are tickets.
     pub origins: BTreeMap<(Slot, NodeName), Origin>,
@@ -78,7 +78,7 @@ pub enum Scope {
     Service(ServiceName),
 }
 
-/// An instance of a task that has done its work: where, if it is to do that on every node.
+/// A finished instance of a task, with its node if the task runs on every node.
 pub type Finished = (Slot, Option<NodeName>);
 
 /// Why a service must not run.
@@ -90,15 +90,16 @@ pub enum Intent {
     Disabled(String),
 }
 
-/// One change.
+/// One change of the catalog.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Edit {
-    /// A service is new or defined otherwise.
+    /// Add a service, or replace its definition.
     Put(Arc<Service>),
-    /// A service is defined otherwise, and its instances go on: [`Service::may_become`] allows it, and so does how it
-    /// is run.
+    /// Replace a definition while its instances keep running. Both [`Service::may_become`] and the way the service is
+    /// run allow that.
     Refine(Arc<Service>),
-    /// A service returns to an earlier definition and its version, so instances that still have it go on.
+    /// Return a service to an earlier definition and its version, so instances that still have this version keep
+    /// running.
     Revert(Arc<Service>),
     /// Keep this definition as the previous one, since instances still have it.
     Retain(Arc<Service>),
@@ -106,9 +107,9 @@ pub enum Edit {
     Fencing(Arc<FenceConfig>),
     /// Remove a service.
     Remove(ServiceName),
-    /// This is to become of a service; it is to run when none.
+    /// Stop or disable a service; with none, let it run.
     Intend(ServiceName, Option<Intent>),
-    /// No service is to run on a node, for this reason; or they may again.
+    /// Drain a node for this reason; with none, let it run services again.
     Drain(NodeName, Option<String>),
     /// Begin maintenance for this reason, or end it.
     Maintain(Scope, Option<String>),
@@ -161,11 +162,11 @@ impl Edit {
 }
 
 impl Catalog {
-    /// Takes over the catalog of a backup. Instances of unchanged services continue. All other services receive a new
+    /// Restores the catalog of a backup. Instances of unchanged services continue. All other services receive a new
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
         let Self { revision, mut services, finished, kept, origins, mut fencing, .. } = core::mem::take(self);
-        // Devices describe the present cables. Those of a backup may switch the wrong machines.
+        // The fence devices describe the current cabling. The devices of a backup may switch the wrong machines.
         if fencing.config.devices.is_empty() {
             fencing.configure(backup.fencing.config.clone());
             fencing.distrusted.clone_from(&backup.fencing.distrusted);
@@ -194,7 +195,7 @@ impl Catalog {
         }
     }
 
-    /// Makes changes. The revision rises once.
+    /// Applies edits. The revision rises once.
     pub fn apply(&mut self, edits: impl IntoIterator<Item = Edit>) {
         self.revision += 1;
         let finished = core::mem::take(&mut self.finished);
@@ -244,7 +245,7 @@ impl Catalog {
             self.fencing.unprobed.insert(service.name.clone());
         }
         let known = self.services.get(&service.name).map(|old| old.resource.fingerprint);
-        // Without a duty or a doubt, no instance can be left whose resource this one takes.
+        // Without a duty or a suspect, no leftover instance can hold the resource that this service takes over.
         let may_succeed = !self.fencing.duties.is_empty() || !self.fencing.suspects.is_empty() || service.is_storage();
         if known != Some(service.resource.fingerprint) && may_succeed {
             self.fencing.acquisitions.insert(service.name.clone(), self.revision);
@@ -304,7 +305,7 @@ impl Catalog {
             .collect()
     }
 
-    /// Returns the instances for whose failover time is not enough.
+    /// Returns the instances whose failover needs a proof, because a timeout is not enough.
     pub fn proof_slots(&self) -> impl Iterator<Item = Slot> {
         let services =
             self.services.values().filter(|one| one.failover == Failover::Manual || self.requires_fencing(one));
@@ -314,20 +315,20 @@ impl Catalog {
         })
     }
 
-    /// Returns those of them that a node may run although no duty says so.
+    /// Returns the instances that need a proof, and that a node may run although no duty records it.
     pub fn doubtful_slots(&self, node: &NodeName) -> impl Iterator<Item = Slot> {
         self.proof_slots().filter(move |slot| self.fencing.doubtful_nodes(&slot.service).any(|one| one == node))
     }
 
-    /// A task has done its work, as it was defined by then. That is no decision, so the revision stays.
+    /// Records that a task has finished with this version. This is not an operator's decision, so the revision stays.
     pub fn finish(&mut self, finished: Finished, version: u64) {
         if self.finished.len() < MAX_ALL_INSTANCES && self.may_finish(&finished.0.service, version) {
             self.finished.insert(finished, version);
         }
     }
 
-    /// An instance runs on in maintenance, or is known to have ended, or to be attended to again. That is no decision,
-    /// so the revision stays.
+    /// Records that an instance keeps running in maintenance, or that it has ended or is supervised again. This is not
+    /// an operator's decision, so the revision stays.
     pub fn keep(&mut self, unit: (Slot, NodeName), kept: bool, origin: Option<Origin>) {
         if !kept {
             self.kept.remove(&unit);
@@ -338,13 +339,15 @@ impl Catalog {
         }
     }
 
-    /// Returns whether a member with this id knows what is left of an entry of `kept`. A site that was formed anew does not.
+    /// Returns whether the member with this id knows the remaining state of an entry of `kept`. A site that was formed
+    /// anew does not.
     #[must_use]
     pub fn is_heir(&self, unit: &(Slot, NodeName), id: NodeId) -> bool {
         self.origins.get(unit).is_none_or(|origin| origin.site_id == id)
     }
 
-    /// Returns whether the maintenance of a service covers another one: the earlier members of its group, and with fencing all.
+    /// Returns whether the maintenance of a service covers `other`. It covers the earlier members of its group, and
+    /// with fencing all members.
     #[must_use]
     pub fn maintenance_covers(&self, name: &ServiceName, other: &ServiceName) -> bool {
         self.services.get(name).zip(self.services.get(other)).is_some_and(|(member, own)| {
@@ -356,7 +359,7 @@ impl Catalog {
     #[must_use]
     pub fn is_maintained(&self, service: &ServiceName, node: &NodeName) -> bool {
         let has = |scope: Scope| self.maintained.contains_key(&scope);
-        // Without its ticket a service must stop, whatever else there is.
+        // A service must stop without its ticket, even in maintenance.
         let needs_ticket = || self.services.get(service).is_some_and(|service| service.ticket.is_some());
         let covers = |scope: &Scope| matches!(scope, Scope::Service(name) if self.maintenance_covers(name, service));
         !self.maintained.is_empty()
@@ -372,7 +375,7 @@ impl Catalog {
             && self.services.get(name).is_some_and(|service| service.task && service.version == version)
     }
 
-    /// Whether an instance is of a task that has done its work, at this node if it is to do that on every one.
+    /// Whether an instance belongs to a finished task. A task that runs on every node must have finished on this node.
     #[must_use]
     pub fn is_finished(&self, slot: &Slot, node: &NodeName) -> bool {
         !self.finished.is_empty()
@@ -388,7 +391,8 @@ impl Catalog {
         self.services.contains_key(name) && !self.intents.contains_key(name)
     }
 
-    /// The level of each service: its own, and above all that it depends on. There must be no circle.
+    /// Returns the level of each service: at least its own, and above all its dependencies. The dependencies must have
+    /// no cycle.
     #[must_use]
     pub fn levels(&self) -> BTreeMap<ServiceName, u32> {
         let mut levels = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Changes of the database.
+//! The changes that the replicated log applies to the cluster database, and their results.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -33,7 +33,7 @@ pub enum ChangeKind {
         /// Views since the last grant, to be remembered.
         views: Vec<Arc<ViewRecord>>,
     },
-    /// Voters are chosen otherwise.
+    /// Set the policy for choosing voters.
     Policy(VoterPolicy),
     /// How long missing voters keep their place; none for the setting of each agent.
     VoterGrace(Option<Duration>),
@@ -43,37 +43,37 @@ pub enum ChangeKind {
     Catalog {
         /// The changes.
         edits: Vec<Edit>,
-        /// The revision by which they were decided.
+        /// The catalog revision on which the edits are based.
         expected: u64,
     },
-    /// Replace the access rules. No effect unless they have the revision before this one.
+    /// Replace the access rules. No effect unless the new revision directly follows the current one.
     Access(Arc<AccessState>),
     /// The cluster uses these features from now on.
     Features(Features),
-    /// A task has done its work.
+    /// A task has finished.
     Finished {
         /// The instance, and its node if the task runs on every node.
         finished: Finished,
         /// The version of its service.
         version: u64,
     },
-    /// An instance begins or ends to run in maintenance, also without its agent.
+    /// An instance starts or stops being kept running in maintenance, even without its agent.
     Kept {
-        /// Which, and where.
+        /// The instance and its node.
         unit: (Slot, NodeName),
-        /// Whether it does.
+        /// Whether the instance is kept.
         kept: bool,
         /// The origin of the record, if the instance is a ticket.
         origin: Option<super::catalog::Origin>,
     },
     /// Changes duties and proofs.
     Fencing {
-        /// The grant under which the changes were decided. They have no effect under another one.
+        /// The grant under which the changes were decided. They have no effect under another grant.
         epoch: Epoch,
         /// The changes.
         changes: Vec<FenceChange>,
     },
-    /// No session lasts for longer than this after its last sign of life.
+    /// Set the longest time that a session lasts after its last sign of life.
     LongestTtl {
         /// The longest session time.
         ttl: Duration,
@@ -91,15 +91,15 @@ pub enum Applied {
         /// Under this epoch.
         epoch: Epoch,
     },
-    /// It is done.
+    /// The change was applied.
     Done,
     /// The catalog or the access rules had been changed meanwhile. Nothing was changed.
     Stale {
-        /// Its revision.
+        /// The current revision.
         revision: u64,
     },
-    /// Older access rules than this revision allowed the change. Nothing was changed.
+    /// The change was allowed by access rules older than this revision. Nothing was changed.
     Outdated(u64),
-    /// It means nothing here: it is of a kind, or belongs to something, that is not known. Nothing was changed.
+    /// The change is of an unknown kind, or refers to something unknown. Nothing was changed.
     Unknown,
 }

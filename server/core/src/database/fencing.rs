@@ -18,9 +18,9 @@ use crate::types::{
 
 /// A node that is fenced twice within this time stays off.
 const REPEAT_MILLIS: u64 = 600_000;
-/// Most nodes whose last proof is kept (L1).
+/// Maximum number of nodes whose last proof is stored (L1).
 const MAX_PROOFS: usize = 1000;
-/// Most names that a sentence lists.
+/// Maximum number of names that a message lists.
 const MAX_LISTED: usize = 8;
 
 /// Devices, duties and proofs.
@@ -28,25 +28,26 @@ const MAX_LISTED: usize = 8;
 pub struct FenceState {
     /// The devices.
     pub config: Arc<FenceConfig>,
-    /// The instances that start nowhere else.
+    /// The duties, by instance. An instance with a duty starts on no other node.
     pub duties: BTreeMap<Slot, Duty>,
     /// The catalog revision at which each service got its present resource.
     pub acquisitions: BTreeMap<ServiceName, u64>,
     /// New resources with fencing, until their first duty or suspect. All voters must probe them.
     pub unprobed: BTreeSet<ServiceName>,
-    /// Nodes of a lost cluster. Its last duties are unknown, so each may run any instance until it joins or an operator confirms it.
+    /// Nodes of a lost cluster. The last duties of that cluster are unknown, so each node may run any instance until it
+    /// joins or an operator confirms it.
     pub former_nodes: BTreeSet<NodeName>,
     /// Resources with fencing that may be on a node without a duty: a probe has found them, or is still due.
     pub suspects: BTreeSet<(ServiceName, NodeName)>,
     /// The last proof for each node.
     pub proofs: BTreeMap<NodeName, ProofRecord>,
-    /// Devices that may not be wired to a node. They give no proof for it.
+    /// Devices that may be miswired for a node. They give no proof for that node.
     pub distrusted: BTreeSet<(DeviceName, NodeName)>,
     /// Devices that were asked to switch a node off, and not yet to switch it on.
     pub outlets: BTreeSet<(DeviceName, NodeName)>,
     /// The agents whose nodes an operator wants switched off as a test.
     pub tests: BTreeSet<Identity>,
-    /// The number of the level that the test uses, from 1; 0 for the first one that works.
+    /// The number of the level that the test uses, from 1; 0 for the first level that works.
     pub test_level: u32,
 }
 
@@ -55,7 +56,7 @@ pub struct FenceState {
 pub struct Duty {
     /// The start of the agent that runs the instance.
     pub holder: Identity,
-    /// The number under which that agent asked. It never uses a number again that it has given up.
+    /// The number under which that agent requested the duty. The agent never reuses a number that it has given up.
     pub serial: u64,
     /// The token of the instance.
     pub token: Option<Token>,
@@ -67,14 +68,15 @@ pub struct Duty {
     pub watchdog: Option<WatchdogTerm>,
     /// The resources that the instance may have open.
     pub usage: Usage,
-    /// The first catalog revision in which one of them has lost its service. The catalog keeps this up to date.
+    /// The first catalog revision in which one of these resources has lost its service. The catalog keeps this up to
+    /// date.
     pub removal: Option<u64>,
 }
 
 /// The reason for a duty. The holder's node and an operator can end a duty of any kind.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum DutyKind {
-    /// The instance may run for longer than its name is reserved. Time ends the duty.
+    /// The instance may run for longer than its name is reserved. A timeout ends the duty.
     Timed,
     /// The service has manual failover.
     Manual,
@@ -89,18 +91,18 @@ pub enum DutyKind {
 pub enum Proof {
     /// These devices have switched the node off, and say that it is off.
     Devices(Level),
-    /// The time of the watchdog is over.
+    /// The timeout of the watchdog has expired.
     Watchdog,
-    /// The node says so.
+    /// The node itself reports it.
     Node,
-    /// An operator says so.
+    /// An operator confirms it.
     Operator,
 }
 
 /// The last proof for a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct ProofRecord {
-    /// The start of the agent that it is about.
+    /// The start of the agent that the proof is about.
     pub holder: Identity,
     /// The evidence.
     pub proof: Proof,
@@ -115,7 +117,7 @@ pub struct ProofRecord {
 /// A change of the state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum FenceChange {
-    /// Records or updates a duty, unless another node has it.
+    /// Records or updates a duty, unless another node holds it.
     Begin(Slot, Duty),
     /// Ends duties.
     Release {
@@ -123,12 +125,12 @@ pub enum FenceChange {
         holder: Identity,
         /// The instances, with the serial numbers of their duties.
         slots: Vec<(Slot, u64)>,
-        /// The evidence; none for an ordinary stop or the end of a time.
+        /// The evidence; none for an ordinary stop or a timeout.
         proof: Option<Proof>,
     },
     /// Sets whether a device gives proof for a node.
     Trust(DeviceName, NodeName, bool),
-    /// Sets whether a device may have its outlet for a node off.
+    /// Sets whether a device's outlet for a node may be switched off.
     Outlet(DeviceName, NodeName, bool),
     /// Begins a test, with its [`FenceState::test_level`].
     BeginTest(Identity, u32),
@@ -166,7 +168,8 @@ impl fmt::Display for Proof {
 }
 
 impl FenceState {
-    /// Replaces the devices. Distrust outlasts a change of a device, and passes to the devices that replace it, however late.
+    /// Replaces the devices. A distrusted device stays distrusted when it changes, and so do its replacements, however
+    /// late they come.
     pub(super) fn configure(&mut self, config: Arc<FenceConfig>) {
         for (name, node) in core::mem::take(&mut self.distrusted) {
             let (old, new) = (self.config.levels_of(&node).concat(), config.levels_of(&node).concat());
@@ -196,7 +199,7 @@ impl FenceState {
         suspects.take_while(move |(name, _)| name == service).map(|(_, node)| node)
     }
 
-    /// Returns the changes that end those doubts about a node.
+    /// Returns the changes that clear a node as a suspect and as a former node.
     #[must_use]
     pub fn clearances(&self, node: &NodeName) -> Vec<FenceChange> {
         let suspects =
@@ -226,8 +229,8 @@ impl FenceState {
         self.outlets.iter().any(|(_, at)| at == node)
     }
 
-    /// Returns the levels that may fence a node: the trusted ones. A test on which no instance depends takes its own level,
-    /// or else the others, if any.
+    /// Returns the levels that may fence a node: the trusted levels. A test on which no instance depends uses its own
+    /// level, or else the distrusted levels, if any.
     #[must_use]
     pub fn usable_levels(&self, node: &NodeName) -> Vec<Level> {
         let is_trusted =
@@ -257,7 +260,7 @@ impl FenceState {
 
     /// Applies a change, and returns its line for the history. A proof also holds for instances in maintenance (`kept`).
     ///
-    /// The word of a node in maintenance does not, since its operator may start them again.
+    /// The report of a node in maintenance does not hold for them, since its operator may start them again.
     pub fn apply(
         &mut self,
         now: WallTime,
@@ -308,7 +311,7 @@ impl FenceState {
                 self.outlets.remove(&(device, node));
                 None
             }
-            // Two tests could not tell which device has taken which node.
+            // Two tests at once could not show which device has switched off which node.
             FenceChange::BeginTest(..) if !self.tests.is_empty() => None,
             FenceChange::BeginTest(target, level) => {
                 self.test_level = level;

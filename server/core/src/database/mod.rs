@@ -25,9 +25,9 @@ use crate::{
 pub const EPOCHS_SKIPPED: u64 = 1_000_000_000;
 /// A clock that shows less than this, the year 2001, is not set.
 const PLAUSIBLE_MILLIS: u64 = 1_000_000_000_000;
-/// Most difference between the clocks of two machines that counts as skew.
+/// Maximum difference between the clocks of two machines that counts as skew.
 const CLOCK_SKEW_SECONDS: u64 = 1000;
-/// Lead over the clock below which a number is taken for recent, and not for skew.
+/// A number that is ahead of the clock by less than this counts as recent, and not as skew.
 const RECENT_SECONDS: u64 = 5;
 /// Longest result of [`delay_before_skip`].
 const MAX_DELAY_MILLIS: u64 = 10_000;
@@ -41,14 +41,16 @@ pub fn delay_before_skip(known: Epoch, now: WallTime) -> Duration {
     Duration::from_millis(if now.0 >= PLAUSIBLE_MILLIS && millis <= MAX_DELAY_MILLIS { millis } else { 0 })
 }
 
-/// Returns whether an epoch shows a restore or a forced cluster within the last `age`. Only these take epochs from the clock.
+/// Returns whether an epoch indicates a restore or a forced cluster within the last `age`. Only these take epochs from
+/// the clock.
 #[must_use]
 pub fn was_skipped_within(epoch: Epoch, now: WallTime, age: Duration) -> bool {
     let first = (now.0 / 1000).saturating_sub(age.as_secs() + 1);
     now.0 >= PLAUSIBLE_MILLIS && (first..=(now.0 + MAX_DELAY_MILLIS) / 1000).contains(&epoch.0)
 }
 
-/// Returns a number above all that another copy of a counter may have reached from `known`, at less than `per_second` (D4).
+/// Returns a number above any that another copy of a counter may have reached from `known`, at a rate below
+/// `per_second` (D4).
 ///
 /// A fixed step would give the same numbers twice when one backup is restored twice. So the number comes from the clock, if it can.
 #[must_use]
@@ -56,7 +58,7 @@ pub fn skip_numbers(known: u64, now: WallTime, per_second: u64) -> u64 {
     let clock = now.0.saturating_mul(per_second) / 1000;
     match (now.0 >= PLAUSIBLE_MILLIS, known.checked_sub(clock)) {
         (true, None) => clock,
-        // A forced cluster can find a restore of a moment ago in the part of its log that it had not applied.
+        // A forced cluster can find a very recent restore in the unapplied part of its log.
         (true, Some(lead)) if lead / per_second < RECENT_SECONDS => known + RECENT_SECONDS * per_second,
         // The clock must overtake the number soon, or the next disaster would lower it.
         (true, Some(lead)) if lead / per_second < CLOCK_SKEW_SECONDS => known + CLOCK_SKEW_SECONDS * per_second,
@@ -64,7 +66,7 @@ pub fn skip_numbers(known: u64, now: WallTime, per_second: u64) -> u64 {
     }
 }
 
-/// All that the cluster remembers.
+/// The contents of the cluster database.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Database {
     /// The newest grant.
@@ -75,28 +77,29 @@ pub struct Database {
     pub rules: Rules,
     /// The history.
     pub history: History,
-    /// Refused calls. They are apart, so that a flood of them displaces nothing else (A14).
+    /// Refused calls. They have a separate history, so that a flood of them displaces no other records (A14).
     pub refusals: History,
     /// Rises with each change.
     pub revision: u64,
 }
 
-/// Cluster-wide rules: the operators' decisions, and what a new coordination state must know about the last one.
+/// Cluster-wide rules: the operators' decisions, and the facts that a new coordination state needs about the previous
+/// one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Rules {
     /// How voters are chosen.
     pub policy: VoterPolicy,
-    /// How long voters that are missing keep their place; as each agent is configured when none.
+    /// How long missing voters keep their place; none for the setting of each agent.
     pub voter_grace: Option<Duration>,
     /// Evicted nodes.
     pub evictions: Evictions,
-    /// Grants of lower epochs are worth nothing: these may have been granted before a restore, or elsewhere.
+    /// Grants of lower epochs are invalid: these epochs may have been granted before a restore, or elsewhere.
     pub least_epoch: Epoch,
     /// No session lasts for longer than this after its last sign of life.
     pub longest_ttl: Duration,
     /// The service catalog.
     pub catalog: Arc<Catalog>,
-    /// Who may do what.
+    /// The access control state.
     pub access: Arc<AccessState>,
     /// The features that the cluster uses.
     pub features: Features,
@@ -201,14 +204,14 @@ impl Database {
         self.note_by(wall, kind, None);
     }
 
-    /// Adds what a caller did or tried to its history.
+    /// Adds a caller's action or refused call to the matching history.
     pub fn note_by(&mut self, wall: WallTime, kind: RecordKind, author: Option<Author>) {
         let history = if matches!(kind, RecordKind::Refused { .. }) { &mut self.refusals } else { &mut self.history };
         history.push_by(wall, self.epoch, kind, author);
     }
 
-    /// Takes over a backup, and keeps the history. With a backup of this cluster (`own`) the present history continues
-    /// that of the backup. Otherwise the history of the backup comes first, then the present one.
+    /// Restores a backup, and keeps the history. With a backup of this cluster (`own`) the current history continues
+    /// that of the backup. Otherwise the history of the backup comes first, then the current history.
     pub fn restore(&mut self, wall: WallTime, backup: Self, made: WallTime, own: bool) {
         let former_nodes = (!own && backup.uses_proofs()).then(|| backup.known_nodes());
         let Self {

@@ -12,60 +12,60 @@ use crate::{
     types::{CauseKind, Duration, Epoch, NodeName, ViewId, ViewRecord, VoterPolicy, WallTime},
 };
 
-/// Most records kept; the oldest go first (L1).
+/// Maximum number of stored records. The oldest are dropped first (L1).
 pub const MAX_RECORDS: usize = 4096;
-/// Most bytes of all of them together, about as they are stored.
+/// Maximum total size of the records in bytes, approximately as they are stored.
 pub const MAX_HISTORY_BYTES: usize = 4 * 1024 * 1024;
-/// Most records of refused calls.
+/// Maximum number of records of refused calls.
 pub const MAX_REFUSALS: usize = 1024;
 /// The size of a record without texts.
 const RECORD_BYTES: usize = 64;
-/// Most names, and most causes, of one record.
+/// Maximum number of names, and of causes, in one record.
 pub const MAX_NAMES: usize = 64;
-/// How the text of an action begins that changed the access rules.
+/// Prefix of the text of an action that changed the access rules.
 pub(super) const ACCESS: &str = "access: ";
-/// Most bytes of a cause.
+/// Maximum length of a cause, in bytes.
 const MAX_CAUSE: usize = 256;
 
-/// Something that happened.
+/// An entry of the history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Record {
     /// Rises by one with each record.
     pub number: u64,
     /// Clock time of the node that recorded it, for display only.
     pub time: WallTime,
-    /// The epoch that it came with, or under.
+    /// The epoch that the event began, or under which it happened.
     pub epoch: Epoch,
     /// The recorded event.
     pub kind: RecordKind,
-    /// The caller that asked for it.
+    /// The caller that requested the change.
     pub author: Option<Author>,
 }
 
 /// The recorded event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RecordKind {
-    /// A view came about.
+    /// A view was formed.
     View {
         /// The view.
         id: ViewId,
-        /// How many members it has.
+        /// Number of members.
         members: u32,
         /// Nodes that joined, at most 64.
         came: Vec<NodeName>,
         /// Nodes that left, at most 64.
         went: Vec<NodeName>,
-        /// Why, in plain words.
+        /// The causes, as text.
         causes: Vec<String>,
     },
     /// Quorum was granted.
     Granted {
-        /// To this view.
+        /// The view that received the grant.
         view: ViewId,
-        /// Handed out by this node.
+        /// The primary of the grant.
         primary: NodeName,
     },
-    /// Voters are chosen otherwise.
+    /// The policy for choosing voters changed.
     Policy(VoterPolicy),
     /// How long missing voters keep their place; none for the setting of each agent.
     VoterGrace(Option<Duration>),
@@ -76,12 +76,13 @@ pub enum RecordKind {
         /// The reason.
         reason: String,
     },
-    /// A node may come back.
+    /// The eviction of a node was lifted.
     Readmitted {
         /// Its name.
         name: NodeName,
     },
-    /// Services were defined, removed, stopped or started, nodes drained: each in a few words, at most 64 of them.
+    /// Services were defined, removed, stopped or started, or nodes were drained. Holds a short summary of each edit,
+    /// at most 64.
     Catalog(Vec<String>),
     /// The access rules changed, or an operator did something that has no other record.
     Action(String),
@@ -96,12 +97,12 @@ pub enum RecordKind {
     Restored {
         /// When the backup was made.
         made: WallTime,
-        /// The highest epoch in it.
+        /// The highest epoch in the backup.
         epoch: Epoch,
     },
     /// An operator created a new cluster from a minority.
     Forced {
-        /// By the agent of this node.
+        /// The node whose agent did it.
         by: NodeName,
     },
 }
@@ -114,7 +115,7 @@ impl RecordKind {
     }
 }
 
-/// The records that are kept, oldest first.
+/// The stored records, oldest first.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct History {
     records: VecDeque<Record>,
@@ -123,7 +124,7 @@ pub struct History {
 }
 
 impl Record {
-    /// About how many bytes it takes.
+    /// Returns the approximate size of the record, in bytes.
     fn bytes(&self) -> usize {
         let names = |names: &[NodeName]| names.iter().map(|name| name.as_str().len() + 2).sum::<usize>();
         let texts = match &self.kind {
@@ -156,7 +157,7 @@ impl History {
         self.next
     }
 
-    /// The records that are kept, oldest first.
+    /// Returns the stored records, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Record> {
         self.records.iter()
     }
@@ -180,8 +181,8 @@ impl History {
         }
     }
 
-    /// Returns the position of the record to drop, so that a flood from one source displaces only its own records (A15). Each
-    /// account is a source, and so are the notes of agents, and all other records.
+    /// Returns the position of the record to drop, so that a flood from one source displaces only its own records
+    /// (A15). Each account is a source. The notes of agents form one source, and all other records form another.
     fn oldest_of_largest_source(&self, by_count: bool) -> usize {
         let mut sources: BTreeMap<_, (usize, Reverse<usize>)> = BTreeMap::new();
         for (at, record) in self.records.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Fencing in the successor of a lost cluster: a forced cluster, or a new one that restores its backup (F1).
+//! Fencing in the successor of a lost cluster: a forced cluster, or a new cluster that restores its backup (F1).
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -45,7 +45,8 @@ impl Database {
         self.recent_members().chain(named).chain(holders.map(|holder| &holder.name)).cloned().collect()
     }
 
-    /// Makes a forced cluster wait for the nodes of the old one. Its unfinished work on devices is dropped.
+    /// Makes a forced cluster wait for the nodes of the old cluster. Drops the old cluster's unfinished work on
+    /// devices.
     pub fn await_former_nodes(&mut self, voters: impl IntoIterator<Item = NodeName>) {
         if self.uses_proofs() {
             let nodes = self.known_nodes().into_iter().chain(voters).collect();

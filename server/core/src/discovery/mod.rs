@@ -1,9 +1,8 @@
-//! Discovery: the addresses at which peers may be. The handshake decides which node really answers there.
+//! Peer discovery: collects the addresses at which peers may be. The handshake decides which node really answers there.
 //!
-//! Needed links use the known endpoints of a peer, from its introduction or from reports. Addresses from other sources
-//! are dialled only while no known node answers there, so a settled cluster dials nothing. Peers that were lost from a
-//! view stay targets after everything else about them is forgotten, so the two sides of a partition find each other
-//! again.
+//! Needed links use the known endpoints of a peer, from its handshake or from reports. Addresses from other sources are
+//! dialled only while no known node answers there, so a settled cluster dials nothing. Peers that were lost from a view
+//! stay targets after everything else about them is forgotten, so the two sides of a partition find each other again.
 
 mod probes;
 
@@ -22,13 +21,13 @@ use probes::Probes;
 /// The source with the addresses that the members had before this node started.
 pub const REMEMBERED: &str = "remembered";
 
-/// Most addresses taken from one source (L1).
+/// Maximum number of addresses taken from one source (L1).
 const SOURCE_LIMIT: usize = 4096;
-/// Most sources (L1).
+/// Maximum number of sources (L1).
 const SOURCES: usize = 64;
-/// Most addresses whose owners are remembered (L1).
+/// Maximum number of addresses whose owners are remembered (L1).
 const OWNERS: usize = 65_536;
-/// Most lost peers that are still looked for (L1).
+/// Maximum number of lost peers that are still searched for (L1).
 const LOST: usize = 1024;
 
 /// The known addresses of peers.
@@ -43,16 +42,16 @@ pub struct Discovery {
     probes: Probes,
 }
 
-/// A peer that is out of the view, not of its own will.
+/// A peer that dropped out of the view without leaving on purpose.
 #[derive(Clone, Debug)]
 struct Lost {
     addresses: Vec<Address>,
-    /// Whether this node was linked to it; if not, it is tried now and then only.
+    /// Whether this node had a link to the peer. If not, the peer is dialled only occasionally.
     linked: bool,
 }
 
 impl Discovery {
-    /// Knows only this node's own addresses; `start` selects the first address to try.
+    /// Creates the layer with only this node's own addresses. `start` selects the first address to try.
     pub fn new(own: impl Iterator<Item = Address>, start: u32) -> Self {
         Self {
             own: own.collect(),
@@ -64,7 +63,7 @@ impl Discovery {
         }
     }
 
-    /// New addresses from a source. They replace its earlier ones. Returns whether all of them fit.
+    /// Replaces the addresses of a source. Returns whether all of them fit.
     pub fn on_found(&mut self, source: String, mut addresses: Vec<Address>) -> bool {
         let whole =
             addresses.len() <= SOURCE_LIMIT && (self.sources.len() < SOURCES || self.sources.contains_key(&source));
@@ -75,7 +74,7 @@ impl Discovery {
         whole
     }
 
-    /// A peer introduced itself, at the address that was dialled if one was.
+    /// Records a peer as the owner of its endpoints, and of the dialled address, if any.
     pub fn on_greeted(&mut self, hello: &Hello, dialled: Option<Address>) {
         let endpoints = hello.endpoints.iter().map(|(_, address)| address.clone());
         for address in endpoints.chain(dialled) {
@@ -85,28 +84,28 @@ impl Discovery {
         }
     }
 
-    /// An address leads back to this node.
+    /// Records that an address leads back to this node.
     pub fn on_myself(&mut self, address: Address) {
         if self.own.len() < SOURCE_LIMIT {
             self.own.insert(address);
         }
     }
 
-    /// A peer is out of the view, not of its own will; `linked` tells whether this node had a link to it.
+    /// Records a peer that dropped out of the view without leaving on purpose. `linked` is whether this node had a link
+    /// to it.
     pub fn on_lost(&mut self, peer: NodeName, addresses: Vec<Address>, linked: bool) {
         if self.lost.len() < LOST {
             self.lost.insert(peer, Lost { addresses, linked });
         }
     }
 
-    /// A peer joined the view, or need not be searched for any more.
+    /// Stops searching for a peer, because it joined the view or is no longer needed.
     pub fn on_settled(&mut self, peer: &NodeName) {
         self.lost.remove(peer);
     }
 
-    /// The addresses to be connected to because of what sources found and who was lost, each with its owner when known;
-    /// those without one are to be tried a few at a time.
-    /// Those who are `known` need not be looked for and are left out.
+    /// Returns the addresses to dial, from the sources and from lost peers, each with its owner if known. Addresses
+    /// without an owner are to be tried a few at a time. Leaves out the addresses of `known` peers.
     pub fn targets(&self, known: impl Fn(&NodeName) -> bool) -> BTreeMap<Address, Option<NodeName>> {
         let mut targets = BTreeMap::new();
         for address in self.sources.values().flatten().filter(|address| !self.own.contains(*address)) {
@@ -133,7 +132,7 @@ impl Discovery {
         self.sources.iter().any(|(source, addresses)| source != REMEMBERED && addresses.is_empty())
     }
 
-    /// Takes the members that had these addresses last, before this node started.
+    /// Sets the members that had these addresses last, before this node started.
     pub fn set_former_owners(&mut self, owners: BTreeMap<Address, NodeName>) {
         self.former_owners = owners;
     }
@@ -146,7 +145,7 @@ impl Discovery {
         }
     }
 
-    /// The addresses without a known owner that are tried now.
+    /// Returns the addresses without a known owner to try now.
     pub fn tried(&mut self, now: Instant, strange: &BTreeSet<Address>) -> &BTreeSet<Address> {
         self.probes.choose(now, strange)
     }

@@ -1,4 +1,4 @@
-//! The choice of addresses to try at which no known node answers.
+//! Chooses which addresses without a known node to dial next.
 //!
 //! A few addresses are tried at a time, and others in the next turn. Any node that answers knows the others, so trying
 //! all addresses would only create unneeded links. Each node starts at a different address, so nodes that start
@@ -11,21 +11,21 @@ use crate::types::{Address, Duration, Instant};
 
 /// How many addresses are tried in a turn.
 const PROBES: usize = 4;
-/// How long each is tried before others have their turn.
+/// Length of a turn, after which other addresses are tried.
 const TURN: Duration = Duration::from_secs(2);
 
-/// The addresses whose turn it is.
+/// The addresses of the current turn.
 #[derive(Clone, Debug)]
 pub struct Probes {
     chosen: BTreeSet<Address>,
     last: Option<Address>,
     until: Instant,
-    /// Where to begin, as a share of all in 2^32.
+    /// Position of the first address to try, as a fraction of 2^32.
     start: u32,
 }
 
 impl Probes {
-    /// No turn yet; `start` says where the first begins.
+    /// Creates the state before the first turn. `start` says where that turn begins.
     pub fn new(start: u32) -> Self {
         Self { chosen: BTreeSet::new(), last: None, until: Instant::ZERO, start }
     }
@@ -46,7 +46,7 @@ impl Probes {
         &self.chosen
     }
 
-    /// The address after the last chosen one, continuing at the start.
+    /// Returns the address after the last chosen address, wrapping around at the end.
     fn next(&self, unknown: &BTreeSet<Address>) -> Option<Address> {
         let next = match &self.last {
             Some(last) => unknown.range((Bound::Excluded(last), Bound::Unbounded)).next(),

@@ -1,13 +1,13 @@
-//! The reasons of a transition, as text.
+//! Explains why a view changes: the causes of a transition, and their summary as text.
 
 use alloc::{format, string::String, vec::Vec};
 
 use super::Integration;
 use crate::types::{Cause, CauseKind, Identity, NodeName, Sighting};
 
-/// Most sightings named for one node.
+/// Maximum number of sightings listed for one node.
 const SIGHTINGS: usize = 8;
-/// Most causes spelled out in a summary.
+/// Maximum number of causes spelled out in a summary.
 const SPELLED_OUT: usize = 4;
 
 impl Integration {
@@ -47,7 +47,7 @@ impl Integration {
         Cause { sightings: self.sightings(name), ..cause(CauseKind::Lost, name) }
     }
 
-    /// The nodes that lost a node, with the channel and the failure.
+    /// Returns the nodes that report the loss of a node, each with the channel and the failure.
     fn sightings(&self, name: &NodeName) -> Vec<Sighting> {
         let mut sightings = Vec::new();
         for report in self.reports.iter().filter(|report| report.origin.name != *name) {

@@ -19,7 +19,7 @@ pub enum Effect {
         /// The message.
         payload: Payload,
     },
-    /// Make the promised incarnation, the evictions and the cluster durable, then say so.
+    /// Make the promised incarnation, the evictions and the cluster durable, then confirm the write.
     Persist {
         /// Number of the write.
         number: u64,
@@ -32,7 +32,7 @@ pub enum Effect {
         /// The features that this cluster uses.
         features_used: Features,
     },
-    /// The cluster uses more features than before: these.
+    /// The set of features that the cluster uses has grown to this.
     FeaturesUsed(Features),
     /// The needed links, with the addresses of their peers and the nodes that may relay.
     Want {
@@ -58,11 +58,11 @@ pub enum Effect {
         /// The reason as text.
         summary: String,
     },
-    /// A view was installed, or one was learned of (V4).
+    /// A view was installed here, or learned from another node (V4).
     View {
         /// The view.
         view: Arc<ViewRecord>,
-        /// Whether it was installed here, now.
+        /// Whether the view was just installed here.
         installed: bool,
     },
     /// Every member has installed the view.
@@ -89,19 +89,19 @@ pub enum Effect {
         /// The reason as text.
         why: String,
     },
-    /// Look again at this time.
+    /// Arm the timer for processing the collected reports.
     ArmBatch {
         /// The time.
         at: Instant,
     },
-    /// Look at the transition at this time.
+    /// Arm the timer of the transition.
     ArmTransition {
         /// Only the token armed last counts.
         token: u64,
         /// The time.
         at: Instant,
     },
-    /// Stop waiting to be let go at this time.
+    /// Arm the timeout for the others' agreement to this node's leaving.
     ArmLeave {
         /// The time.
         at: Instant,
@@ -123,13 +123,13 @@ pub enum Effect {
 /// A link that is needed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Want {
-    /// The last known introduction of the peer.
+    /// The last known identity of the peer.
     pub identity: Identity,
-    /// Where it can be reached.
+    /// The addresses of the peer.
     pub endpoints: Vec<(Network, Address)>,
-    /// Neighbours that may relay to it.
+    /// Neighbours that may relay to the peer.
     pub relays: Vec<NodeName>,
-    /// Whether it must be noticed soon if the peer falls silent.
+    /// Whether silence of the peer must be noticed soon.
     pub prompt: bool,
 }
 

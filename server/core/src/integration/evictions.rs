@@ -12,26 +12,26 @@ use crate::{
     wire::{Eviction, Payload},
 };
 
-/// Most names with a word on them; the lifting with the lowest stamp gives way (L1).
+/// Maximum number of names with an entry. When it is reached, the readmission with the lowest stamp is dropped (L1).
 pub const LIMIT: usize = 4096;
 
-/// The newest word on each name.
+/// The newest eviction or readmission of each name.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Evictions {
     entries: BTreeMap<NodeName, Eviction>,
 }
 
-/// Why an eviction or a lifting was not taken.
+/// Reason why an eviction or a readmission was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum NotTaken {
-    /// The name is evicted already, or is not.
+    /// The name is already in the requested state.
     WrongState,
     /// Too many names.
     TooMany,
 }
 
 impl Evictions {
-    /// The durable entries.
+    /// Creates the set from the stored entries.
     pub fn new(entries: Vec<Eviction>) -> Self {
         Self { entries: entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect() }
     }
@@ -47,7 +47,7 @@ impl Evictions {
         if self.merge(entry.clone()) { Ok(entry) } else { Err(NotTaken::TooMany) }
     }
 
-    /// Takes in a word from elsewhere. Returns whether it is new.
+    /// Merges an entry from elsewhere. Returns whether it is new.
     pub fn merge(&mut self, entry: Eviction) -> bool {
         if !self.lacks(&entry) {
             return false;
@@ -60,8 +60,8 @@ impl Evictions {
         true
     }
 
-    /// Whether an entry is newer than the known one for its name, and fits. Of two entries with the same stamp the
-    /// eviction wins, then the greater reason, so all nodes keep the same one.
+    /// Whether an entry is newer than the known entry for its name, and fits. Of two entries with the same stamp the
+    /// eviction wins, then the greater reason, so all nodes keep the same entry.
     pub fn lacks(&self, entry: &Eviction) -> bool {
         match self.entries.get(&entry.name) {
             Some(known) => (known.stamp, known.evicted, &known.reason) < (entry.stamp, entry.evicted, &entry.reason),
@@ -95,24 +95,24 @@ impl Evictions {
         self.entries.get(name).filter(|entry| entry.evicted).map(|entry| entry.reason.as_str())
     }
 
-    /// All that is known, by name.
+    /// Iterates over all entries, by name.
     pub fn iter(&self) -> impl Iterator<Item = &Eviction> {
         self.entries.values()
     }
 
-    /// All that is known.
+    /// Returns all entries.
     pub fn all(&self) -> Vec<Eviction> {
         self.entries.values().cloned().collect()
     }
 
-    /// Whether nothing is known.
+    /// Whether there are no entries.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 }
 
 impl Integration {
-    /// An operator evicts a node, or lifts its eviction. Returns the number of the write that makes it durable.
+    /// Evicts a node for an operator, or lifts its eviction. Returns the number of the write that makes this durable.
     pub fn evict(
         &mut self,
         now: Now,
@@ -126,7 +126,7 @@ impl Integration {
         Ok(self.writes)
     }
 
-    /// Entries from other nodes. New ones are passed on.
+    /// Merges entries from other nodes, and forwards the new entries.
     pub fn on_evictions(&mut self, now: Now, news: Vec<Eviction>, out: Out<'_>) {
         let news: Vec<Eviction> = news.into_iter().filter(|entry| self.evictions.merge(entry.clone())).collect();
         if !news.is_empty() {
@@ -134,7 +134,7 @@ impl Integration {
         }
     }
 
-    /// Makes news durable, puts them in force and passes them on.
+    /// Persists new entries, enforces them and forwards them.
     fn spread(&mut self, now: Now, news: &[Eviction], out: Out<'_>) {
         self.persist(out);
         for (name, _) in self.peers.iter().filter(|(_, peer)| peer.up) {

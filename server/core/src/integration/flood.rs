@@ -1,10 +1,10 @@
-//! How news spread: from neighbour to neighbour among members that watch each other, at once, to each that does not
-//! have them yet.
+//! Floods reports and views through the cluster. A member forwards them at once to each neighbour in the overlay that
+//! does not have them yet.
 //!
 //! The overlay connects all members by many short paths. So a node with links to all members need not forward
-//! everything: it hears each node's own reports on their common link. A node outside the view receives everything. At a
-//! new link, and when two linked nodes begin to watch each other, both exchange summaries, and each receives what it
-//! lacks. So no earlier news are missing.
+//! everything: it receives each node's own reports on their common link. A node outside the view receives everything.
+//! At a new link, and when two linked nodes begin to watch each other, both exchange summaries, and each receives what
+//! it lacks. So no earlier update is missing.
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
@@ -18,17 +18,17 @@ use crate::{
     wire::{Payload, Report, Stamp},
 };
 
-/// Most views of other nodes kept for reading their reports (L1).
+/// Maximum number of other nodes' views that are stored to interpret their reports (L1).
 const FOREIGN_VIEWS: usize = 256;
 
 impl Integration {
-    /// A summary of what this node knows.
+    /// Builds a summary of this node's view and known reports.
     pub(super) fn summary(&self, ask: bool) -> Payload {
         let view = self.current.as_ref().map(|view| view.id.clone());
         Payload::Summary { view, stamps: self.reports.stamps(), ask }
     }
 
-    /// A peer sent a summary. It receives what it lacks: reports, and the views to which they refer.
+    /// Handles a peer's summary. Sends the peer the reports that it lacks, and the views to which they refer.
     pub(super) fn on_summary(&self, from: &NodeName, view: Option<&ViewId>, stamps: &[Stamp], ask: bool, out: Out<'_>) {
         let mut send = |payload: Payload| out.push(Effect::Send { peer: from.clone(), payload });
         let news = self.reports.newer_than(stamps);
@@ -74,7 +74,7 @@ impl Integration {
         }
     }
 
-    /// Views to which the reports of other nodes refer. They are passed on to nodes that may need them.
+    /// Handles views to which the reports of other nodes refer. Forwards them to nodes that may need them.
     pub(super) fn on_views(&mut self, now: Now, from: &NodeName, views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
         for view in views {
             let known = self.current.as_ref().is_some_and(|current| current.id == view.id)
@@ -119,7 +119,7 @@ impl Integration {
             for chunk in news.chunks(reports::CHUNK) {
                 out.push(Effect::Send { peer: name.clone(), payload: Payload::Reports(chunk.to_vec()) });
             }
-            // A node outside the view needs it for the reports that refer to it.
+            // A node outside the view needs the view to interpret the reports that refer to it.
             let strange = |view: &&Arc<ViewRecord>| !peer.told && !view.contains(&peer.identity);
             if let Some(view) = self.current.as_ref().filter(strange)
                 && news.iter().any(|report| report.view.as_ref() == Some(&view.id))
@@ -130,13 +130,13 @@ impl Integration {
         }
     }
 
-    /// Whether a peer must receive all news. Members that watch each other forward news to all others, so other links
-    /// need not. A node outside the view must receive everything.
+    /// Whether a peer must receive all updates. Members that watch each other forward updates to all others, so other
+    /// links need not. A node outside the view must receive everything.
     pub(super) fn is_close(&self, peer: &Identity) -> bool {
         self.current.as_ref().is_none_or(|view| !view.contains(peer)) || self.watches(&peer.name)
     }
 
-    /// Recomputes the neighbours that receive all news. New neighbours exchange what they know.
+    /// Recomputes the neighbours that receive all updates. New neighbours exchange summaries.
     pub(super) fn draw_close(&mut self, out: Out<'_>) {
         let close = |peer: &Peer| self.is_close(&peer.identity);
         let changed = |(_, peer): &(&NodeName, &Peer)| peer.up && close(peer) != peer.close;
@@ -168,7 +168,7 @@ mod tests {
         Identity { name, id: NodeId::default(), boot: Boot { count: 1, id: [0; 16] } }
     }
 
-    /// `n0`, which has a link to each of `links` others.
+    /// Returns the node `n0`, with a link to each of `links` other nodes.
     fn node(links: usize) -> Integration {
         let mut node =
             Integration::new(&Settings::new("c", identity(0), vec![]), Incarnation(0), vec![], None, <_>::default());
@@ -178,7 +178,7 @@ mod tests {
         node
     }
 
-    /// The node installs a view of the first `members` nodes. Returns the nodes that it asks for summaries.
+    /// Installs a view of the first `members` nodes. Returns the nodes that the node asks for summaries.
     fn install(node: &mut Integration, members: usize) -> Vec<NodeName> {
         let id = ViewId { incarnation: Incarnation(members as u64), controller: identity(0).name };
         let member = |identity| Member { identity, since: Incarnation(1) };

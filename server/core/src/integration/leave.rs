@@ -1,4 +1,5 @@
-//! Leaving the cluster: the others need no detection, and the node waits until they have agreed.
+//! Graceful departure from the cluster: the others need no failure detection, and the node waits until they have
+//! agreed.
 
 use alloc::string::String;
 
@@ -6,7 +7,7 @@ use super::{Effect, Integration, Peer, Stage, effect::Out};
 use crate::types::{NodeName, Now};
 
 impl Integration {
-    /// Leaves the cluster cleanly: the others need no detection.
+    /// Starts to leave the cluster gracefully, so that the others need no failure detection.
     pub fn on_leave(&mut self, now: Now, out: Out<'_>) {
         if self.leaving {
             return;
@@ -18,14 +19,14 @@ impl Integration {
         self.arm_batch(now, out);
     }
 
-    /// The others did not agree in time.
+    /// Departs without confirmation, because the others did not agree in time.
     pub fn on_leave_timeout(&mut self, out: Out<'_>) {
         if self.leaving {
             self.depart(false, out);
         }
     }
 
-    /// No linked node has to agree any more: there is none, or all of them are leaving, too.
+    /// Departs if no linked node has to agree any more: there is none, or all of them are leaving too.
     pub(super) fn check_departure(&mut self, out: Out<'_>) {
         let stays =
             |(name, peer): (&NodeName, &Peer)| peer.up && self.reports.get(name).is_none_or(|report| !report.leaving);

@@ -1,4 +1,5 @@
-//! The map: the next view that a node proposes. Equal reports lead to equal maps on all nodes.
+//! Computes the map: the member list that a node proposes for the next view. Equal reports lead to equal maps on all
+//! nodes.
 //!
 //! Nodes are *connected* when a path of reported links leads to them. A link that either end reports as lost does not
 //! count. The connected nodes are sorted into groups. The view of the best-ranked node is the base view: its overlay
@@ -12,9 +13,9 @@
 //!   group is well connected. Half are enough when a common neighbour can relay between the others, so a path that
 //!   loses long packets keeps no node out.
 //! - Nodes that share another view join together, when two thirds of all paths to their future watchers are good. While
-//!   as many paths may still become good, all of them wait, so a group is not torn apart because one of its members is
-//!   heard first. A smaller group does not tear it apart either: when all but one member have given up a node, the one
-//!   that still hears it stays with its own group.
+//!   that many paths may still become good, all of these nodes wait, so a group is not split because one of its members
+//!   is heard first. A smaller group does not split it either: when all members but one have given up a node, the
+//!   member that still hears this node stays with its own group.
 //!
 //! A node's map is the group that contains it. The remaining nodes are sorted in the same way, with the view of the
 //! best-ranked of them as the base view, until none is left.
@@ -54,12 +55,12 @@ impl Map {
         self.members.iter()
     }
 
-    /// Their names.
+    /// The names of the members.
     pub fn names(&self) -> impl Iterator<Item = &NodeName> {
         self.members.iter().map(|identity| &identity.name)
     }
 
-    /// How many there are.
+    /// Returns the number of members.
     pub fn len(&self) -> usize {
         self.members.len()
     }
@@ -68,12 +69,12 @@ impl Map {
 /// The relation of a node outside the base view to the group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Entry {
-    /// It comes in.
+    /// The node joins.
     Comes,
-    /// Not now. It may join soon, together with the members of its view, or they may be more than the members that it
-    /// would join.
+    /// The node does not join now. It may join soon together with the members of its view, or these may outnumber the
+    /// group that it would join.
     Waits,
-    /// It does not; of a block, each is looked at alone.
+    /// The node does not join. The nodes of a block are then decided individually.
     Alone,
 }
 
@@ -85,12 +86,13 @@ struct Paths {
     good: usize,
     /// Not good yet, but no node permanently denies them.
     pending: usize,
-    /// Neither, but there is one through a common neighbour.
+    /// Neither good nor pending, but a common neighbour can relay.
     relayed: usize,
 }
 
-/// Whether a node joins that this many of `all` reach: two thirds, or half if all others can reach it through a common
-/// neighbour. In that case they have checked its identity, and would have refused a node that must stay out (U5).
+/// Whether a node may join when `reached` of `all` watchers reach it: two thirds, or half if all others can reach it
+/// through a common neighbour. In that case they have checked its identity, and would have refused a node that must
+/// stay out (U5).
 fn suffice(reached: usize, relayed: usize, all: usize) -> bool {
     reached > 0 && (reached * 3 >= all * 2 || reached * 2 >= all && reached + relayed >= all)
 }
@@ -116,13 +118,13 @@ pub struct Picture<'a> {
     current: Option<&'a Arc<ViewRecord>>,
     /// Views of other nodes.
     views: &'a BTreeMap<ViewId, Arc<ViewRecord>>,
-    /// The views among them that their controllers have reported: all members have installed them.
+    /// The views of other nodes that their controllers have reported. All members have installed these views.
     led: Vec<&'a Arc<ViewRecord>>,
     /// The overlay of the current view.
     overlay: &'a Overlay,
     /// Evicted nodes.
     evicted: Set,
-    /// Since when each node is in this node's cluster with the boot that it reports; `None` when it is not.
+    /// The incarnation since which each node, with its reported boot, is in this node's cluster; `None` if it is not.
     since: Vec<Option<Incarnation>>,
 }
 
@@ -145,7 +147,8 @@ impl<'a> Picture<'a> {
         if let Some(view) = current.filter(|view| view.members.len() > 1) {
             for (member, number) in view.members.iter().zip(overlay.numbers()) {
                 let report = reports.at(*number as usize).filter(|report| report.origin == member.identity);
-                // A node that has gone on to a later view reports itself since when it belongs to its cluster.
+                // For a node that has moved on to a later view, its own report says since when it belongs to its
+                // cluster.
                 let still = report.filter(|report| report.view.as_ref().is_none_or(|said| *said <= view.id));
                 since[*number as usize] = still.map(|_| member.since);
             }
@@ -195,7 +198,8 @@ impl<'a> Picture<'a> {
         seen
     }
 
-    /// The members of this node's view that watch each other while neither denies for good that it reaches the other.
+    /// Returns the pairs of members of this node's view that watch each other, where neither permanently denies
+    /// reaching the other.
     fn undecided(&self) -> Vec<(u32, u32)> {
         let present = self.present_members(self.current, self.overlay);
         let is_open = |a: usize, b: usize| present[a] && present[b] && self.reports.pending(a, b);
@@ -204,7 +208,8 @@ impl<'a> Picture<'a> {
         members(&present).flat_map(open).collect()
     }
 
-    /// The members of a view, whose overlay this is, that have reported with the boot that is in it.
+    /// Returns the members of a view that have reported with the boot that the view lists. `overlay` belongs to that
+    /// view.
     fn present_members(&self, view: Option<&Arc<ViewRecord>>, overlay: &Overlay) -> Set {
         let mut present = vec![false; self.roster().len()];
         for (member, &number) in view.iter().flat_map(|view| &view.members).zip(overlay.numbers()) {
@@ -214,7 +219,7 @@ impl<'a> Picture<'a> {
         present
     }
 
-    /// The last view that a node is known to have installed: the one that it reports, or a later one that the
+    /// Returns the last view that a node is known to have installed: the view that it reports, or a later view that the
     /// controller or this node knows.
     fn view_of(&self, number: usize) -> Option<&Arc<ViewRecord>> {
         let report = self.reports.at(number)?;
@@ -328,8 +333,8 @@ impl<'a> Picture<'a> {
         }
     }
 
-    /// Whether a member stays: at least a third of its watchers reach it. A member that answers, but is held back for
-    /// now, stays, since a new member may have watchers that remember an outage.
+    /// Whether a member stays: at least a third of its watchers reach it. A member that answers but is still on hold
+    /// stays, since a new member may have watchers that remember an outage.
     fn stays(&self, number: usize, overlay: &Overlay, left: &Set) -> bool {
         let sure = |watcher: &usize| !self.is_held(*watcher, number);
         let (reached, decided) = self.tally(number, overlay.watchers(number).filter(sure), left);
@@ -351,7 +356,7 @@ impl<'a> Picture<'a> {
             let own = Overlay::of_view(self.roster(), view);
             block.retain(|&number| self.stays(number, &own, left));
             let entry = match self.paths(block.iter(), overlay, left).entry() {
-                // One of many is not taken from them by fewer.
+                // A smaller group does not take a node away from a larger block.
                 Entry::Alone if block.len() > present => Entry::Waits,
                 entry => entry,
             };
@@ -379,10 +384,10 @@ impl<'a> Picture<'a> {
         paths
     }
 
-    /// New nodes must fit into the resulting group, or the next map would split it again. Of the future watchers of a
-    /// new node with a verdict, two thirds must reach it, or one third if it joins with its block. No member may fall
-    /// below its third because of new nodes that do not reach it. The node that fits worst stays out, with its block if
-    /// it is merely held back, and the others are checked again.
+    /// Removes newcomers that do not fit the resulting group, since the next map would split it again. Of a newcomer's
+    /// future watchers with a verdict, two thirds must reach it, or one third if it joins with its block. No member may
+    /// fall below its third because of newcomers that do not reach it. The node that fits worst stays out, with its
+    /// block if it is merely on hold, and the others are checked again.
     fn drop_misfits(&self, group: &mut Set, mut newcomers: Vec<usize>, blocks: &BTreeMap<usize, Entry>) {
         while !newcomers.is_empty() {
             let overlay = Overlay::new(self.roster(), members(group).map(|number| number as u32).collect());
@@ -419,7 +424,7 @@ impl<'a> Picture<'a> {
         }
     }
 
-    /// Whether two nodes do not reach each other only because one is still held back by the other.
+    /// Whether two nodes do not reach each other only because of a damping hold.
     fn is_held(&self, a: usize, b: usize) -> bool {
         self.reports.denied(a, b) && self.reports.pending(a, b)
     }
@@ -428,7 +433,7 @@ impl<'a> Picture<'a> {
         a == b || (self.reports.reaches(a, b) && self.reports.reaches(b, a))
     }
 
-    /// How many of the connected watchers reach a node, and how many have come to a verdict.
+    /// Counts the connected watchers that reach a node, and those that have a verdict.
     fn tally(&self, number: usize, watchers: impl Iterator<Item = usize>, left: &Set) -> (usize, usize) {
         let (mut reached, mut decided) = (0, 0);
         for watcher in watchers.filter(|&watcher| left[watcher]) {

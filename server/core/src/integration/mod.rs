@@ -1,12 +1,12 @@
-//! Integration: link facts in, agreed views out. It knows nothing of quorum.
+//! Integration, the membership layer: turns link states into agreed views. It knows nothing of quorum.
 //!
 //! ```text
 //!   link up, down, trusted; messages  -->  reports  -->  map  -->  transition  -->  views
 //!                                          (flooded)   (same at all)   (two phases)
 //! ```
 //!
-//! `reports` hold which nodes each node reaches. `map` computes the next view from them, and `transition` takes the
-//! members there. While nothing changes, this layer does nothing.
+//! `reports` stores which nodes each node reaches. `map` computes the next view from the reports, and `transition`
+//! makes the members agree on that view. While nothing changes, this layer does nothing.
 
 mod causes;
 mod effect;
@@ -49,42 +49,42 @@ use reports::Reports;
 use subjects::Mark;
 use transition::Stage;
 
-/// How long news are gathered before they are passed on and looked at.
+/// Time for which updates are collected before they are forwarded and evaluated.
 const BATCH: Duration = Duration::from_millis(10);
-/// The same for a node without a view. No node waits for its news, and there are many of them while many nodes start at
-/// once.
+/// Batch time of a node without a view. No node waits for its updates, and there are many updates while many nodes
+/// start at once.
 const FORMING_BATCH: Duration = Duration::from_millis(100);
-/// By how much longer for each report passed on just before: when many have news, most of it is out of date by the next
-/// batch, and comes from several sides.
+/// Extension of that batch time for each report that was just forwarded. When many nodes have updates, most are
+/// outdated by the next batch, and arrive from several sides.
 const CROWDED: Duration = Duration::from_millis(4);
-/// The largest extension.
+/// Maximum extension of the batch time.
 const CROWDED_MAX: Duration = Duration::from_millis(200);
-/// The longest age of an event that happened "just before".
+/// Maximum age of the last forwarding for it to extend the batch time.
 const RECENTLY: Duration = Duration::from_secs(1);
 /// How long an unreachable node is remembered.
 const FORGET: Duration = Duration::from_secs(60);
-/// How long a node is kept out at least that did not answer a transition, or could not make its promise durable.
+/// Minimum exclusion time of a node that did not answer a transition, or could not make its promise durable.
 const UNRESPONSIVE: Duration = Duration::from_secs(30);
 /// Heartbeats between two checks for changes that result from time alone.
 const LOOK_EVERY: u32 = 5;
 
-/// A peer as the link layer tells of it.
+/// The state of a peer, as the link layer reports it.
 #[derive(Clone, Hash, Debug)]
 struct Peer {
     identity: Identity,
     up: bool,
     trusted: bool,
-    /// Whether the peer does not answer just now, or has not yet since it was asked to hurry.
+    /// Whether the peer's answers are overdue, or it has not answered since it was asked for faster heartbeats.
     stale: bool,
     losses: Vec<(Option<Network>, Loss)>,
-    /// Whether it was sent this node's view of late.
+    /// Whether the peer was recently sent this node's view.
     told: bool,
-    /// Whether it is passed all news, or this node's own alone.
+    /// Whether the peer receives all updates, and not only this node's own.
     close: bool,
 }
 
 impl Peer {
-    /// A peer that is met, or heard of, now.
+    /// Creates the state of a newly known peer.
     fn new(identity: Identity, up: bool) -> Self {
         Self { identity, up, trusted: false, stale: false, losses: Vec::new(), told: false, close: false }
     }
@@ -119,13 +119,13 @@ pub struct Integration {
     marks: BTreeMap<NodeName, Mark>,
     unconnected: BTreeMap<NodeName, Instant>,
     evictions: Evictions,
-    /// Nodes that did not answer a transition, and since when; this node itself, when its disk did not.
+    /// Nodes that did not answer a transition, and since when. Includes this node if its disk did not answer.
     unresponsive: BTreeMap<NodeName, Instant>,
     /// Peers that will soon count as reached, and when.
     expected: BTreeMap<NodeName, Instant>,
-    /// Whether peers are needed urgently. Then members that did not answer soon get another chance.
+    /// Whether peers are needed urgently. If so, members that did not answer are excluded only briefly.
     urgent: bool,
-    /// Until when more of the nodes that fell silent together may be noticed.
+    /// Until when further nodes of a simultaneous outage may be reported as silent.
     silences_until: Instant,
     sought: BTreeSet<NodeName>,
     /// The peers whose silence is noticed soon.
@@ -135,9 +135,9 @@ pub struct Integration {
     in_view: bool,
     stable: bool,
     promised: Incarnation,
-    /// Until when a seat that has moved may wait to hear of all members.
+    /// Until when a seat that has moved may wait for the reports of all members.
     resuming: Option<Instant>,
-    /// The reports of this node have higher numbers.
+    /// All reports of this node have higher numbers than this.
     last_report: u64,
     history: History,
     foreign: BTreeMap<ViewId, Arc<ViewRecord>>,
@@ -151,7 +151,7 @@ pub struct Integration {
     stage: Stage,
     passed_over: BTreeSet<NodeName>,
     token: u64,
-    /// The number of the newest write, and of the newest durable one.
+    /// The numbers of the newest write, and of the newest durable write.
     writes: u64,
     durable: u64,
     batch_due: bool,
@@ -163,7 +163,7 @@ pub struct Integration {
 }
 
 impl Integration {
-    /// A node without view that once promised `promised`.
+    /// Creates the layer of a node without a view, whose highest promise was `promised`.
     pub fn new(
         settings: &Settings,
         promised: Incarnation,
@@ -224,19 +224,19 @@ impl Integration {
         }
     }
 
-    /// The node starts.
+    /// Handles the start of the node.
     pub fn on_start(&mut self, now: Now, out: Out<'_>) {
         self.form_until = now.at + self.form_time;
         out.push(Effect::Refuse { evicted: self.evictions.in_force() });
         self.arm_batch(now, out);
     }
 
-    /// A link is up. Both ends exchange summaries, and what the other lacks.
+    /// Handles a link that came up. Both ends exchange summaries, and then what the other end lacks.
     pub fn on_link_up(&mut self, now: Now, hello: &Hello, out: Out<'_>) {
         let identity = hello.identity.clone();
         let name = identity.name.clone();
         let close = self.is_close(&identity);
-        // A seat that has moved counted as reached all the while.
+        // A seat that has moved counted as reached throughout the move.
         let trusted = self.peers.get(&name).is_some_and(|before| before.trusted && before.identity == hello.identity);
         let peer = Peer { close, trusted, ..Peer::new(identity, true) };
         let restarted = self.peers.insert(name.clone(), peer).is_some_and(|before| before.identity != hello.identity);
@@ -252,7 +252,7 @@ impl Integration {
         self.arm_batch(now, out);
     }
 
-    /// A link is down.
+    /// Handles the loss of a link.
     pub fn on_link_down(&mut self, now: Now, peer: &NodeName, losses: Vec<(Option<Network>, Loss)>, out: Out<'_>) {
         if let Some(state) = self.peers.get_mut(peer) {
             state.up = false;
@@ -263,7 +263,7 @@ impl Integration {
         self.arm_batch(now, out);
     }
 
-    /// A peer counts as reached, or not any more; `losses` contain the reasons.
+    /// Records whether a peer counts as reached. `losses` contains the reasons if not.
     pub fn on_link_trusted(
         &mut self,
         now: Now,
@@ -284,7 +284,7 @@ impl Integration {
         self.arm_batch(now, out);
     }
 
-    /// Answers of a peer come, or do not.
+    /// Records whether a peer answers heartbeats in time.
     pub fn on_link_fresh(&mut self, now: Now, peer: NodeName, fresh: bool, out: Out<'_>) {
         if let Some(state) = self.peers.get_mut(&peer) {
             state.stale = !fresh;
@@ -294,28 +294,28 @@ impl Integration {
         }
     }
 
-    /// A peer will count as reached at this time, if all goes well: a transition may wait for it.
+    /// Records when a peer is expected to count as reached. A transition may wait for it.
     pub fn on_link_expected(&mut self, peer: NodeName, at: Instant) {
         self.expected.insert(peer, at);
     }
 
-    /// A peer that is needed could not be reached.
+    /// Records that a needed peer could not be reached.
     pub fn on_unreachable(&mut self, identity: &Identity, losses: Vec<(Option<Network>, Loss)>) {
         let peer = Peer::new(identity.clone(), false);
         self.peers.entry(identity.name.clone()).or_insert(peer).losses = losses;
     }
 
-    /// Whether peers are needed urgently, because the cluster does not work without the missing ones.
+    /// Sets whether peers are needed urgently, because the cluster does not work without the missing peers.
     pub fn set_urgent(&mut self, urgent: bool) {
         self.urgent = urgent;
     }
 
-    /// These peers, known from discovery, are not in the view and should be linked to.
+    /// Sets the peers from discovery that are not in the view and need a link.
     pub fn set_sought(&mut self, sought: BTreeSet<NodeName>) {
         self.sought = sought;
     }
 
-    /// This node has become part of a cluster: durable with the next write, and told to all.
+    /// Sets the cluster that this node has joined. It is persisted with the next write, and reported to all nodes.
     pub fn set_cluster(&mut self, now: Now, cluster: ClusterUid, out: Out<'_>) {
         if self.cluster != Some(cluster) {
             self.cluster = Some(cluster);
@@ -324,20 +324,20 @@ impl Integration {
         }
     }
 
-    /// The cluster that this node takes part in forming.
+    /// Sets the cluster that this node helps to form.
     pub fn set_founding(&mut self, now: Now, founding: Option<ClusterUid>, out: Out<'_>) {
         self.founding = founding;
         self.arm_batch(now, out);
     }
 
-    /// Whether this node votes: voters come first in rank.
+    /// Sets whether this node votes. Voters rank first.
     pub fn set_suffrage(&mut self, now: Now, suffrage: Suffrage, out: Out<'_>) {
         if core::mem::replace(&mut self.suffrage, suffrage) != suffrage {
             self.arm_batch(now, out);
         }
     }
 
-    /// The cluster uses these features. No feature ever stops being used.
+    /// Adds features that the cluster uses. No feature ever stops being used.
     pub fn use_features(&mut self, now: Now, features: Features, out: Out<'_>) {
         if !self.features_used.contains(features) {
             self.features_used = self.features_used | features;
@@ -347,7 +347,7 @@ impl Integration {
         }
     }
 
-    /// A message arrived.
+    /// Handles a message from a peer.
     pub fn on_message(&mut self, now: Now, from: &Identity, payload: Payload, out: Out<'_>) {
         if self.departed {
             return;
@@ -366,7 +366,7 @@ impl Integration {
             Payload::Installed { id } => self.on_installed(now, &from.name, &id, out),
             Payload::Stable { id, install } => self.on_stable(now, &from.name, &id, install, out),
             Payload::Farewell { .. } => self.depart(true, out),
-            // Of the layers above.
+            // These messages belong to the layers above.
             Payload::Quorum(_)
             | Payload::Coordination(_)
             | Payload::Recovery(_)
@@ -376,8 +376,8 @@ impl Integration {
         }
     }
 
-    /// All watchers of nodes that fall silent together notice this within one heartbeat. So when a report misses a node
-    /// that no earlier report missed, more such nodes may follow.
+    /// Notes a report of newly silent nodes, after which more may follow. When nodes fall silent together, all their
+    /// watchers notice this within one heartbeat.
     fn note_silences(&mut self, now: Now, before: Option<&Report>, name: &NodeName) {
         let Some(report) = self.reports.get(name) else { return };
         let missed_before = |missed: &NodeName| {
@@ -402,13 +402,13 @@ impl Integration {
         }
     }
 
-    /// By how much longer a forming node gathers news because many others have some, too.
+    /// Returns the extension of a forming node's batch time, for when many other nodes have updates too.
     fn crowd(&self, now: Now) -> Duration {
         let (last, reports) = self.flooded;
         if now.at.since(last) < RECENTLY { (CROWDED * reports).min(CROWDED_MAX) } else { Duration::ZERO }
     }
 
-    /// Passes on collected news, and recomputes the map.
+    /// Forwards the collected updates, and recomputes the map.
     pub fn on_batch(&mut self, now: Now, out: Out<'_>) {
         self.batch_due = false;
         if self.departed {
@@ -425,7 +425,7 @@ impl Integration {
         }
     }
 
-    /// This node's own timers ran late. Its waiting times are extended by that span.
+    /// Extends this node's timeouts by the span that its own timers ran late.
     pub fn on_late(&mut self, late: Duration) {
         for mark in self.marks.values_mut() {
             mark.forgive(late);
@@ -443,7 +443,7 @@ impl Integration {
         self.expected.retain(|_, at| now.at.since(*at) < self.settle_time);
         let kept_out = self.unresponsive.len();
         let writing = |name: &NodeName| *name == self.me.name && self.durable < self.writes;
-        // If the others are enough, they have quorum before this is over, and it stays out.
+        // If the other nodes are enough, they regain quorum before this time is over, and the node stays excluded.
         let least = if self.urgent { (self.phase_timeout * 2).min(UNRESPONSIVE) } else { UNRESPONSIVE };
         self.unresponsive.retain(|name, since| now.at.since(*since) < least || writing(name));
         if self.resuming.is_some() || self.has_overdue_marks(now) || self.unresponsive.len() < kept_out {
@@ -512,7 +512,7 @@ impl Integration {
         self.renumber();
     }
 
-    /// Reassigns the numbers of nodes, so that those of forgotten nodes are free again.
+    /// Reassigns the numbers of nodes, so that the numbers of forgotten nodes are free again.
     fn renumber(&mut self) {
         self.reports.renumber();
         for member in self.foreign.values().chain(&self.current).flat_map(|view| &view.members) {
@@ -523,7 +523,7 @@ impl Integration {
         }
     }
 
-    /// The view installed last, and how far this node has come with it.
+    /// Returns the view installed last, and its state at this node.
     pub fn view(&self) -> (Option<&Arc<ViewRecord>>, ViewState) {
         let state = match (&self.current, self.in_view, self.stable) {
             (None, ..) => ViewState::Forming,
@@ -549,12 +549,12 @@ impl Integration {
         self.reports.get(name)
     }
 
-    /// Changes with each report.
+    /// Returns a version that changes with each report.
     pub fn reports_version(&self) -> u64 {
         self.reports.version()
     }
 
-    /// How many nodes have reported.
+    /// Returns the number of nodes that have reported.
     pub fn known(&self) -> usize {
         self.reports.len()
     }
@@ -575,7 +575,7 @@ impl Integration {
         &self.evictions
     }
 
-    /// Whether the node is on its way out.
+    /// Whether the node is leaving.
     pub fn is_leaving(&self) -> bool {
         self.leaving
     }

@@ -2,19 +2,19 @@
 //! members, and they watch it. Up to nine members all watch each other.
 //!
 //! After Rapid's monitoring overlay (Suresh and others, "Stable and Consistent Membership at Scale with Rapid", USENIX
-//! ATC 2018, section 4.1): each ring is an order of the members by a hash of their names. Rapid has K rings, in each of
-//! which a member watches the one before it and is watched by the one after it, which takes 2 K links a member; here
-//! one link serves both ends, so K watchers take K links, and a quiet member of a thousand sends as much as one of nine
-//! (V8). The union of random rings is an expander all the same (Friedman, "A proof of Alon's second eigenvalue
-//! conjecture", 2008). The hash depends on the ring and not on the view, so that a change of one member changes the
-//! neighbours of a few and not of all.
+//! ATC 2018, section 4.1): each ring orders the members by a hash of their names. Rapid has K rings. In each ring a
+//! member watches its predecessor and is watched by its successor, which takes 2 K links per member. Here one link
+//! serves both ends, so K watchers take K links, and an idle member sends as much in a cluster of a thousand as in a
+//! cluster of nine (V8). The union of random rings is still an expander (Friedman, "A proof of Alon's second eigenvalue
+//! conjecture", 2008). The hash depends on the ring and not on the view, so a change of one member changes the
+//! neighbours of only a few.
 
 use alloc::{vec, vec::Vec};
 
 use super::roster::{Lists, RINGS, Roster, Set};
 use crate::types::{Member, ViewRecord};
 
-/// Most members that a member of a large cluster watches: two in each ring.
+/// Maximum number of members that a member of a large cluster watches: two in each ring.
 pub const WATCHED: usize = 2 * RINGS;
 
 /// The overlay of one set of members.
@@ -37,7 +37,7 @@ impl Overlay {
         Self { watchers: Lists::collect(roster.len(), &pairs), numbers, members }
     }
 
-    /// The overlay of the members of a view, in their order; all have numbers.
+    /// Builds the overlay of a view's members, in their order. All members must have numbers.
     pub fn of_view(roster: &Roster, view: &ViewRecord) -> Self {
         let number = |member: &Member| roster.number(&member.identity.name);
         let numbers: Option<Vec<usize>> = view.members.iter().map(number).collect();
@@ -88,7 +88,7 @@ fn everyone(numbers: &[u32]) -> Vec<(u32, u32)> {
     numbers.iter().flat_map(others).collect()
 }
 
-/// Each member with each one next to it in a ring, both ways, once.
+/// Returns all pairs of members that are adjacent in a ring, once in each direction.
 fn neighbours(roster: &Roster, members: &Set) -> Vec<(u32, u32)> {
     let mut pairs = Vec::new();
     for number in 0..RINGS {

@@ -23,7 +23,7 @@ enum Tier {
 }
 
 impl Rank {
-    /// The rank of a node that entered its cluster at `since`, or has none.
+    /// Returns the rank of a node that entered its cluster at `since`, or has no cluster.
     pub fn new(since: Option<Incarnation>, has_view: bool, suffrage: Suffrage, ordinal: u32) -> Self {
         let tier = match (since, has_view) {
             (Some(_), _) => Tier::Clustered,

@@ -1,4 +1,4 @@
-//! The reports of all nodes: the newest of each, and which are still to be passed on.
+//! Stores the newest reachability report of each node, and tracks which reports are still to be forwarded.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::hash::{Hash, Hasher};
@@ -9,13 +9,13 @@ use crate::{
     wire::{Report, Stamp, Unreached},
 };
 
-/// Most reports in one message.
+/// Maximum number of reports in one message.
 pub const CHUNK: usize = 256;
 
 /// The result for a received report.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Taken {
-    /// It is new.
+    /// The report is new.
     News {
         /// The earlier report of the same node.
         before: Option<Arc<Report>>,
@@ -32,9 +32,9 @@ pub struct Reports {
     roster: Roster,
     newest: Vec<Entry>,
     count: usize,
-    /// To be passed on, each with the neighbours it came from.
+    /// The reports to forward, each with the neighbours that sent it.
     fresh: BTreeMap<NodeName, Vec<NodeName>>,
-    /// Of nodes that were forgotten: so that none of their older reports is taken for news.
+    /// The last stamps of forgotten nodes, so that none of their older reports counts as new.
     forgotten: BTreeMap<NodeName, (Boot, u64, Instant)>,
     limit: usize,
     version: u64,
@@ -46,15 +46,15 @@ struct Entry {
     report: Option<Arc<Report>>,
     reached: Vec<u32>,
     unreached: Vec<u32>,
-    /// Unreached nodes that will count again soon.
+    /// Unreached nodes that will be trusted again soon.
     held: Vec<u32>,
     /// Unreached nodes that a common neighbour can reach.
     relayed: Vec<u32>,
     unresponsive: Vec<u32>,
 }
 
-/// Compares the reports and what must be passed on. The numbers depend on the order of arrival, and the version on
-/// history, so both are left out.
+/// Hashes the reports and the forwarding state. The numbers depend on the order of arrival, and the version on history,
+/// so both are left out.
 impl Hash for Reports {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { roster: _, newest: _, count, fresh, forgotten, limit: _, version: _ } = self;
@@ -64,7 +64,7 @@ impl Hash for Reports {
 }
 
 impl Reports {
-    /// No reports, and at most `limit`.
+    /// Creates an empty set for at most `limit` reports.
     pub fn new(limit: usize) -> Self {
         Self {
             roster: Roster::default(),
@@ -77,7 +77,7 @@ impl Reports {
         }
     }
 
-    /// Takes in a report that came from a neighbour, or from this node itself.
+    /// Stores a report from a neighbour, or from this node itself.
     pub fn take(&mut self, report: Arc<Report>, from: Option<&NodeName>) -> Taken {
         let name = &report.origin.name;
         let stamp = (report.origin.boot, report.number);
@@ -120,7 +120,7 @@ impl Reports {
         self.newest[number] = Entry { report: Some(report), reached, unreached, held, relayed, unresponsive };
     }
 
-    /// The number of a node, given now if it had none.
+    /// Returns the number of a node, and assigns one if needed.
     pub fn enter(&mut self, name: &NodeName) -> usize {
         let number = self.roster.enter(name);
         if number == self.newest.len() {
@@ -129,14 +129,15 @@ impl Reports {
         number
     }
 
-    /// The same for a node that another one speaks of; there is room for a few of these for each that may report (L1).
+    /// Like `enter`, for a node that another node's report mentions. There is room for a few such nodes for each node
+    /// that may report (L1).
     fn mention(&mut self, name: &NodeName) -> Option<u32> {
         let known = self.roster.number(name);
         let number = known.or_else(|| (self.roster.len() < self.limit * 4).then(|| self.enter(name)))?;
         Some(number as u32)
     }
 
-    /// The numbers of the nodes that were spoken of.
+    /// Returns the numbering of all mentioned nodes.
     pub fn roster(&self) -> &Roster {
         &self.roster
     }
@@ -166,17 +167,17 @@ impl Reports {
         self.roster.sorted().filter_map(|number| self.at(number))
     }
 
-    /// The numbers of all that have reported, in order of the names.
+    /// Returns the numbers of all nodes that have reported, in order of the names.
     pub fn numbers(&self) -> impl Iterator<Item = usize> {
         self.roster.sorted().filter(|&number| self.at(number).is_some())
     }
 
-    /// Whom a node reaches.
+    /// Returns the nodes that a node reaches.
     pub fn reached(&self, number: usize) -> impl Iterator<Item = usize> {
         self.newest[number].reached.iter().map(|&other| other as usize)
     }
 
-    /// Whom a node says did not answer a transition.
+    /// Returns the nodes that a node reports as not answering a transition.
     pub fn unresponsive(&self, number: usize) -> impl Iterator<Item = usize> {
         self.newest[number].unresponsive.iter().map(|&other| other as usize)
     }
@@ -191,7 +192,7 @@ impl Reports {
         self.newest[a].unreached.contains(&(b as u32)) || self.newest[b].unreached.contains(&(a as u32))
     }
 
-    /// Whether two nodes that do not reach each other can speak through a common neighbour.
+    /// Whether two nodes that do not reach each other can communicate through a common neighbour.
     pub fn relayed(&self, a: usize, b: usize) -> bool {
         self.newest[a].relayed.contains(&(b as u32)) || self.newest[b].relayed.contains(&(a as u32))
     }
@@ -210,7 +211,7 @@ impl Reports {
         self.iter().map(|report| stamp(report)).collect()
     }
 
-    /// The reports that a node with this summary lacks, or of which it has older ones.
+    /// Returns the reports that a node with this summary lacks, or has in an older version.
     pub fn newer_than(&self, stamps: &[Stamp]) -> Vec<Arc<Report>> {
         let known: BTreeMap<&NodeName, (u64, u64)> =
             stamps.iter().map(|stamp| (&stamp.origin, (stamp.boot, stamp.number))).collect();
@@ -243,12 +244,12 @@ impl Reports {
         }
     }
 
-    /// Rises with every change.
+    /// Returns a version that rises with every change.
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// How many nodes have reported.
+    /// Returns the number of nodes that have reported.
     pub fn len(&self) -> usize {
         self.count
     }

@@ -1,4 +1,4 @@
-//! Nodes as numbers. Everything that is recomputed with each change uses numbers instead of names.
+//! Maps node names to numbers. Everything that is recomputed with each change uses numbers instead of names.
 //!
 //! The numbers are local to this node. Every order and choice depends on names or their hashes, so all nodes come to
 //! the same result whatever their numbers are.
@@ -10,18 +10,18 @@ use siphasher::sip::SipHasher13;
 
 use crate::types::NodeName;
 
-/// How many rings there are.
+/// Number of rings in the overlay.
 pub const RINGS: usize = 4;
 
 /// A set of nodes: whether each number is in it.
 pub type Set = Vec<bool>;
 
-/// The nodes that reports and views speak of, numbered in the order they were met.
+/// The nodes that reports and views mention, numbered in order of first appearance.
 #[derive(Clone, Debug, Default)]
 pub struct Roster {
     numbers: BTreeMap<NodeName, u32>,
     names: Vec<NodeName>,
-    /// The place of each in the order of the names.
+    /// The position of each node in the order of the names.
     ordinals: Vec<u32>,
     /// The numbers in the order of their names.
     sorted: Vec<u32>,
@@ -31,7 +31,7 @@ pub struct Roster {
     rings: [Vec<u32>; RINGS],
 }
 
-/// A list for each number, one after the other.
+/// One list for each number, stored consecutively.
 #[derive(Clone, Debug, Default)]
 pub struct Lists {
     ends: Vec<u32>,
@@ -46,7 +46,7 @@ impl Lists {
         &self.all[start as usize..end as usize]
     }
 
-    /// The lists with each `(of, item)`, items of one list in the order given.
+    /// Builds the lists from `(of, item)` pairs. The items of each list keep the given order.
     pub fn collect(size: usize, pairs: &[(u32, u32)]) -> Self {
         let mut ends = vec![0; size];
         for &(of, _) in pairs {
@@ -72,7 +72,7 @@ fn hash(ring: usize, name: &NodeName) -> u64 {
 }
 
 impl Roster {
-    /// The number of a name, given now if it had none.
+    /// Returns the number of a name, and assigns one if needed.
     pub fn enter(&mut self, name: &NodeName) -> usize {
         if let Some(&number) = self.numbers.get(name) {
             return number as usize;
@@ -114,7 +114,7 @@ impl Roster {
         self.sorted.iter().map(|&number| number as usize)
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn len(&self) -> usize {
         self.names.len()
     }

@@ -1,7 +1,7 @@
-//! The views of a seat, as its site stores them. The next seat of the site continues in the view in which this one was.
+//! Saves and restores the views of a seat, which its site stores. The next seat of the site continues in the same view.
 //!
-//! The next seat has the view and knows nobody. It proposes nothing until it has heard of all members, or it would take them
-//! for lost.
+//! The next seat has the view, but no reports. It proposes nothing until it has heard of all members, or it would treat
+//! them as lost.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -11,13 +11,13 @@ use crate::types::{Identity, Now, ViewId, ViewRecord};
 /// The views of a seat.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SavedViews {
-    /// The one installed last, and whether all members are known to have it.
+    /// The view installed last, and whether all members are known to have it.
     pub mark: ViewMark,
-    /// All that are kept, this one included.
+    /// All stored views, including the last.
     pub views: Vec<Arc<ViewRecord>>,
 }
 
-/// How far a seat has come with its views.
+/// The current view of a seat, and its stability.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ViewMark {
     /// The view installed last.
@@ -27,7 +27,7 @@ pub struct ViewMark {
 }
 
 impl Integration {
-    /// How far this node has come.
+    /// Returns this node's current view and its stability.
     #[must_use]
     pub fn view_mark(&self) -> ViewMark {
         ViewMark { view: self.current.as_ref().map(|view| view.id.clone()), stable: self.stable }
@@ -46,7 +46,7 @@ impl Integration {
         self.take_history(earlier, out);
         let Some(view) = last.into_iter().next() else { return };
         self.resuming = Some(now.at + self.detect_timeout * 2);
-        // What was promised since then is an upper limit of the next view alone.
+        // A later promise only limits the next view, so it must not prevent the installation of this view.
         let promised = core::mem::replace(&mut self.promised, view.id.incarnation);
         self.install(now, &view, out);
         self.promised = promised;
@@ -65,7 +65,7 @@ impl Integration {
         let mut members = members.filter(|identity| **identity != self.me);
         let is_unheard =
             |member: &Identity| self.reports.get(&member.name).is_none_or(|report| report.origin != *member);
-        // Others may have gone on without it.
+        // The others may have moved on to a later view without this node.
         let view = self.view_mark().view;
         let is_current = self.reports.iter().all(|report| report.view <= view);
         let waits = now.at < until && is_current && members.any(is_unheard);

@@ -1,4 +1,4 @@
-//! The subjects of this node's reports, and the links that it needs for them.
+//! Decides which peers this node watches and reports on, and which links it needs for that.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -12,27 +12,27 @@ use crate::{
     wire::{Report, Unreached},
 };
 
-/// How many of the best-ranked every member keeps a link to.
+/// Number of best-ranked nodes to which every member keeps a link.
 const WARM: usize = 3;
-/// Longest time until a peer counts again for which others wait with it.
+/// Longest remaining hold of a peer for which other nodes wait, to join together with it.
 const HELD: Duration = Duration::from_secs(30);
-/// Most outsiders that are watched while none of them answers. For a node that was cut off from a thousand others all
-/// of them are outsiders, and any of them leads to the others.
+/// Maximum number of outsiders that are watched while none of them answers. For a node that was cut off from a thousand
+/// others, all of them are outsiders, and any of them leads to the rest.
 const FAR: usize = 4 * WATCHED;
-/// Most neighbours named as relays to one peer.
+/// Maximum number of neighbours named as relays to one peer.
 const RELAYS: usize = 4;
 
-/// A peer that is expected to be reached and is not.
+/// Status of a peer that should be reached, but is not.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Mark {
-    /// It has had no time for it yet: no verdict.
+    /// The peer has had no time to be reached yet, so there is no verdict.
     Waiting(Instant),
-    /// It was reached and is not any more, or its time to be reached is over.
+    /// The peer was lost, or was not reached in time.
     Over,
 }
 
 impl Mark {
-    /// Leaves `span` out of the wait.
+    /// Extends the wait by `span`.
     pub fn forgive(&mut self, span: Duration) {
         if let Self::Waiting(since) = self {
             *since = *since + span;
@@ -45,7 +45,8 @@ impl Mark {
 }
 
 impl Integration {
-    /// The nodes that this node watches: those of the overlay, and outsiders that it would watch if they were members.
+    /// Returns the nodes that this node watches: its neighbours in the overlay, and outsiders that it would watch if
+    /// they were members.
     ///
     /// The members of the best-ranked node's view decide about outsiders. A node outside that view watches only a few
     /// of them, or many small clusters that meet would all watch each other.
@@ -71,7 +72,7 @@ impl Integration {
         subjects
     }
 
-    /// The other nodes that say they reach this one.
+    /// Returns the other nodes that report reaching this node.
     fn claimants(&self) -> BTreeSet<NodeName> {
         let roster = self.reports.roster();
         let Some(me) = roster.number(&self.me.name) else { return BTreeSet::new() };
@@ -79,8 +80,8 @@ impl Integration {
         self.reports.numbers().filter(claims_me).map(|number| roster.name(number).clone()).collect()
     }
 
-    /// Whether the word of a node that says it reaches this one is wanted: it watches this node, or is in another view.
-    /// Two members that merely have a link would otherwise go on naming each other for ever, because the other does.
+    /// Whether to report on a node that claims to reach this node: it watches this node, or is in another view. Two
+    /// members that merely have a link would otherwise name each other for ever, each because the other does.
     fn may_watch_me(&self, name: &NodeName) -> bool {
         let number = self.reports.roster().number(name);
         number.is_some_and(|number| !self.overlay.has(number)) || self.watches(name)
@@ -93,7 +94,7 @@ impl Integration {
         numbers.is_some_and(|(me, number)| self.overlay.watchers(me).any(|watcher| watcher == number))
     }
 
-    /// Whether a node can be spoken to neither by way of others nor directly.
+    /// Whether a node is unreachable both directly and through other nodes.
     fn is_far(&self, number: usize) -> bool {
         let name = self.reports.roster().name(number);
         self.unconnected.contains_key(name) && !self.peers.get(name).is_some_and(|peer| peer.up)
@@ -126,9 +127,9 @@ impl Integration {
         }
     }
 
-    /// Whether two reports of this node are equal, as far as others need to know. A new view alone is no news during a
-    /// successful transition, since the controller reports it when it is stable. After a transition that was given up,
-    /// each node that has installed the view reports it: its rank depends on that.
+    /// Whether two reports of this node are equal, as far as others need to know. A new view alone needs no report
+    /// during a successful transition, since the controller reports the view when it is stable. After an abandoned
+    /// transition, each node that has installed the view reports it, because its rank depends on that.
     fn says_the_same(&self, known: &Report, report: &Report) -> bool {
         let leads = self.current.as_ref().is_some_and(|view| view.id.controller == self.me.name);
         let is_told = if self.stable { leads } else { !self.stage.is_under_way() };
@@ -143,7 +144,7 @@ impl Integration {
         let subjects = self.subjects(&picture);
         let forming = self.current.is_none();
         // While some watched nodes have had no time to be reached, the links to the best-ranked nodes of the map keep
-        // it connected.
+        // this node connected.
         let warm = if self.awaits_any(&subjects) { &self.order[..WARM.min(self.order.len())] } else { &[] };
         let claimed = self.claimants();
         // A link without a watcher may have been dead for long. It counts once it is watched and has answered.
@@ -163,7 +164,8 @@ impl Integration {
                 let peer = self.peers.get(&name);
                 let losses = peer.map(|peer| peer.losses.clone()).unwrap_or_default();
                 let held = self.is_held(now, &name);
-                // A directly connected node that does not count yet will count from a known time on.
+                // A directly connected peer on hold has a known time at which it is trusted. A link without one is
+                // relayed.
                 let relayed = peer.is_some_and(|peer| peer.up) && self.counts_from(&name).is_none();
                 Unreached { name, losses, held, relayed }
             })
@@ -189,27 +191,27 @@ impl Integration {
         }
     }
 
-    /// Whether a peer that should be reached is not, and has had the time to be.
+    /// Whether a peer is still unreached, although it has had the time to be reached.
     fn is_unreached(&self, name: &NodeName) -> bool {
         !self.is_trusted(name) && self.marks.get(name) == Some(&Mark::Over)
     }
 
-    /// Whether a peer can be spoken to again and counts before long, if all goes well.
+    /// Whether a peer is connected again, and its hold is expected to end soon.
     fn is_held(&self, now: Now, name: &NodeName) -> bool {
         self.counts_from(name).is_some_and(|at| at <= now.at + HELD)
     }
 
-    /// From when on a peer that can be spoken to counts as reached, if that is known and all goes well.
+    /// Returns when a connected peer is expected to count as reached, if that is known.
     fn counts_from(&self, name: &NodeName) -> Option<Instant> {
         self.expected.get(name).copied().filter(|_| self.peers.get(name).is_some_and(|peer| peer.up))
     }
 
-    /// Whether this node has a direct link to a peer, and the link counts.
+    /// Whether this node has a trusted direct link to a peer.
     pub fn is_trusted(&self, name: &NodeName) -> bool {
         self.peers.get(name).is_some_and(|peer| peer.trusted)
     }
 
-    /// Whether some that are to be watched are not reached and have had no time to be.
+    /// Whether some nodes to be watched are unreached, but have had no time to be reached yet.
     fn awaits_any(&self, subjects: &BTreeSet<NodeName>) -> bool {
         subjects.iter().any(|name| !self.is_trusted(name) && self.marks.get(name) != Some(&Mark::Over))
     }
@@ -220,9 +222,9 @@ impl Integration {
         known.chain(self.order.iter().take(most)).cloned().collect()
     }
 
-    /// Gives each expected peer a time limit, and ends the wait for peers whose limit is over. A peer that is held back
-    /// for longer is not waited for: until this node reports that it does not reach the peer, the report of the peer
-    /// alone would connect the two.
+    /// Gives each expected peer a timeout, and ends the wait for peers whose timeout has expired. A peer with a longer
+    /// hold is not waited for: until this node reports that it does not reach the peer, the peer's report alone would
+    /// connect the two.
     pub(super) fn mark_the_unreached(&mut self, now: Now) {
         let mut expected = self.subjects(&self.picture());
         expected.extend(self.claimants());
@@ -246,7 +248,7 @@ impl Integration {
         self.marks.values().any(|mark| mark.is_overdue(now, self.patience()))
     }
 
-    /// How long a peer may take to be reached first.
+    /// Returns the timeout for reaching a peer for the first time.
     fn patience(&self) -> Duration {
         self.detect_timeout * 2
     }
@@ -287,7 +289,7 @@ impl Integration {
         out.push(Effect::Want { links });
     }
 
-    /// For a node that is not trusted here: neighbours that say they reach it, or that it says it reaches.
+    /// Returns possible relays to an untrusted node: neighbours that report reaching it, or that it reports reaching.
     pub fn relays(&self, name: &NodeName) -> Vec<NodeName> {
         let Some(number) = self.reports.roster().number(name) else { return Vec::new() };
         if self.is_trusted(name) {

@@ -41,12 +41,12 @@ use crate::{
     wire::{Act, Begin, Denial, Done, Entry, EntryKind, NameKind, Participant, Permission, Request},
 };
 
-/// The state.
+/// The coordination state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct State {
-    /// The epoch with which it began: sessions of earlier ones were lost.
+    /// The epoch with which the state began. Sessions of earlier epochs were lost.
     origin: Epoch,
-    /// The grant whose log it follows.
+    /// The grant whose log the state follows.
     epoch: Epoch,
     /// The first entry of that grant.
     begin: Option<Begin>,
@@ -55,7 +55,7 @@ pub struct State {
     sessions: BTreeMap<SessionId, Session>,
     /// The sessions by the ids of the requests that opened them.
     opened: BTreeMap<Arc<str>, SessionId>,
-    /// How many sessions each client has.
+    /// Number of sessions of each client.
     clients: BTreeMap<Arc<str>, usize>,
     accounts: accounts::Accounts,
     /// The revision of the access rules.
@@ -63,14 +63,15 @@ pub struct State {
     /// The sessions of each group.
     groups: BTreeMap<Arc<str>, BTreeSet<SessionId>>,
     names: BTreeMap<Path, Name>,
-    /// No name is granted yet: sessions that were lost with the state before this one may still be counted on.
+    /// Whether no name is granted yet, because clients may still rely on sessions that were lost with the previous
+    /// state.
     held_off: bool,
     barriers: BTreeMap<Path, Barrier>,
-    /// The highest generation of a barrier that was forgotten: later ones go on from there.
+    /// The highest generation of any removed barrier. New barriers continue from there.
     generations: u64,
     /// The barriers that wait for each group.
     gatherings: BTreeMap<Arc<str>, BTreeSet<Path>>,
-    /// About how many bytes all of it takes.
+    /// Approximate size of the whole state, in bytes.
     bytes: usize,
 }
 
@@ -81,7 +82,7 @@ pub struct Applied {
     pub outcome: Result<Done, Denial>,
     /// Changes for watchers, in order.
     pub news: Vec<News>,
-    /// The clocks that run from here on.
+    /// The timers that this entry starts.
     pub clocks: Vec<Clock>,
 }
 
@@ -92,14 +93,14 @@ struct Step<'a> {
     epoch: Epoch,
     limits: Option<&'a Limits>,
     permission: Option<&'a Permission>,
-    /// For how long members whose sessions end with this entry could not act any more.
+    /// How long the members whose sessions end with this entry have already been unable to act.
     over: Duration,
     news: Vec<News>,
     clocks: Vec<Clock>,
 }
 
 impl State {
-    /// An empty state, which begins with this epoch; it may have to hold off granting names.
+    /// Creates an empty state that begins with this epoch. With `held_off`, the state grants no names yet.
     #[must_use]
     pub fn new(origin: Epoch, held_off: bool) -> Self {
         Self { origin, epoch: origin, held_off, ..Self::default() }
@@ -111,25 +112,25 @@ impl State {
         self.held_off
     }
 
-    /// Whether a name is kept free for a while: after an unclean end of its holder, or like all others after a loss.
+    /// Whether a name is reserved: after an unclean end of its holder, or like all names after a loss of the state.
     #[must_use]
     pub fn is_delayed(&self, name: Option<&Name>) -> bool {
         self.held_off || name.is_some_and(|name| name.delayed.is_some())
     }
 
-    /// The epoch with which it began.
+    /// Returns the epoch with which the state began.
     #[must_use]
     pub fn origin(&self) -> Epoch {
         self.origin
     }
 
-    /// The grant whose log it follows.
+    /// Returns the grant whose log the state follows.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// How that grant began.
+    /// Returns the first entry of the grant whose log the state follows.
     #[must_use]
     pub fn begin(&self) -> Option<&Begin> {
         self.begin.as_ref()
@@ -164,7 +165,7 @@ impl State {
         self.names.get(path)
     }
 
-    /// The names from here on, in their order.
+    /// Returns the names from this path on, in order.
     pub fn names_from<'a>(&'a self, path: &str) -> impl Iterator<Item = (&'a Path, &'a Name)> {
         self.names.range::<str, _>((core::ops::Bound::Included(path), core::ops::Bound::Unbounded))
     }
@@ -175,7 +176,7 @@ impl State {
         self.barriers.get(path)
     }
 
-    /// The barriers from here on, in their order.
+    /// Returns the barriers from this path on, in order.
     pub fn barriers_from<'a>(&'a self, path: &str) -> impl Iterator<Item = (&'a Path, &'a Barrier)> {
         self.barriers.range::<str, _>((core::ops::Bound::Included(path), core::ops::Bound::Unbounded))
     }
@@ -186,24 +187,24 @@ impl State {
         self.groups.get(name).map(|group| group.iter().copied().collect()).unwrap_or_default()
     }
 
-    /// About how many bytes it takes.
+    /// Returns the approximate size of the state, in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// How many names and barriers there are.
+    /// Returns the total number of names and barriers.
     fn paths(&self) -> usize {
         self.names.len() + self.barriers.len()
     }
 
-    /// How many sessions, names and barriers there are.
+    /// Returns the numbers of sessions, names and barriers.
     #[must_use]
     pub fn sizes(&self) -> (usize, usize, usize) {
         (self.sessions.len(), self.names.len(), self.barriers.len())
     }
 
-    /// Whether the session is there, and the proof right.
+    /// Returns the session, if it exists and the secret is right.
     ///
     /// # Errors
     /// [`Denial`] says what is wrong.
@@ -215,7 +216,7 @@ impl State {
         }
     }
 
-    /// Why there is no such session.
+    /// Returns the denial that explains why a session does not exist.
     fn absence(&self, id: SessionId) -> Denial {
         match id {
             _ if id.epoch < self.origin => Denial::SessionLost,
@@ -234,7 +235,7 @@ impl State {
         let mut step = Step { state: self, revision, epoch, limits, permission, over, news, clocks };
         let outcome = step.run(&entry.kind);
         let Step { news, clocks, .. } = step;
-        // Entries in the log were not refused by the primary.
+        // Without `limits` the entry comes from the log, so the primary has accepted it.
         self.revision = if outcome.is_ok() || limits.is_none() { revision } else { before };
         Applied { outcome, news, clocks }
     }
@@ -281,7 +282,7 @@ impl Step<'_> {
         }
         let (id, secret) = request.session.ok_or(Denial::NoSession)?;
         let session = match (self.state.check(id, secret), &request.act) {
-            // The repeated request has its result already.
+            // A repeated close succeeds: the session has ended already.
             (Err(Denial::SessionEnded), Act::Close) => return Ok(Done::Closed),
             (Err(Denial::SessionEnded), Act::HolderEnded { path, token }) => {
                 return self.end_delay(path, *token, secret);
@@ -303,7 +304,7 @@ impl Step<'_> {
         Ok(done)
     }
 
-    /// A completed request came again. A session that still waits receives its present position.
+    /// Answers a repeat of a completed request. A session that still waits receives its current position.
     fn again(&self, session: SessionId, act: &Act, done: Done) -> Result<Done, Denial> {
         let passage = |path: &Path, generation: u64, out: bool| {
             self.state.barriers.get(path).map_or(Passage::Forgotten, |barrier| barrier.passage(generation, out))

@@ -41,13 +41,13 @@ impl Name {
         self.holders.is_empty() && self.queue.is_empty() && self.delayed.is_none()
     }
 
-    /// The mode in which it is used or wanted, if it is.
+    /// Returns the mode in which the name is held or requested, if any.
     pub(super) fn mode(&self) -> Option<Mode> {
         let held = self.holders.values().next().map(|holder| holder.mode);
         held.or_else(|| self.queue.values().next().map(|waiter| waiter.mode))
     }
 
-    /// Whether a claim in this mode is compatible with the present ones.
+    /// Whether a claim in this mode is compatible with the existing claims.
     pub(super) fn admits(&self, mode: Mode) -> bool {
         match (self.mode(), mode) {
             (Some(Mode::Counted(there)), Mode::Counted(wanted)) => there == wanted,
@@ -86,14 +86,14 @@ impl Name {
         self.places.remove(&session).and_then(|place| self.queue.remove(&place))
     }
 
-    /// Takes out the first in the queue, when it may have the name now.
+    /// Removes and returns the first waiter of the queue, if it may hold the name now.
     pub(super) fn next(&mut self) -> Option<Waiter> {
         let first = self.queue.values().next().filter(|first| self.is_free(first.mode))?;
         let session = first.session;
         self.dequeue(session)
     }
 
-    /// The name as one of its holders has it.
+    /// Returns the binding of one holder of the name.
     #[must_use]
     pub fn binding(&self, path: &Path, session: SessionId) -> Option<Binding> {
         let Holder { mode, token, value, modified, label, .. } = self.holders.get(&session)?;

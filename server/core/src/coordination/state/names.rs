@@ -1,4 +1,4 @@
-//! Changes of names.
+//! Applies the log entries that affect names: claims, releases, queues and reservations.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -68,7 +68,7 @@ impl Step<'_> {
     }
 
     pub(super) fn acquire(&mut self, session: SessionId, claim: &Claim) -> Result<Done, Denial> {
-        // Agents know for how long their services may run on.
+        // Agents are exempt: they know how long their services may keep running.
         let is_agent = || self.state.sessions.get(&session).is_some_and(|session| session.member.is_some());
         if claim.delay > MAX_DELAY && !is_agent() {
             return Err(Denial::OutOfRange(RangeKind::Delay));
@@ -146,12 +146,12 @@ impl Step<'_> {
         Ok(Done::Proclaimed { modified: self.revision })
     }
 
-    /// A session is over that had a name, or queued for it.
+    /// Handles the end of a session that held a name, or queued for it.
     pub(super) fn drop_name(&mut self, session: &Session, path: &Path, end: End, at_once: bool) {
         if let Some(held) = self.state.held(session.id, path) {
             let time = match end {
                 _ if at_once => Duration::ZERO,
-                // Its client has had its time already.
+                // The session time of the client has passed already.
                 End::Expired => held.delay.saturating_sub(self.over),
                 _ => held.delay.max(session.ttl),
             };
@@ -162,8 +162,8 @@ impl Step<'_> {
         }
     }
 
-    /// The program that held the name with this token, in an expired session with this secret, has ended. So the
-    /// reservation ends.
+    /// Ends a reservation, because the program that held the name has ended. The token and the secret of its expired
+    /// session must match.
     pub(super) fn end_delay(&mut self, path: &Path, token: Token, secret: Secret) -> Result<Done, Denial> {
         let delayed = self.state.names.get(path).and_then(|name| name.delayed);
         let delay = delayed.filter(|delay| delay.token == token && delay.secret == secret).ok_or(Denial::NotHeld)?;
@@ -171,7 +171,7 @@ impl Step<'_> {
         Ok(Done::Released)
     }
 
-    /// An operator knows that former holders of reserved names have ended.
+    /// Ends reservations on the order of an operator, who knows that the former holders have ended.
     pub(super) fn end_reservation(&mut self, path: Option<&Path>) -> Result<Done, Denial> {
         if let Some(path) = path {
             if self.state.held_off {
@@ -196,7 +196,7 @@ impl Step<'_> {
         }
     }
 
-    /// The sessions of a lost state have ended. Waiting sessions receive their names.
+    /// Ends the hold-off, once the sessions of a lost state have expired. Waiting sessions receive their names.
     pub(super) fn hold_off_over(&mut self) {
         self.state.held_off = false;
         let queued = self.state.names.iter().filter(|(_, name)| !name.queue.is_empty());
@@ -209,7 +209,7 @@ impl Step<'_> {
         !self.state.held_off && name.is_none_or(|name| name.is_free(mode))
     }
 
-    /// Why other sessions may not hold a name now.
+    /// Returns the denial that explains why other sessions may not hold a name now.
     fn held_by(&self, name: Option<&Name>) -> Denial {
         let holder = name.and_then(|name| name.holders.keys().next().copied());
         let first = || name.and_then(|name| name.queue.values().next()).map(|waiter| waiter.session);
@@ -219,7 +219,7 @@ impl Step<'_> {
         }
     }
 
-    /// The name, unless it is used as something else.
+    /// Returns the name, or a denial if it is in use as another kind.
     fn name_of_kind(&self, path: &Path, kind: NameKind) -> Result<Option<&Name>, Denial> {
         match self.state.names.get(path) {
             Some(name) if name.kind != kind => Err(Denial::OtherKind { kind: name.kind }),

@@ -7,10 +7,10 @@ use crate::{
     wire::{AbortReason, Mode, NameKind},
 };
 
-/// Something that changed.
+/// A change of the state, with its revision.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct News {
-    /// The revision that changed it.
+    /// The revision that made the change.
     pub revision: Revision,
     /// The change.
     pub what: What,
@@ -35,7 +35,7 @@ pub enum What {
         /// Its properties.
         about: About,
     },
-    /// A session is over.
+    /// A session has ended.
     Ended {
         /// The session.
         session: SessionId,
@@ -80,7 +80,7 @@ pub struct About {
     pub label: Arc<str>,
     /// The group it belongs to; empty for none.
     pub group: Arc<str>,
-    /// Its time.
+    /// Its session time.
     pub ttl: Duration,
     /// The node through which it was opened.
     pub node: NodeName,
@@ -89,9 +89,9 @@ pub struct About {
 /// How a session or a hold ended.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum End {
-    /// By the session's own will: closed, unbound, released.
+    /// The session itself closed, unbound or released it.
     Closed,
-    /// The session was not heard of for its time.
+    /// The session sent no keep-alive within its session time.
     Expired,
     /// An operator ended the session.
     Ended,
@@ -99,14 +99,14 @@ pub enum End {
     Lost,
 }
 
-/// A name as one session has it.
+/// The hold of one session on a name.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Binding {
     /// The name.
     pub path: Path,
     /// The use of the name.
     pub kind: NameKind,
-    /// Who else may hold it.
+    /// The mode, which decides who else may hold the name.
     pub mode: Mode,
     /// The session that holds it.
     pub session: SessionId,
@@ -116,22 +116,22 @@ pub struct Binding {
     pub value: Arc<[u8]>,
     /// The fencing token.
     pub token: Token,
-    /// When it was last changed.
+    /// The revision of the last change.
     pub modified: Revision,
 }
 
 /// A step of a barrier.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum BarrierStep {
-    /// A participant came.
+    /// A participant arrived.
     Arrived(SessionId),
-    /// A participant went before the others were there.
+    /// A participant left before the others had arrived.
     Gone(SessionId),
-    /// All are there: all pass.
+    /// All participants have arrived, and pass.
     Released,
-    /// A participant is on its way out.
+    /// A participant has asked to leave.
     Left(SessionId),
-    /// All are out.
+    /// All participants have left.
     Completed,
     /// The generation ends without passing.
     Aborted(AbortReason),

@@ -1,4 +1,4 @@
-//! The state as records, and back.
+//! Converts the coordination state to snapshot records, and restores it from them.
 
 use alloc::{sync::Arc, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! A session: its properties, what it holds, and its completed requests.
+//! A session: its properties, its names and barriers, and its completed requests.
 
 use super::{Remembered, RequestKey, Session, news::About};
 use crate::{
@@ -10,7 +10,7 @@ use alloc::{
     sync::Arc,
 };
 
-/// How many requests of a session are remembered by their ids.
+/// Number of completed requests that a session remembers by id.
 const REMEMBERED: usize = 64;
 
 impl Session {
@@ -32,7 +32,7 @@ impl Session {
         }
     }
 
-    /// Its properties for watchers.
+    /// Returns the session's properties for watchers.
     #[must_use]
     pub fn about(&self) -> About {
         About {
@@ -44,12 +44,12 @@ impl Session {
         }
     }
 
-    /// How many names and barriers it is at.
+    /// Returns the total number of the session's names and barriers.
     pub(super) fn places(&self) -> usize {
         self.names.len() + self.barriers.len()
     }
 
-    /// The request with this id, when it was carried out.
+    /// Returns the completed request with this id, if it is remembered.
     pub(super) fn recall(&self, id: &RequestKey) -> Option<&Remembered> {
         self.done.iter().rev().find(|known| known.id == *id)
     }
@@ -62,7 +62,7 @@ impl Session {
     }
 }
 
-/// The subject of a request. Two requests with one id must agree in it.
+/// Returns the kind and the path of a request. Two requests with one id must agree in both.
 pub(super) fn subject(act: &Act) -> (u8, Option<Path>) {
     match act {
         Act::Open(_) => (0, None),

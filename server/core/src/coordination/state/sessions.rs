@@ -1,4 +1,4 @@
-//! Changes of sessions.
+//! Applies the log entries that open, renew and end sessions.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -17,7 +17,7 @@ impl Step<'_> {
             if known.client != opening.client || known.account != account {
                 return Err(Denial::OtherRequest);
             }
-            // Its client is heard of again.
+            // The repeated request counts as a keep-alive.
             let (id, known) = (*id, known.clone());
             self.run_session(id);
             return Ok(Done::Opened { session: id, secret: known.secret, ttl: known.ttl });
@@ -41,14 +41,14 @@ impl Step<'_> {
         Ok(Done::Opened { session: id, secret: opening.secret, ttl: opening.ttl })
     }
 
-    /// Restarts the time of a session. Sessions of members have none.
+    /// Restarts the timer of a session. Sessions of members have no timer.
     pub(super) fn run_session(&mut self, id: SessionId) {
         if let Some(session) = self.state.sessions.get(&id).filter(|session| session.member.is_none()) {
             self.clocks.push(Clock::Session(id, session.ttl));
         }
     }
 
-    /// A grant begins: sessions of members that are not in its view are over.
+    /// Ends the sessions of members that are not in the view of a new grant.
     pub(super) fn end_departed(&mut self, members: &[Participant]) {
         let is_gone = |member: &Identity| members.iter().all(|participant| participant.identity != *member);
         let gone = self.state.sessions.values().filter(|session| session.member.as_ref().is_some_and(is_gone));
@@ -58,13 +58,13 @@ impl Step<'_> {
         }
     }
 
-    /// An operator ends a session.
+    /// Ends a session on the order of an operator.
     pub(super) fn end_other(&mut self, id: SessionId, at_once: bool) -> Result<Done, Denial> {
         match self.state.sessions.get(&id) {
             Some(session) if session.member.is_some() => return Err(Denial::OfAgent),
             Some(_) => self.end_session(id, End::Ended, at_once),
             None => match self.state.absence(id) {
-                // The repeated request has its result already.
+                // A repeated request succeeds: the session has ended already.
                 Denial::SessionEnded => {}
                 denial => return Err(denial),
             },
@@ -72,7 +72,7 @@ impl Step<'_> {
         Ok(Done::Closed)
     }
 
-    /// The session is over, and with it all it has: free `at_once`, or when its client must have noticed.
+    /// Ends a session and releases all that it holds: `at_once`, or after its client must have noticed.
     pub(super) fn end_session(&mut self, id: SessionId, end: End, at_once: bool) {
         let Some(session) = self.state.dismiss(id) else { return };
         for path in &session.names {
@@ -117,7 +117,7 @@ impl super::State {
         Some(session)
     }
 
-    /// The session leaves its group.
+    /// Removes the session from its group.
     pub(super) fn leave_group(&mut self, id: SessionId) {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         let group = core::mem::take(&mut session.group);

@@ -1,4 +1,4 @@
-//! What entries do, one by one.
+//! Tests of the coordination state: the effect of each kind of log entry.
 
 mod barriers;
 
@@ -20,7 +20,7 @@ use crate::{
 
 const SECRET: Secret = Secret([7; 16]);
 
-/// A state, and what the entries so far have told.
+/// A state under test, with the output of the entries applied so far.
 struct Trial {
     state: State,
     limits: Limits,
@@ -308,7 +308,7 @@ fn s1_a_state_after_a_lost_one_grants_no_name_until_all_lost_sessions_are_over()
     let bind = |shared| Act::Bind { path: path("x"), value: (*b"1").as_slice().into(), shared, expected: None };
     assert_eq!(trial.ask(Some(a), None, bind(false)), Err(Denial::Delayed));
     assert_eq!(trial.ask(Some(a), None, bind(true)), Err(Denial::Delayed));
-    // Who waits queues, and one that leaves the queue makes no room.
+    // Waiting sessions queue, and a session that leaves the queue does not free the name.
     assert_eq!(trial.lock(a, Mode::Exclusive, true), Ok(Done::Queued { ahead: 0 }));
     assert_eq!(trial.lock(b, Mode::Exclusive, true), Ok(Done::Queued { ahead: 1 }));
     trial.release(a).unwrap();
@@ -453,7 +453,7 @@ fn l1_what_is_over_a_limit_is_denied() {
     assert_eq!(trial.ask(None, None, Act::Open(opening)), limit(LimitKind::ClientSessions, 3));
 }
 
-/// Many sessions with all kinds of things, made again from their records; and when all are over, nothing is left.
+/// Restores many sessions with all kinds of holdings from their records. When all sessions have ended, nothing is left.
 #[test]
 fn a_state_is_made_again_from_its_records_and_leaves_nothing() {
     let mut trial = Trial::new();

@@ -1,4 +1,4 @@
-//! Groups: chains of `with`, and the fencing that their members share.
+//! Service groups: chains of services joined by `with`, and the fencing that their members share.
 
 use alloc::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ impl Catalog {
         self.groups = GroupIndex(singles.map(|one| one.name.clone()).collect());
     }
 
-    /// Returns a service and those before it in its chain of `with`.
+    /// Returns a service and its predecessors in its chain of `with`.
     pub fn group_chain<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
         let next = |member: &&Service| self.services.get(member.placement.with.as_ref()?).map(AsRef::as_ref);
         core::iter::successors(Some(service), next).take(MAX_SERVICES)
@@ -37,7 +37,7 @@ impl Catalog {
         self.group_chain(service).filter(|member| member.is_single())
     }
 
-    /// Returns the first of those, which stands for the group on its node.
+    /// Returns the earliest member of the chain that has one instance. This member represents the group on its node.
     #[must_use]
     pub fn first_member<'a>(&'a self, service: &'a Service) -> Option<&'a Service> {
         self.single_members(service).last()
@@ -79,7 +79,7 @@ impl Catalog {
         }
     }
 
-    /// Returns the earlier members of a service's group that are storage. It runs only while they do.
+    /// Returns the earlier members of a service's group that are storage. The service runs only while they do.
     pub fn storage_of<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
         self.group_chain(service).skip(1).filter(|one| one.is_storage()).map(|one| &one.name)
     }

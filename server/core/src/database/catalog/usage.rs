@@ -1,4 +1,5 @@
-//! The resources that an instance may have open. Its duty keeps them, since the definitions can change before it has ended (F8).
+//! Tracks the resources that an instance may have open. Its duty records them, since the definitions can change before
+//! the instance has ended (F8).
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -9,7 +10,7 @@ use crate::types::{
     service::Service,
 };
 
-/// Most members of a chain that a duty names beside the first one (L1).
+/// Maximum number of members of a chain that a duty names, besides the first member (L1).
 const MAX_MEMBERS: usize = 32;
 
 /// The resources of an instance and of the earlier members of its group.
@@ -17,7 +18,7 @@ const MAX_MEMBERS: usize = 32;
 pub struct Usage {
     /// The services, each with the resource that it had.
     pub members: BTreeSet<(ServiceName, Fingerprint)>,
-    /// The storage of those with one instance. Each node has its own storage for the others.
+    /// The storage of the members with one instance. For the other members, each node has its own storage.
     pub storage: BTreeSet<Storage>,
 }
 

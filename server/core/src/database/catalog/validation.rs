@@ -1,4 +1,4 @@
-//! The checks of a catalog as a whole: references, circles, levels and limits.
+//! Validates a catalog as a whole: references, dependency cycles, levels and limits.
 
 use alloc::{
     collections::BTreeSet,
@@ -19,7 +19,7 @@ use crate::types::{
 /// An error in a catalog.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Fault {
-    /// A service refers to one that does not exist.
+    /// A service refers to a service that does not exist.
     #[error("service {service} names {other}, which does not exist")]
     Unknown {
         /// The service.
@@ -27,7 +27,7 @@ pub enum Fault {
         /// The missing service.
         other: ServiceName,
     },
-    /// Services depend on each other in a circle.
+    /// Services depend on each other in a cycle.
     #[error("services depend on each other in a circle: {}", circle(.0))]
     Circle(Vec<ServiceName>),
     /// The level of a service is not above its dependencies.
@@ -39,7 +39,7 @@ pub enum Fault {
         given: u32,
         /// The dependency.
         on: ServiceName,
-        /// Its level at least.
+        /// The lowest level that the service may have.
         least: u32,
     },
     /// A definition is invalid.
@@ -50,7 +50,7 @@ pub enum Fault {
         /// The reason.
         why: String,
     },
-    /// Too much of something.
+    /// A limit is exceeded.
     #[error("{what}: {count} are too many; at most {limit} are allowed")]
     TooMany {
         /// The object of the limit.
@@ -68,13 +68,13 @@ fn circle(names: &[ServiceName]) -> String {
 }
 
 impl Catalog {
-    /// All that is wrong with it in a cluster of machines.
+    /// Returns all errors of the catalog, for a cluster of machines.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
         self.faults_within(MAX_LOSS_TIME)
     }
 
-    /// The same, where services may run on for this long after their right is over.
+    /// Returns all errors of the catalog, where services may run for `most_loss` after their right to act has ended.
     #[must_use]
     pub fn faults_within(&self, most_loss: Duration) -> Vec<Fault> {
         let mut faults: Vec<Fault> =
@@ -103,7 +103,8 @@ impl Catalog {
         faults
     }
 
-    /// Returns the services that `apart` keeps from an earlier member of their own group, each with that member. Stored catalogs may have some.
+    /// Returns the services that `apart` separates from an earlier member of their own group, each with that member.
+    /// Stored catalogs may contain such services.
     #[must_use]
     pub fn separated_members(&self) -> BTreeSet<(&ServiceName, &ServiceName)> {
         let mut pairs = BTreeSet::new();
@@ -126,7 +127,7 @@ impl Catalog {
         faults
     }
 
-    /// Services that depend on each other in a circle, if there are any.
+    /// Returns the services of a dependency cycle, if there is one.
     fn circle(&self) -> Option<Vec<ServiceName>> {
         let mut done = BTreeSet::new();
         self.services.keys().find_map(|name| self.walk(name, &mut Vec::new(), &mut done))
@@ -152,7 +153,7 @@ impl Catalog {
         found
     }
 
-    /// Levels that were given and are too low; 0 says that none was.
+    /// Returns an error for each explicit level that is too low. Level 0 means that none was given.
     fn levels_too_low(&self) -> Vec<Fault> {
         let levels = self.levels();
         let too_low = |service: &Arc<Service>| {
@@ -182,7 +183,7 @@ fn impossible(service: &Service, most_loss: Duration) -> Vec<String> {
     say(placement.selector.len() > MAX_LIST, "the selector is too long: 64 labels are allowed");
     say(span(service.start_timeout), "start_timeout: 100 ms to 1 h are allowed");
     say(span(service.stop_timeout), "stop_timeout: 100 ms to 1 h are allowed");
-    // Another site does not see the duties of this one.
+    // Another site does not see the duties of this site.
     let most_loss = if service.ticket.is_some() { most_loss.min(LossTimes::LOCAL.most) } else { most_loss };
     let most = most_loss.as_secs();
     say(

@@ -1,4 +1,4 @@
-//! A transition as its members live it: another node leads.
+//! The member's side of a view transition, which another node leads.
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
@@ -10,7 +10,7 @@ use crate::{
 };
 
 impl Integration {
-    /// A proposal came in.
+    /// Handles a controller's proposal.
     pub(in crate::integration) fn on_prepare(
         &mut self,
         now: Now,
@@ -18,7 +18,7 @@ impl Integration {
         proposal: Arc<Proposal>,
         out: Out<'_>,
     ) {
-        // The proposal came twice: the link was renewed, and the promise may have been lost with the old one.
+        // The proposal came twice: the link was renewed, and the promise may have been lost with the old link.
         match &self.stage {
             Stage::Promised(following) if following.proposal.id == proposal.id => {
                 return self.send_promise(&from.name, proposal.id.clone(), out);
@@ -26,7 +26,7 @@ impl Integration {
             Stage::Promising(following, _) if following.proposal.id == proposal.id => return,
             _ => {}
         }
-        // It delivers: it may lead again.
+        // The sender works as a controller, so it may lead again.
         self.passed_over.remove(&from.name);
         if let Some(reason) = self.objection(from, &proposal) {
             return self.reject(&from.name, proposal.id.clone(), reason, out);
@@ -46,7 +46,7 @@ impl Integration {
         self.arm(until, out);
     }
 
-    /// Why a proposal cannot be accepted, if so.
+    /// Returns the reason to reject a proposal, if any.
     pub(in crate::integration) fn objection(&self, from: &Identity, proposal: &Proposal) -> Option<RejectReason> {
         if self.leaving {
             return Some(RejectReason::Leaving);
@@ -76,7 +76,7 @@ impl Integration {
         out.push(Effect::Send { peer: to.clone(), payload: Payload::Promise { id, head } });
     }
 
-    /// The controller asks for views that it lacks: those that precede the view that this node reported.
+    /// Sends the controller the views that it lacks, among those that precede the view that this node reported.
     pub(in crate::integration) fn on_fetch(&self, from: &NodeName, id: ViewId, known: &[ViewId], out: Out<'_>) {
         if !matches!(&self.stage, Stage::Promised(following) if following.proposal.id == id) {
             return self.reject(from, id, RejectReason::Promised, out);
@@ -86,7 +86,7 @@ impl Integration {
         send_history(from, &id, lacking, out);
     }
 
-    /// The second phase at a member.
+    /// Handles a commit, the second phase, at a member.
     pub(in crate::integration) fn on_commit(
         &mut self,
         now: Now,
@@ -95,7 +95,7 @@ impl Integration {
         out: Out<'_>,
     ) {
         if self.in_view && self.current.as_ref().is_some_and(|current| current.id == view.id) {
-            // The link was renewed: the answer may have been lost with the old one.
+            // The link was renewed: the answer may have been lost with the old link.
             return out.push(installed(from, view.id.clone()));
         }
         let Stage::Promised(following) = &mut self.stage else {
@@ -114,7 +114,7 @@ impl Integration {
         out.push(installed(from, view.id.clone()));
     }
 
-    /// The controller says that every member has installed the view.
+    /// Handles the controller's message that every member has installed the view.
     pub(in crate::integration) fn on_stable(
         &mut self,
         now: Now,

@@ -1,4 +1,4 @@
-//! Barriers.
+//! Tests of barriers in the coordination state.
 
 use super::*;
 
