@@ -1,4 +1,4 @@
-//! What every command works with: the client and the output.
+//! Shared context of all commands: the SDK client and the output.
 
 use std::time::Duration;
 
@@ -13,9 +13,9 @@ use crate::output::{Output, warn};
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The client accepts no less.
+/// Smallest connect timeout that the client accepts.
 const LEAST_CONNECT_TIMEOUT: Duration = Duration::from_millis(10);
-/// Someone is waiting at the terminal: one more round is enough to get over a restart.
+/// Rounds of attempts over all endpoints. A user is waiting, and a second round is enough to outlast a restart.
 const ROUNDS: u32 = 2;
 
 /// The client and the output.
@@ -60,12 +60,12 @@ impl App {
 }
 
 impl App {
-    /// Says what a command did: in one line of text, or one JSON document over several lines.
+    /// Prints the result of a command: one line of text, or one JSON document over several lines.
     pub fn report(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
         self.out.show(json, |_| format!("{text}\n")).map_err(Failure::Unreported)
     }
 
-    /// Says one of several things that a command did: in one line of text, or of JSON.
+    /// Prints one of several results of a command as one line of text or JSON.
     pub fn report_line(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
         self.out.show_line(json, |_| format!("{text}\n")).map_err(Failure::Unreported)
     }
@@ -76,14 +76,14 @@ impl App {
         hints::has_level() && !self.client.sites().await.is_err_and(is_site)
     }
 
-    /// Says on standard error that a list may be incomplete.
+    /// Notes on standard error that a list may be incomplete.
     pub fn note_filtered(&self, header: Option<&quorate::v1::ResponseHeader>) {
         if !self.out.is_json() && header.is_some_and(|header| header.filtered) {
             eprintln!("note: the access rules hide some paths from you");
         }
     }
 
-    /// A command that concerns a single agent needs exactly one endpoint.
+    /// Fails unless exactly one endpoint is given, as a command for a single agent requires.
     pub fn one_endpoint(&self, what: &str) -> Result<(), Failure> {
         match self.client.endpoints().count() {
             1 => Ok(()),
@@ -101,7 +101,7 @@ fn warn_of_stale_data(format: Format, endpoint: &str) {
     warn(format, &message, serde_json::json!({"kind": "stale", "endpoint": endpoint}));
 }
 
-/// TLS as the flags and variables have it.
+/// Returns the TLS options from the flags and environment variables.
 fn tls(global: &Global) -> Result<Option<TlsOptions>, Failure> {
     let Global { tls_ca, tls_certificate, tls_key, tls_server_name, .. } = global;
     let Some(ca) = tls_ca else {

@@ -1,4 +1,4 @@
-//! One file for each command, and what they share.
+//! Dispatch of the CLI commands. Each command has its own file, beside some shared helpers.
 
 mod access;
 mod admission;
@@ -47,7 +47,7 @@ use crate::args::{AgentArgs, Cli, Command};
 use crate::failure::Failure;
 use crate::output::Output;
 
-/// Does what was asked.
+/// Runs the command that the command line selects.
 pub async fn run(cli: Cli) -> Result<(), Failure> {
     match &cli.command {
         Command::Completions(args) => return completions::run(args.shell),
@@ -67,7 +67,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         | Command::ForceNewCluster(_) => App::without_warnings(&cli.global)?,
         _ => App::new(&cli.global)?,
     };
-    // The other commands print the data of users, which must stay as it is.
+    // The other commands print user data, which the rewriting of hints must not alter.
     if matches!(
         cli.command,
         Command::Status(_)

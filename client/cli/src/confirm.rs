@@ -1,10 +1,10 @@
-//! Asking before something that is hard to undo.
+//! Confirmation prompt for actions that are hard to undo.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use crate::failure::Failure;
 
-/// Asks on the terminal, unless `yes`. Where there is no terminal to ask on, `--yes` must have been given.
+/// Asks for confirmation on the terminal, unless `yes` is set. Without a terminal, `--yes` is required.
 pub fn confirm(question: &str, yes: bool) -> Result<(), Failure> {
     if yes {
         return Ok(());

@@ -1,7 +1,7 @@
 //! The time at which the [guard](crate::guard) kills its command: the earliest end of the session.
 //!
-//! `quorate` keeps sending it through a pipe, so it passes when `quorate` is paused. It is a reading of a clock that both
-//! processes share, so a late message never extends it.
+//! `quorate` keeps sending the deadline through a pipe, so the deadline expires when `quorate` is paused. The deadline
+//! is a reading of a clock that both processes share, so a late message never extends it.
 
 use std::convert::Infallible;
 use std::fs::File;
@@ -17,7 +17,7 @@ use tokio::time::sleep;
 
 /// Longest sleep of the guard: timers do not count a suspension of the machine.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
-/// Four for each keepalive.
+/// Four updates for each keepalive.
 const UPDATES_PER_TTL: u32 = 12;
 
 #[cfg(target_os = "linux")]
@@ -42,7 +42,8 @@ impl Sender {
         Ok(sender)
     }
 
-    /// The path for [`Receiver::open`]; none without `/proc`. An inherited descriptor would leak to the command.
+    /// Returns the path for [`Receiver::open`]; none without `/proc`. An inherited descriptor would leak to the
+    /// command.
     pub fn path(&self) -> Option<PathBuf> {
         Some(Path::new("/proc/self/fd").canonicalize().ok()?.join(self.reader.as_raw_fd().to_string()))
     }
@@ -51,7 +52,8 @@ impl Sender {
         self.sent_millis <= now_millis()
     }
 
-    /// Follows the session. A deadline that has passed is final, because the guard may have acted on it.
+    /// Keeps sending the session's deadline. A deadline that has passed is final, because the guard may have acted on
+    /// it.
     pub async fn keep_current(&mut self) -> Infallible {
         while !self.has_passed() {
             // If the pipe is full, the guard keeps an earlier deadline.
@@ -82,7 +84,7 @@ impl Receiver {
         Ok(Self { pipe: pipe.into(), end_millis: 0 })
     }
 
-    /// The time until the deadline; none if it has passed.
+    /// Returns the time until the deadline; none if it has passed.
     pub fn left(&mut self) -> Option<Duration> {
         let (now, mut message) = (now_millis(), [0; 8]);
         while self.pipe.read_exact(&mut message).is_ok() {

@@ -1,4 +1,4 @@
-//! Services as TOML: what `service apply` reads and `service show --toml` writes.
+//! Service definitions as TOML: the input of `service apply` and the output of `service show --toml`.
 //!
 //! [`form`] has the tables with their keys, [`message`] turns them into messages of the schema and back, [`value`] has what a
 //! single value can be, [`fault`] says what is wrong with a text, and [`source`] reads files. What the agents check - ranges,
@@ -20,20 +20,21 @@ pub use self::fault::{line, nearest};
 pub use self::form::Definition;
 pub use self::source::{Definitions, read, text};
 
-/// What cannot be a definition, or cannot be written as one.
+/// Error text for a definition that is invalid, or cannot be written as TOML.
 pub type Fault = String;
 
-/// The service that a definition defines.
+/// Converts a definition to a `Service` message.
 pub fn to_message(name: &str, definition: Definition) -> Result<v1::Service, Fault> {
     message::service(name, definition).map_err(|why| format!("service {name:?}: {why}"))
 }
 
-/// The definition of a service. A message of a later version may have what this one cannot write.
+/// Converts a `Service` message to a definition. A message of a later version may have content that this version cannot
+/// write.
 pub fn of_message(service: &v1::Service) -> Result<Definition, Fault> {
     message::definition(service).map_err(|why| format!("service {:?}: {why}", service.name))
 }
 
-/// Definitions as TOML.
+/// Writes definitions as TOML.
 pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Result<String, Fault> {
     let mut file = form::File::default();
     for (name, definition) in services {
@@ -45,7 +46,7 @@ pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Resu
     toml::to_string(&file).map_err(|why| why.to_string())
 }
 
-/// Reads TOML. `source` is what it is called in errors.
+/// Parses TOML. `source` names the input in errors.
 pub fn of_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>, Fault> {
     let file: Result<form::File, _> = toml::from_str(text);
     let form::File { mut services, tickets, groups, .. } = file.map_err(|why| fault::describe(source, text, &why))?;
@@ -60,7 +61,7 @@ pub fn of_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>,
     Ok(services)
 }
 
-/// The fields of a definition with their values as TOML, by their paths, as in `placement.instances`.
+/// Returns the fields of a definition as TOML values, keyed by paths such as `placement.instances`.
 pub fn fields(definition: &Definition) -> BTreeMap<String, String> {
     let mut fields = BTreeMap::new();
     let value = definition.to_ticket().map_or_else(|| toml::Value::try_from(definition), toml::Value::try_from);
@@ -110,7 +111,7 @@ mod tests {
         duration.try_into().ok()
     }
 
-    /// Writes a service as TOML, and reads that.
+    /// Writes a service as TOML, and reads it back.
     fn round_trip(service: &v1::Service) -> String {
         let text = to_toml([(service.name.clone(), of_message(service).unwrap())]).unwrap();
         assert_eq!(read(&text), *service, "{text}");
@@ -253,7 +254,7 @@ monitor_timeout = "9s"
         let levelled = v1::Service { level: 3, ..ticket };
         assert!(round_trip(&levelled).starts_with("[services.web]\nlevel = 3\n"));
 
-        // What is there and empty stays there; names that are no bare keys stay, too.
+        // Empty tables survive the round trip, and so do names that are not bare keys.
         round_trip(&v1::Service {
             name: "a.b-c".to_owned(),
             placement: Some(v1::Placement::default()),

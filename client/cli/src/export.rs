@@ -1,4 +1,4 @@
-//! The file of `value export` and `value import`: one JSON object a line.
+//! File format of `value export` and `value import`: one JSON object per line.
 //!
 //! ```text
 //! {"quorate_values":1,"revision":7}
@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 pub use self::encoding::copy_as_utf8;
 pub use self::read::Reader;
 
-/// Most bytes of a value.
+/// Maximum size of a value, in bytes.
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
 const VERSION: u32 = 1;
 

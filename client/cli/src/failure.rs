@@ -1,4 +1,4 @@
-//! What can go wrong, and the exit code that says so.
+//! Errors of the CLI, and their exit codes.
 
 use std::ffi::OsString;
 use std::io;
@@ -29,13 +29,13 @@ pub enum Failure {
     /// A backup that an agent sent does not pass its check.
     #[error("the agent sent an unusable backup: {0}")]
     BadBackup(quorate_backup::Error),
-    /// A flag does not fit.
+    /// A flag or argument is invalid.
     #[error("{0}")]
     Usage(String),
     /// The answering node has no quorum; the answer was written.
     #[error("the node has no quorum")]
     NoQuorum,
-    /// There is quorum, and something else is wrong; the answer was written.
+    /// There is quorum, but the cluster has another problem; the answer was written.
     #[error("the cluster has a problem")]
     Unhealthy,
     /// The access rules refuse the call that was explained; the answer was written.
@@ -56,28 +56,28 @@ pub enum Failure {
     /// The other members did not confirm a departure in time.
     #[error("{0} left, but the other members did not confirm it in time")]
     Unconfirmed(String),
-    /// It took too long until it was granted.
+    /// The wait for a grant timed out.
     #[error("{0}")]
     NotGranted(String),
-    /// Somebody else has it, and nobody wanted to wait.
+    /// Another session holds the name, and the user chose not to wait.
     #[error("{0}")]
     Taken(Error),
-    /// What was held is so no more.
+    /// A lock or another grant was lost.
     #[error("{0}")]
     Lost(String),
-    /// There is nothing of that name.
+    /// The named object does not exist.
     #[error("{0}")]
     NotFound(String),
     /// The definitions changed since the plan was made.
     #[error("{0}; nothing was changed: run the command again, and check the new plan")]
     Outdated(Error),
-    /// It was not recovered within `--wait`.
+    /// Recovery did not complete within `--wait`.
     #[error("{0}")]
     NotRecovered(String),
     /// The service does not run; the answer was written.
     #[error("the service does not run")]
     NotRunning,
-    /// What was applied does not run.
+    /// An applied service does not run.
     #[error("{0}")]
     Unsound(String),
     /// A signal asked this program to end.
@@ -88,15 +88,15 @@ pub enum Failure {
         "{job} succeeded, but another machine may repeat it: a signal came before the cluster confirmed the record"
     )]
     Unrecorded { job: String, signal: Signal },
-    /// The command that was run failed; it has said why itself.
+    /// The child command failed, and has printed its own error.
     #[error("the command failed with {0}")]
     Command(u8),
     /// The command cannot be run.
     #[error("{what}")]
     CannotRun {
-        /// What is wrong.
+        /// Description of the error.
         what: String,
-        /// Whether there is such a command at all.
+        /// Whether the command exists.
         found: bool,
     },
     /// The command has done its work, but could not write its result.
@@ -136,14 +136,15 @@ struct TriedEndpoint<'a> {
 }
 
 impl Failure {
-    /// A command that the system cannot run.
+    /// Returns the failure for a command that the system cannot run.
     pub fn cannot_run(command: &[OsString], error: &io::Error) -> Self {
         let program = command.first().map(|program| program.to_string_lossy().into_owned()).unwrap_or_default();
         let found = error.kind() != io::ErrorKind::NotFound;
         Self::CannotRun { what: format!("cannot run {program:?}: {error}"), found }
     }
 
-    /// Writes the failure to standard error and returns the exit code. Whoever stopped reading gets no error.
+    /// Writes the failure to standard error and returns the exit code. A reader that has closed the pipe causes no
+    /// error.
     pub fn report(&self, format: Format) -> ExitCode {
         if matches!(
             self,
@@ -166,12 +167,12 @@ impl Failure {
             Format::Table => format!("error: {}", clean(&self.to_string())),
             Format::Json => self.to_json(),
         };
-        // Nothing can be said when even standard error is closed; the exit code still tells.
+        // If standard error is closed too, only the exit code reports the failure.
         let _ = io::Write::write_all(&mut io::stderr(), format!("{}\n", crate::hints::qualified(&line)).as_bytes());
         ExitCode::from(self.exit_code())
     }
 
-    /// The exit code, as `quorate --help` lists it.
+    /// Returns the exit code, as `quorate --help` lists it.
     fn exit_code(&self) -> u8 {
         match self {
             Self::Call(error) | Self::Outdated(error) | Self::Partial { error, .. } => call_exit_code(error),
@@ -271,7 +272,7 @@ fn call_exit_code(error: &Error) -> u8 {
     }
 }
 
-/// `FailedPrecondition` as `failed_precondition`.
+/// Converts a code to snake case, such as `FailedPrecondition` to `failed_precondition`.
 fn snake_case(code: Code) -> String {
     let mut word = String::new();
     for c in format!("{code:?}").chars() {

@@ -1,4 +1,4 @@
-//! The locks, elections and names that a command runs under, as its environment lists them.
+//! Environment variables that list the locks, elections and names that a command runs under, with their fencing tokens.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use crate::text::coordination::token;
 
 /// Variable with a line `TOKEN CLUSTER PATH` for each grant, the outermost first. Paths have no line breaks.
-/// `CLUSTER` is `NAME/UID`, since two clusters may have one name. The uid is empty if the agent did not tell it.
+/// `CLUSTER` is `NAME/UID`, since two clusters may have one name. The uid is empty if the agent did not report it.
 const HELD: &str = "QUORATE_HELD";
 /// Offset of the part of a uid that a forced cluster keeps.
 const ORIGIN: usize = 19;
@@ -65,7 +65,7 @@ pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Fail
     // Scripts and releases before 0.4.0 set only these variables.
     let name = ["QUORATE_LOCK", "QUORATE_ELECTION", "QUORATE_NAME"].into_iter().find_map(variable);
     let unlisted = name.zip(variable("QUORATE_TOKEN").filter(|token| fences.iter().all(|fence| fence.token != token)));
-    // A cluster can check only its own grants, and not those of a level above it.
+    // A cluster can check only its own grants, not the grants of a level above it.
     if !fences.is_empty() {
         let cluster = cluster(client).await?;
         fences.retain(|fence| fence.belongs_to(&cluster));

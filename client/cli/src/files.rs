@@ -30,17 +30,17 @@ pub fn identity(path: &Path) -> io::Result<(u64, u64)> {
     Ok((found.dev(), found.ino()))
 }
 
-/// Returns standard output. If that is a new file, only its owner can read it from now on.
+/// Returns standard output. If it is a new file, makes it readable only by its owner.
 pub fn private_stdout() -> io::Result<File> {
     let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     if file.metadata().is_ok_and(|it| it.is_file() && it.len() == 0) {
-        // The file may be that of another user, who has then chosen its mode.
+        // The file may belong to another user, who has then chosen its mode.
         let _ = file.set_permissions(Permissions::from_mode(OWNER_ONLY));
     }
     Ok(file)
 }
 
-/// Has `fill` write a temporary file without a name. An error of that file names its folder.
+/// Creates an unnamed temporary file, which `fill` writes. Errors of that file name its folder.
 pub fn temporary(fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<File> {
     use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
     let named = |why| io::Error::other(format!("cannot copy it to {} (TMPDIR): {why}", std::env::temp_dir().display()));
@@ -51,7 +51,8 @@ pub fn temporary(fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<F
     }
 }
 
-/// Has `fill` write a file that only its owner can read. The file appears whole and durable, or not at all.
+/// Creates a file that only its owner can read, which `fill` writes. The file appears complete and durable, or not at
+/// all.
 pub async fn create<T>(
     path: &Path,
     overwrite: bool,
@@ -69,7 +70,8 @@ pub async fn create<T>(
     }
 }
 
-/// Only a regular file is replaced. A link is not followed either: it may name an older backup, or be that of another user.
+/// Allows only a regular file to be replaced. A link is not followed: it may point to an older backup, or belong to
+/// another user.
 fn check_target(path: &Path, overwrite: bool) -> Result<(), Failure> {
     let why = match path.symlink_metadata() {
         Ok(found) if found.is_symlink() => "is a symbolic link: give its target, or - for standard output",

@@ -27,14 +27,14 @@ use crate::signals::{Signals, exit_code, keep_exit_codes, prevent_stops};
 
 /// The first argument of a guard.
 const WORD: &str = "__guard";
-/// The mode in which a process ties itself to its guard, and then becomes the command.
+/// The mode in which a process ties itself to its guard, and then executes the command.
 const EXEC: &str = "exec";
-/// The signal by which a guard is told to kill everything at once.
+/// The signal that makes a guard kill all its processes at once.
 pub const KILL: Signal = Signal::USR2;
 /// The exit code of a guard that has killed its command, as after SIGKILL.
 pub const KILLED: u8 = 137;
 
-/// The guard for a command. `grouped` says that the command gets a process group of its own.
+/// Builds the guard process for a command. With `grouped`, the command gets its own process group.
 pub fn around(command: &[OsString], grouped: bool, deadline: Option<PathBuf>) -> io::Result<Command> {
     in_mode(if grouped { "group" } else { "terminal" }, command, deadline)
 }
@@ -46,12 +46,13 @@ fn in_mode(mode: &str, command: &[OsString], deadline: Option<PathBuf>) -> io::R
     Ok(guard)
 }
 
-/// The program of this process. An upgrade may have replaced or removed its file while this process waited for a lock.
+/// Returns the executable of this process. An upgrade may have replaced or removed the file while this process waited
+/// for a lock.
 fn own_program() -> io::Result<PathBuf> {
     if cfg!(target_os = "linux") { Ok(PathBuf::from("/proc/self/exe")) } else { std::env::current_exe() }
 }
 
-/// The task of a guard.
+/// The arguments of a guard process.
 pub struct Guard {
     parent: String,
     mode: OsString,
@@ -60,7 +61,7 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Reads the arguments of this process; none when it is no guard.
+    /// Parses the arguments of this process; none if the process is not a guard.
     pub fn asked_for(mut args: impl Iterator<Item = OsString>) -> Option<Self> {
         args.next().filter(|word| word == OsStr::new(WORD))?;
         let parent = args.next()?.into_string().ok()?;
@@ -69,7 +70,7 @@ impl Guard {
         Some(Self { parent, mode, deadline, command: args.collect() })
     }
 
-    /// Runs the command, and ends as it does.
+    /// Runs the command, and returns its exit code.
     pub async fn run(self) -> ExitCode {
         let ended = if self.mode == EXEC { self.exec() } else { self.watch().await };
         match ended {
@@ -89,10 +90,10 @@ impl Guard {
 
     async fn watch(&self) -> io::Result<u8> {
         let (mut signals, mut kill) = (Signals::take()?, signal(SignalKind::user_defined2())?);
-        // The terminal sends it to the command, too.
+        // The terminal sends SIGQUIT to the command, too.
         let _quit = signal(SignalKind::quit())?;
         keep_exit_codes()?;
-        // Beside a stopped guard, the command could run on after its deadline.
+        // If the guard were stopped, the command could run on after its deadline.
         prevent_stops()?;
         // Otherwise the process has the name "exe", after the last part of the path that it was started by.
         let _ = std::fs::write("/proc/self/comm", env!("CARGO_BIN_NAME"));
@@ -120,7 +121,7 @@ impl Guard {
                     return Ok(exit_code(ended?));
                 }
                 _ = kill.recv() => {
-                    // That also waits for the command, whose status is then gone.
+                    // `kill_all` also reaps the command, so its exit status is lost.
                     kill_all();
                     return Ok(KILLED);
                 }
@@ -128,7 +129,7 @@ impl Guard {
                     kill_all();
                     return Ok(KILLED);
                 }
-                // The terminal has sent it to both.
+                // The terminal has already sent SIGINT to both processes.
                 signal = signals.next() => if let Some(pid) = pid.filter(|_| grouped || signal != Signal::INT) {
                     is_over = true;
                     let _ = if grouped { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
@@ -137,7 +138,7 @@ impl Guard {
         }
     }
 
-    /// Has the kernel send a signal to this process when its parent ends.
+    /// Makes the kernel send a signal to this process when its parent ends.
     fn tie_to_parent(&self, signal: Signal) -> io::Result<()> {
         #[cfg(target_os = "linux")]
         rustix::process::set_parent_process_death_signal(Some(signal))?;
@@ -149,7 +150,7 @@ impl Guard {
         Ok(())
     }
 
-    /// The kernel refuses this if the program is setuid or unreadable.
+    /// Opens the deadline pipe. The kernel refuses this if the program is setuid or unreadable.
     fn open_deadline(&self) -> Option<Receiver> {
         let opened = Receiver::open(self.deadline.as_ref()?);
         if let Err(why) = &opened {
@@ -159,14 +160,14 @@ impl Guard {
     }
 }
 
-/// Makes this process the parent of every process below it that loses its own.
+/// Makes this process the parent of every orphaned descendant.
 pub fn adopt_orphans() -> io::Result<()> {
     #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(getpid()))?;
     Ok(())
 }
 
-/// Kills all processes below this one. Those that lose their parent become children of this process, and are killed next.
+/// Kills all descendants. Orphans become children of this process, and are killed next.
 fn kill_all() {
     loop {
         for child in children() {
@@ -178,7 +179,7 @@ fn kill_all() {
     }
 }
 
-/// Kills all processes below this one, but for some children and the processes below those.
+/// Kills all descendants, except the `spared` children and their descendants.
 pub fn kill_all_except(spared: &[Pid]) {
     while let Some(child) = children().into_iter().find(|child| !spared.contains(child)) {
         let _ = kill_process(child, Signal::KILL);
@@ -205,7 +206,7 @@ fn children() -> Vec<Pid> {
     let child = |entry: std::fs::DirEntry| {
         let pid = entry.file_name().to_str()?.parse().ok().and_then(Pid::from_raw)?;
         let stat = std::fs::read_to_string(entry.path().join("stat")).ok()?;
-        // The name before it may have any characters.
+        // The process name, which precedes the parent's id, may contain any characters.
         let parent = stat.rsplit_once(") ")?.1.split(' ').nth(1)?;
         (parent == own).then_some(pid)
     };

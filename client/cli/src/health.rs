@@ -1,6 +1,7 @@
-//! What all given agents say of the cluster, put together: which side speaks for it, and what is wrong.
+//! Cluster health, combined from the responses of all given agents: the authoritative side, and the problems.
 //!
-//! Everything here is computed from the answers. An endpoint that does not answer is unknown: nothing is concluded from it.
+//! Everything here is computed from the responses. The state of an endpoint that does not answer is unknown, and leads
+//! to no conclusion.
 
 mod above;
 mod agent;
@@ -18,14 +19,14 @@ use quorate::{Error, v1};
 use self::agent::answers;
 use crate::standing::Services;
 
-/// What all endpoints said; at least one said something.
+/// The responses of all endpoints. At least one endpoint answered.
 pub struct Health {
     pub reports: Vec<Report>,
-    /// What is wrong, the worst first.
+    /// The problems, the worst first.
     pub problems: Vec<Problem>,
     /// The services; none without quorum.
     pub services: Option<Services>,
-    /// The clusters of clusters above, the next one first.
+    /// The clusters of clusters above, the nearest first.
     pub levels: Vec<Level>,
     /// The end of a trial of access rules.
     pub trial_end: Option<prost_types::Timestamp>,
@@ -47,7 +48,7 @@ impl Health {
         Ok(Self { reports, problems, services: None, levels: Vec::new(), trial_end: None, best })
     }
 
-    /// Adds the services, and the problems of those that should run and do not.
+    /// Adds the services, and a problem for services that should run but do not.
     pub fn look_at_services(&mut self, all: Services) {
         self.problems.extend(services::down(&self.best.0, &all.defined.services, &all.recovery));
         self.problems.extend(services::fencing(&self.best.0, &all.recovery));
@@ -55,12 +56,12 @@ impl Health {
         self.services = Some(all);
     }
 
-    /// Adds a cluster of clusters and its problems, unless an agent has told them already.
+    /// Adds a cluster of clusters and its problems, unless an agent has already reported them.
     pub fn look_above(&mut self, name: &str, view: Result<&LevelView, &str>) {
         self.levels.push(Level::new(name, view.ok()));
         for new in above::problems(name, view, &self.best.0) {
             let text = new.text.split_once(": ").map_or("", |(_, text)| text);
-            // A site's report cuts long texts.
+            // A site's report truncates long texts.
             if !self.problems.iter().any(|known| known.text.contains(text)) {
                 self.problems.push(new);
             }
@@ -73,22 +74,22 @@ impl Health {
         self.problems.push(above::hidden(name, &self.best.0));
     }
 
-    /// The nodes on which operators let no service run.
+    /// Returns the nodes that operators have drained.
     pub fn drained(&self) -> &[v1::DrainedNode] {
         self.services.as_ref().map_or(&[], |all| &all.defined.drained)
     }
 
-    /// What operators have in maintenance.
+    /// Returns the scopes that are in maintenance.
     pub fn maintenance(&self) -> &[v1::Maintenance] {
         self.services.as_ref().map_or(&[], |all| &all.defined.maintenance)
     }
 
-    /// The answer of the side that has quorum; without quorum, the one with the newest view.
+    /// Returns the response of the side with quorum; without quorum, the response with the newest view.
     pub fn best(&self) -> &AgentView {
         &self.best.1
     }
 
-    /// The nodes that answered and have no quorum although others have it.
+    /// Returns the nodes that answered and have no quorum although other nodes have it.
     pub fn without_quorum(&self) -> Vec<&str> {
         let lacks = |view: &&AgentView| view.quorum().is_some_and(|quorum| !quorum.granted);
         let mut names: Vec<&str> =

@@ -1,4 +1,4 @@
-//! Commands that the output suggests. Those about a cluster of clusters get `--at`, wherever their text comes from.
+//! Adds `--at` to the commands that the output suggests for a cluster of clusters, wherever their text comes from.
 
 use std::borrow::Cow;
 use std::sync::{LazyLock, OnceLock};

@@ -1,7 +1,8 @@
-//! A command that is run while something is held.
+//! Runs a child command while a lock or another grant is held.
 //!
-//! Without a terminal as its standard input it gets a process group of its own, and a signal reaches all that it started.
-//! With one it stays in the terminal's group, or it could not read from it; the terminal then sends Ctrl-C to it as well.
+//! If standard input is not a terminal, the command gets its own process group, and a signal reaches all processes that
+//! it started. Otherwise the command stays in the terminal's group, so that it can read from the terminal. The terminal
+//! then sends it Ctrl-C as well.
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, IsTerminal};
@@ -21,18 +22,18 @@ use crate::failure::Failure;
 use crate::guard;
 use crate::signals::{exit_code, keep_exit_codes};
 
-/// A command that runs, behind its guard.
+/// A running command and its guard.
 pub struct Job {
     guard: Child,
     pid: Option<Pid>,
     grouped: bool,
     deadline: Option<Sender>,
-    /// Children that this process had before, such as those of a shell that it has replaced.
+    /// Children that this process had before the job, such as the children of a shell that it has replaced.
     unrelated: Vec<Pid>,
 }
 
 impl Job {
-    /// Starts a command with these variables in its environment besides ours. It does not outlast the session.
+    /// Starts a command with these additional environment variables. The command does not outlast the session.
     pub fn start(command: &[OsString], env: &[(&str, String)], session: Option<&Session>) -> Result<Self, Failure> {
         find(command).map_err(|error| Failure::cannot_run(command, &error))?;
         keep_exit_codes()?;
@@ -51,33 +52,34 @@ impl Job {
         Ok(Self { guard, pid, grouped, deadline, unrelated })
     }
 
-    /// Sends it a signal; SIGKILL goes to all that it started. Whoever is gone already needs none.
+    /// Sends a signal to the command. SIGKILL goes to all processes that it started. Processes that have exited are
+    /// ignored.
     pub fn signal(&self, signal: Signal) {
         if let Some(pid) = self.pid {
             let _ = kill_process(pid, if signal == Signal::KILL { guard::KILL } else { signal });
-            // A paused guard would not act on it.
+            // A paused guard would not handle the signal.
             let _ = kill_process(pid, Signal::CONT);
         }
     }
 
-    /// Passes on a signal that this program got, unless the terminal has sent it to both.
+    /// Forwards a signal that this program received, unless the terminal has also sent it to the command.
     pub fn pass_on(&self, signal: Signal) {
         if self.grouped || signal != Signal::INT {
             self.signal(signal);
         }
     }
 
-    /// Whether this result of [`ended`](Self::ended) means that the guard has killed it at its deadline.
+    /// Whether this result of [`ended`](Self::ended) means that the guard has killed the command at its deadline.
     pub fn has_expired(&self, ended: &Result<(), Failure>) -> bool {
         matches!(ended, Err(Failure::Command(guard::KILLED))) && self.deadline.as_ref().is_some_and(Sender::has_passed)
     }
 
-    /// Whether it has ended. After a pause of this program, [`ended`](Self::ended) may learn that late.
+    /// Whether the command has ended. After a pause of this program, [`ended`](Self::ended) may notice the end late.
     pub fn has_ended(&mut self) -> bool {
         matches!(self.guard.try_wait(), Ok(Some(_)))
     }
 
-    /// Waits until it ends, and extends its deadline meanwhile.
+    /// Waits until the command ends, and extends its deadline meanwhile.
     pub async fn ended(&mut self) -> Result<(), Failure> {
         let status = tokio::select! {
             status = self.guard.wait() => status?,
@@ -95,7 +97,7 @@ impl Job {
     }
 }
 
-/// Looks whether a command can be run, before anything is started for it.
+/// Checks that a command can be run, before any process is started for it.
 fn find(command: &[OsString]) -> io::Result<()> {
     let program = command.first().map_or_else(|| OsStr::new(""), OsString::as_os_str);
     let look = |path: &Path| Ok(access(path, Access::EXEC_OK)?);
@@ -107,7 +109,7 @@ fn find(command: &[OsString]) -> io::Result<()> {
     found.find(Result::is_ok).unwrap_or_else(|| Err(Errno::NOENT.into()))
 }
 
-/// Becomes a command: returns only when that cannot be run.
+/// Replaces this process with a command. Returns only if the command cannot be run.
 pub fn become_command(command: &[OsString], env: &[(&str, String)]) -> Failure {
     Failure::cannot_run(command, &build(command, env).exec())
 }

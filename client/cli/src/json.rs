@@ -1,4 +1,4 @@
-//! The shapes of `-o json`. They are a contract, written down in README.md: fields are added, never changed.
+//! The output formats of `-o json`. They are a contract, written down in README.md: fields are added, never changed.
 //!
 //! Names are snake_case, durations are seconds as floats in fields that end in `_seconds`, times are RFC 3339, enums
 //! are lower-case words, and what is unknown is null.

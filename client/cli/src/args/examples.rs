@@ -1,4 +1,4 @@
-//! What help texts say at their end.
+//! Examples and closing sections of the help texts.
 
 pub(super) const EXIT_CODES: &str = "\
 Exit codes:

@@ -1,4 +1,4 @@
-//! The command line is consistent.
+//! Tests that the command-line definition is consistent.
 
 #![allow(clippy::unwrap_used)]
 

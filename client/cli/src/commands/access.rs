@@ -1,4 +1,4 @@
-//! `quorate access`.
+//! `quorate access`: manages access rules and keys.
 
 use std::path::Path;
 use std::time::Duration;
@@ -75,7 +75,7 @@ fn read(file: &Path) -> Result<Rules, Failure> {
     rules.map_err(|why| Failure::Usage(format!("{}: {why}", file.display())))
 }
 
-/// Asks before something is removed: the file may be the wrong one, or lack spaces that their owners have added.
+/// Applies access rules, and asks before a removal: the file may be wrong, or lack spaces that their owners have added.
 async fn apply(mut app: App, mut request: v1::ApplyAccessRulesRequest, yes: bool) -> Result<(), Failure> {
     let dry_run = request.dry_run;
     if !dry_run && !yes {

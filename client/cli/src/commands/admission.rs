@@ -1,4 +1,4 @@
-//! `quorate node`.
+//! `quorate node`: manages the invitations and keys of nodes.
 
 use crate::app::App;
 use crate::args::NodeAction;

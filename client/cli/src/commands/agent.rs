@@ -1,4 +1,4 @@
-//! `quorate agent`.
+//! `quorate agent`: shows information about one agent.
 
 use crate::app::App;
 use crate::args::AgentArgs;

@@ -1,4 +1,4 @@
-//! `quorate backup`. It writes and checks a backup in pieces, for that can have more bytes than the machine has memory.
+//! `quorate backup`: writes and checks a backup in chunks, because a backup can be larger than the machine's memory.
 
 use std::fs::File;
 use std::io::Seek;
@@ -16,7 +16,7 @@ use crate::json;
 use crate::output::Output;
 use crate::text::backup as text;
 
-/// How often a backup is begun before a lost connection is a failure.
+/// Maximum number of attempts at a backup when the connection is lost.
 const MAX_STARTS: usize = 3;
 
 /// A backup that was written.
@@ -44,7 +44,7 @@ pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
     app.report(&done, &format!("{} bytes written to {}", done.bytes, done.file))
 }
 
-/// Keeps a stale backup from replacing one that may have later changes.
+/// Prevents a stale backup from replacing a backup that may have later changes.
 fn check_replacement(path: &Path, stale: &Summary) -> Result<(), Failure> {
     match File::open(path).ok().and_then(|file| quorate_backup::verify(file).ok()) {
         Some(old) if !old.stale || old.epoch > stale.epoch || old.revision > stale.revision => {
@@ -85,7 +85,7 @@ async fn fetch(client: &Client, mut file: &File, out: &Output) -> Result<Written
     }
 }
 
-/// Writes and checks pieces as they arrive.
+/// Writes and checks chunks as they arrive.
 async fn copy(mut from: BackupReader, to: &File, out: &Output) -> Result<Written, Failure> {
     // A slow pipe must not keep the connection from answering the agent's pings.
     let mut to = tokio::fs::File::from_std(to.try_clone()?);

@@ -1,4 +1,4 @@
-//! `quorate barrier`.
+//! `quorate barrier`: enters, lists, shows and closes barriers.
 
 use quorate::{
     Client, SessionOptions,
@@ -33,7 +33,7 @@ fn show(app: &mut App, header: Option<&v1::ResponseHeader>, barriers: &[v1::Barr
     Ok(app.out.show(&json::Barriers::new(header, barriers), |paint| text::coordination::barriers(barriers, paint))?)
 }
 
-/// Whoever comes from now on waits again.
+/// Closes an open barrier, so that later participants wait again.
 async fn close(mut app: App, path: &str) -> Result<(), Failure> {
     let answer = app.client.barrier(path).await?;
     if answer.barrier.is_some_and(|barrier| barrier.open) {
@@ -47,7 +47,8 @@ async fn close(mut app: App, path: &str) -> Result<(), Failure> {
         .map_err(Failure::Unreported)
 }
 
-/// Comes to a barrier. Whoever leaves together as well keeps the session while the command runs; else it ends before that.
+/// Enters a barrier. With a double barrier, the session lasts while the command runs. Otherwise it ends before the
+/// command starts.
 async fn enter(mut app: App, args: EnterArgs) -> Result<(), Failure> {
     let group = args.group.clone().unwrap_or_default();
     let mut env = Vec::new();
@@ -59,7 +60,7 @@ async fn enter(mut app: App, args: EnterArgs) -> Result<(), Failure> {
     if args.double || args.command.is_empty() { Ok(()) } else { Err(become_command(&args.command, &env)) }
 }
 
-/// Waits until all are there; returns what the command's environment has of it.
+/// Waits until all participants have arrived. Returns the environment variables for the command.
 async fn pass(app: &mut App, held: &mut HeldSession, args: &EnterArgs) -> Result<Vec<(&'static str, String)>, Failure> {
     let what = what(args);
     let (session, client) = (held.session.clone(), app.client.clone());
@@ -83,7 +84,7 @@ async fn pass(app: &mut App, held: &mut HeldSession, args: &EnterArgs) -> Result
     ])
 }
 
-/// Runs the command inside, then leaves together with the others, whatever came of it.
+/// Runs the command inside the barrier, then leaves together with the other participants, even if the command failed.
 async fn stay(
     client: &Client,
     held: &mut HeldSession,
@@ -100,7 +101,7 @@ async fn stay(
     ended
 }
 
-/// Who has not come, or not left.
+/// Describes the participants that have not arrived, or not left.
 async fn missing(client: &Client, path: &str) -> Option<String> {
     let barrier = client.barrier(path).await.ok()?.barrier?;
     Some(format!("missing {}", text::coordination::missing(&barrier)))

@@ -1,4 +1,4 @@
-//! `quorate leave`, `evict` and `readmit`: what changes the membership.
+//! `quorate leave`, `evict` and `readmit`: commands that change the membership.
 
 use quorate::{Error, Reason, v1};
 
@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::json::{Change, Header};
 use crate::words::{clean, count};
 
-/// Has the node behind the one endpoint leave.
+/// Makes the node at the single given endpoint leave the cluster.
 pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     app.one_endpoint("leaving")?;
     let v1::Agent { node_name: node, boot_count, .. } = app.client.agent().await?.agent.unwrap_or_default();
@@ -51,7 +51,7 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
     }
 }
 
-/// Warns of the tickets of a site that no other site can take. A site without quorum knows of none.
+/// Warns of the tickets of a site that no other site can take. A site without quorum reports no such tickets.
 async fn warn_of_stopped_tickets(app: &App, site: &str) {
     let request = v1::ExplainRecoveryRequest { drained_nodes: vec![site.to_owned()], ..<_>::default() };
     let shifts = app.client.explain_recovery(request).await.unwrap_or_default().shifts;
@@ -95,26 +95,27 @@ pub async fn readmit(mut app: App, args: ReadmitArgs) -> Result<(), Failure> {
     report(&mut app, &change, &format!("{name} is readmitted; {next}"))
 }
 
-/// Returns the status of services. A node without quorum has none, and may go all the same.
+/// Returns the status of services. A node without quorum has no status, but may still depart.
 async fn recovery(app: &App) -> v1::Recovery {
     app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default()
 }
 
-/// Returns whether a node has a fence agent, and instances that need a proof.
+/// Returns whether a node has a fence agent, and instances that need proof that they have ended.
 fn may_be_fenced(now: &v1::Recovery, node: &str) -> bool {
     now.fencing.iter().any(|one| one.node_name == node && !one.instances.is_empty() && !one.levels.is_empty())
 }
 
-/// How a node goes.
+/// Kind of a node's departure.
 #[derive(Clone, Copy)]
 enum Departure {
-    /// It hands over its vote first.
+    /// The node hands over its vote first.
     Leaves,
-    /// Its vote is missing at once.
+    /// The node's vote is lost at once.
     IsCutOff,
 }
 
-/// Returns the warning for the question if the nodes that stay have quorum now and not without `node`. The cluster decides later.
+/// Returns a warning for the confirmation prompt if the remaining nodes would lose quorum without `node`. The cluster
+/// decides later.
 async fn lost_quorum(app: &App, node: &str, departure: Departure) -> Result<Option<String>, Failure> {
     let gone = vec![node.to_owned()];
     let request = match departure {
@@ -123,7 +124,7 @@ async fn lost_quorum(app: &App, node: &str, departure: Departure) -> Result<Opti
     };
     let after = match app.client.explain_quorum(request).await {
         Ok(after) => after,
-        // It is no member and does not vote.
+        // The node is not a member and does not vote.
         Err(error) if error.reason() == Some(&Reason::NodeNotFound) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
@@ -140,7 +141,8 @@ async fn lost_quorum(app: &App, node: &str, departure: Departure) -> Result<Opti
     Ok(stays.then_some(loss))
 }
 
-/// Asks, and returns whether the user accepts the loss of quorum. `--yes` alone does not answer for that.
+/// Asks for confirmation, and returns whether the user accepts the loss of quorum. `--yes` alone does not accept that
+/// loss.
 fn confirm_also(question: &str, loss: Option<String>, yes: bool, end_quorum: bool) -> Result<bool, Failure> {
     match loss {
         Some(loss) if yes && !end_quorum => Err(Failure::EndsQuorum(loss)),
@@ -152,7 +154,7 @@ fn confirm_also(question: &str, loss: Option<String>, yes: bool, end_quorum: boo
 /// Turns the cluster's refusal to end quorum into the failure that names the flag.
 fn refusal(error: Error) -> Failure {
     match error.reason() {
-        // The SDK does not pass on which state it is.
+        // The SDK does not expose which cluster state caused the refusal.
         Some(Reason::ClusterState) if error.to_string().contains("end_quorum") => {
             Failure::EndsQuorum("The remaining nodes will lose quorum: another voter has gone, is silent, or cannot write. See `quorate status`.".to_owned())
         }
@@ -161,7 +163,7 @@ fn refusal(error: Error) -> Failure {
 }
 
 fn report(app: &mut App, change: &Change, text: &str) -> Result<(), Failure> {
-    // Without a confirmation, the failure says what happened.
+    // If the change is unconfirmed, the error message describes the outcome.
     let is_done = change.confirmed != Some(false);
     app.out.show(change, |_| if is_done { format!("{text}\n") } else { String::new() }).map_err(Failure::Unreported)
 }

@@ -1,4 +1,4 @@
-//! `quorate completions`.
+//! `quorate completions`: prints shell completions.
 
 use std::io::{self, Write};
 

@@ -1,4 +1,4 @@
-//! `quorate elect`.
+//! `quorate elect`: joins or observes a leader election.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::watch::with_warnings;
 use crate::words::clean;
 use crate::{json, text};
 
-/// Between two terms of one program.
+/// Pause before this program joins the election again.
 const AGAIN: Duration = Duration::from_secs(1);
 
 pub async fn run(mut app: App, args: ElectArgs) -> Result<(), Failure> {
@@ -26,7 +26,7 @@ pub async fn run(mut app: App, args: ElectArgs) -> Result<(), Failure> {
     if args.observe {
         return until_interrupted(observe(app, &args.name)).await;
     }
-    // Also those that come while a session is closed.
+    // Also catches the signals that arrive while a session is being closed.
     let mut signals = Signals::take()?;
     loop {
         let led = with_session(app.client.clone(), &args.session, "", args.wait.wait, async |held| {
@@ -36,7 +36,7 @@ pub async fn run(mut app: App, args: ElectArgs) -> Result<(), Failure> {
         if !args.again || !matches!(led, Ok(()) | Err(Failure::Command(_) | Failure::Lost(_))) {
             return led;
         }
-        // Others get their turn, and a command that fails at once is not run without a pause.
+        // The pause gives other candidates their turn, and keeps a failing command from running in a tight loop.
         if timeout(AGAIN, signals.next()).await.is_ok() {
             return led;
         }

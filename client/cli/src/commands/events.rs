@@ -1,4 +1,4 @@
-//! `quorate events`: the history, then what happens.
+//! `quorate events`: prints the event history, then follows new events.
 
 use std::collections::VecDeque;
 use std::time::{Duration, SystemTime};
@@ -15,7 +15,7 @@ use crate::signals::until_interrupted;
 use crate::words::system_time;
 use crate::{json, text};
 
-/// Time for the cluster database to answer. Events must also work without it.
+/// Timeout for the cluster database. The command must also work without the database.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub async fn run(mut app: App, args: EventsArgs) -> Result<(), Failure> {
@@ -47,7 +47,7 @@ pub async fn run(mut app: App, args: EventsArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the failures of services and the steps of fencing since `--since`. JSON output keeps to events, which have cursors.
+/// Returns the service failures and fencing steps since `--since`. JSON output has only events, which have cursors.
 async fn incidents(app: &App, selection: &Selection) -> Option<VecDeque<v1::HistoryRecord>> {
     let since = selection.filter.since_time.filter(|_| selection.has(v1::EventKind::Recovery) && !app.out.is_json())?;
     let request = v1::ListHistoryRequest {
@@ -65,7 +65,7 @@ fn show_records(app: &mut App, records: impl IntoIterator<Item = v1::HistoryReco
     Ok(records.into_iter().try_for_each(|record| app.out.text(&text::history::record(&record, app.out.paint())))?)
 }
 
-/// Says that events are missing before the first.
+/// Prints a gap marker for the events that are missing before the first event.
 fn show_dropped(app: &mut App) -> Result<(), Failure> {
     Ok(app.out.show_line(&json::Event::history_dropped(), |paint| text::event::gap("history_dropped", None, paint))?)
 }

@@ -1,4 +1,4 @@
-//! `quorate explain`.
+//! `quorate explain`: shows whether the cluster keeps quorum if nodes fail or leave.
 
 use quorate::v1;
 

@@ -1,4 +1,4 @@
-//! `quorate fence`.
+//! `quorate fence`: configures, shows and tests fencing.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,9 +18,9 @@ use crate::json::{Fencing, Shifts};
 use crate::text::{fencing as text, recovery::shifts};
 use crate::words::clean;
 
-/// Time between two looks at a test.
+/// Interval between status checks during a fence test.
 const POLL: Duration = Duration::from_millis(200);
-/// Time for which a test may find no primary.
+/// Time for which a fence test tolerates a missing primary.
 const LEADERLESS: Duration = Duration::from_secs(30);
 
 pub async fn run(mut app: App, action: FenceAction) -> Result<(), Failure> {
@@ -64,7 +64,7 @@ fn dry_run(config: v1::FencingConfig) -> v1::ConfigureFencingRequest {
     v1::ConfigureFencingRequest { config: Some(config), dry_run: true, expected_revision: None }
 }
 
-/// Fails unless the cluster has the fence devices that files with services also define.
+/// Fails unless the cluster already has the fence devices that the service files define.
 pub async fn require_applied(app: &App, config: v1::FencingConfig) -> Result<(), Failure> {
     if app.client.configure_fencing(dry_run(config)).await?.changes.is_empty() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Following events after the history: without a gap or a duplicate where the one ends and the other begins.
+//! Follows live events after the history, without a gap or a duplicate at the boundary.
 //!
 //! With a cursor the watch goes on after it. Without one (there was no history yet) the watch starts now, and the
 //! history is read once more up to its first snapshot. A snapshot after a reconnection may hold a view that follows as
@@ -21,14 +21,14 @@ use crate::{json, text};
 /// The end of the history that was shown.
 #[derive(Default)]
 pub struct End {
-    /// Where to go on; empty when there was no history and no cursor was given.
+    /// Cursor to resume from; empty when there was no history and no cursor was given.
     pub cursor: String,
     /// The last view shown.
     pub newest: Option<Rank>,
 }
 
 impl End {
-    /// Takes note of an event that was shown.
+    /// Records an event that was shown.
     pub fn shown(&mut self, event: &v1::Event) {
         self.cursor.clone_from(&event.cursor);
         self.newest = view_rank(event);
@@ -88,7 +88,7 @@ pub fn show(app: &mut App, event: &v1::Event) -> Result<(), Failure> {
     Ok(app.out.show_line(&json::Event::from(event), |paint| text::event::event(event, paint))?)
 }
 
-/// The history up to the view that a stream started with.
+/// Returns the history up to the view that a stream started with.
 async fn history_until(app: &App, selection: &Selection, view: Option<&v1::View>) -> Result<Vec<v1::Event>, Failure> {
     let Some(last) = view.and_then(rank) else { return Ok(Vec::new()) };
     let mut history = app.client.list_events(selection.filter.clone()).await?.events;
@@ -102,7 +102,7 @@ fn show_gap(app: &mut App, cursor: &str, snapshot: &v1::EventSnapshot) -> Result
     Ok(app.out.show_line(&json::Event::gap(cursor, snapshot), |paint| text::event::gap(&reason, id, paint))?)
 }
 
-/// Says that changes are missing, at the end of a snapshot that bridges them.
+/// Prints a gap marker for missing changes, at the end of the snapshot that replaces them.
 fn show_coordination_gap(app: &mut App, cursor: &str, snapshot: &v1::CoordinationSnapshot) -> Result<(), Failure> {
     if snapshot.more
         || !matches!(
@@ -117,7 +117,7 @@ fn show_coordination_gap(app: &mut App, cursor: &str, snapshot: &v1::Coordinatio
     Ok(app.out.show_line(&json::Event::coordination_gap(cursor, snapshot), text)?)
 }
 
-/// Says that changes of services and their recovery may be missing.
+/// Prints a gap marker: changes of services and their recovery may be missing.
 fn show_recovery_gap(app: &mut App, cursor: &str, snapshot: &v1::RecoverySnapshot) -> Result<(), Failure> {
     Ok(app.out.show_line(&json::Event::recovery_gap(cursor, snapshot), |paint| {
         text::event::recovery_gap(snapshot.recovery.as_ref(), paint)
@@ -146,7 +146,7 @@ impl LastQuorum {
     }
 }
 
-/// The view of a snapshot that has not been shown as an event yet, if it is a new one at all.
+/// Buffer for a snapshot's view that is new and has not been shown as an event yet.
 #[derive(Default)]
 struct Held {
     view: Option<v1::Event>,
@@ -155,11 +155,12 @@ struct Held {
 }
 
 impl Held {
-    /// Holds a snapshot's view back, unless it is one that was seen. Returns what was held before.
+    /// Holds back a snapshot's view, unless the view was already seen. Returns the view that was held before.
     fn hold(&mut self, cursor: String, view: Option<v1::View>) -> Vec<v1::Event> {
         let before = self.view.take().into_iter().collect();
         let Some(view) = view else { return before };
-        // With no newest view the stream was resumed with a cursor after which nothing was listed: this is its view.
+        // Without a newest view, the stream resumed from a cursor with no later history. The view then belongs to that
+        // cursor.
         let is_news = self.newest.is_some() && rank(&view) > self.newest;
         self.skip_to(Some(&view));
         if is_news {
@@ -169,12 +170,13 @@ impl Held {
         before
     }
 
-    /// Takes a view for shown.
+    /// Marks a view as shown.
     fn skip_to(&mut self, view: Option<&v1::View>) {
         self.newest = self.newest.take().max(view.and_then(rank));
     }
 
-    /// What to show when an event arrives: the view held before it, unless the event is that view or an earlier one.
+    /// Returns the events to show when `event` arrives. The held view comes first, unless `event` is the same or an
+    /// earlier view.
     fn release(&mut self, event: v1::Event) -> Vec<v1::Event> {
         let Some(rank) = view_rank(&event) else {
             return self.view.take().into_iter().chain([event]).collect();

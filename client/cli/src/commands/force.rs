@@ -1,4 +1,4 @@
-//! `quorate force-new-cluster`.
+//! `quorate force-new-cluster`: forms a new cluster by force.
 
 use crate::app::App;
 use crate::args::ForceArgs;

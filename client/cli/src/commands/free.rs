@@ -1,4 +1,4 @@
-//! `quorate free` and `quorate sessions end`: what operators do when something is stuck.
+//! `quorate free` and `quorate sessions end`: let operators release stuck names and sessions.
 
 use quorate::v1::{Binding, FenceStage, Session};
 
@@ -11,10 +11,10 @@ use crate::standing::awaits_operator;
 use crate::text::coordination as text;
 use crate::words::{clean, short};
 
-/// What a free lock means while a former holder may still run.
+/// Warning about freeing a lock whose former holder may still run.
 const RISK: &str = "If its program still runs, two programs may act on the same data.";
 
-/// Frees one name, or all that are reserved.
+/// Frees one name, or all reserved names.
 pub async fn run(app: App, args: FreeArgs) -> Result<(), Failure> {
     match &args.name {
         Some(name) => free(app, name, &args).await,
@@ -27,7 +27,7 @@ async fn free_all(mut app: App, yes: bool) -> Result<(), Failure> {
         "All reserved locks, elections and names will be free at once. If former holders still run, two programs may \
          act on the same data."
             .to_owned();
-    // The list is a courtesy, so the command works without a primary, and without the right to see services.
+    // The list is optional, so the command works without a primary, and without the right to see services.
     let recovery = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
     let manual = recovery.instances.iter().filter(|one| awaits_operator(one));
     let manual: Vec<_> = manual.map(|one| format!("{}/{}", one.service, one.instance)).collect();
@@ -46,7 +46,8 @@ async fn free_all(mut app: App, yes: bool) -> Result<(), Failure> {
 async fn free(mut app: App, name: &str, args: &FreeArgs) -> Result<(), Failure> {
     let (shown, known) = (clean(name), app.client.name(name).await?);
     if let Some(instance) = name.strip_prefix("_quorate/services/") {
-        // The cluster database remembers a lost instance when its reservation is gone. The holder then only waits for it.
+        // The cluster database remembers a lost instance after its reservation has ended. The name's holder then only
+        // waits for that instance.
         let nodes = app.client.recovery().await?.recovery.unwrap_or_default().fencing;
         if nodes
             .iter()

@@ -1,4 +1,4 @@
-//! What a session of this program holds, while a command runs or until Ctrl-C.
+//! Holds locks and other grants in a session, while a command runs or until Ctrl-C.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
@@ -16,31 +16,31 @@ use crate::signals::Signals;
 use crate::text::coordination::token;
 use crate::{fences, json};
 
-/// How long it may take to close the session at the end; if it takes longer, the session's own time ends it.
+/// Timeout for closing the session at the end. After a timeout, the session expires through its TTL.
 const CLOSING: Duration = Duration::from_secs(2);
-/// Whoever waits for longer than this is told so on the terminal.
+/// Waiting time after which a hint appears on the terminal.
 const HINT: Duration = Duration::from_millis(500);
 
-/// The variable of a command's environment that has the id of the session.
+/// Environment variable that passes the session id to a command.
 pub const SESSION: &str = "QUORATE_SESSION_ID";
 
-/// How long something may take for which nobody is to be waited for.
+/// Timeout for an operation that must not wait for other sessions.
 const AT_ONCE: Duration = Duration::from_secs(1);
-/// From one try to the next while no agent answers, or somebody else has a name.
+/// Pause between attempts while no agent answers, or another session holds a name.
 const AGAIN: Duration = Duration::from_millis(250);
 
 /// The session of a command, and all that the session holds.
 pub struct HeldSession {
     pub session: Session,
     signals: Signals,
-    /// The last signal that this program got while its command ran.
+    /// The last signal that this program received while its command ran.
     pub interruption: Option<Signal>,
-    /// Until when this program may wait for the first that others have to give, with the time that it was given.
+    /// Deadline for the first grant, and the timeout from which the deadline was computed.
     until: Option<(Instant, Duration)>,
 }
 
-/// Opens a session, does something with it, and closes it, whatever comes of that. `wait` is how long this program may wait for
-/// agents, and then for others.
+/// Opens a session, runs `body`, and closes the session whatever the result. `wait` limits the total wait for agents,
+/// and then for other sessions.
 pub async fn with_session<T>(
     client: Client,
     args: &SessionArgs,
@@ -52,7 +52,7 @@ pub async fn with_session<T>(
     let process = if args.tied { std::process::id() } else { 0 };
     let options = SessionOptions::new().ttl(args.ttl).label(label).group(group).tied_to_process(process);
     let mut signals = Signals::take()?;
-    // What is free takes a moment, too.
+    // Even a free name takes a moment to acquire.
     let until = wait.map(|wait| (Instant::now() + if wait.is_zero() { AT_ONCE } else { wait }, wait));
     let session = tokio::select! {
         opened = open(&client, options, until) => opened?,
@@ -64,7 +64,7 @@ pub async fn with_session<T>(
     result
 }
 
-/// Opens a session; no agent may answer until then.
+/// Opens a session. Retries up to the deadline while no agent answers.
 async fn open(client: &Client, options: SessionOptions, until: Option<(Instant, Duration)>) -> Result<Session, Error> {
     loop {
         match client.open_session(options.clone()).await {
@@ -79,7 +79,7 @@ async fn open(client: &Client, options: SessionOptions, until: Option<(Instant, 
 }
 
 impl HeldSession {
-    /// Binds a name; when there is time to wait, as soon as nobody else has it.
+    /// Binds a name. With a deadline, retries until no other session holds the name.
     pub async fn bind(&mut self, what: &str, request: v1::BindNameRequest) -> Result<v1::BindNameResponse, Failure> {
         let (session, waits) = (self.session.clone(), self.until.is_some());
         let is_taken = |error: &Error| matches!(error.reason(), Some(Reason::NameHeld | Reason::NameDelayed));
@@ -94,8 +94,8 @@ impl HeldSession {
         self.wait_for(what, async { Some("another session holds the name".to_owned()) }, bind).await
     }
 
-    /// Waits for what others have to give, the first time only for as long as this program may. Who waits for long is told so on a
-    /// terminal, with what `why` says.
+    /// Waits for a call that depends on other sessions. The deadline applies only to the first such wait. A long wait
+    /// prints a hint on the terminal, with the reason from `why`.
     pub async fn wait_for<T>(
         &mut self,
         what: &str,
@@ -137,7 +137,7 @@ impl HeldSession {
         }
     }
 
-    /// Runs the command while `what` is held; without one, waits until Ctrl-C.
+    /// Runs the command while `what` is held. Without a command, waits until Ctrl-C.
     pub async fn hold(&mut self, what: &str, command: &[OsString], env: &[(&str, String)]) -> Result<(), Failure> {
         if command.is_empty() {
             tokio::select! {
@@ -149,7 +149,7 @@ impl HeldSession {
         loop {
             tokio::select! {
                 biased;
-                // First, because a shutdown or Ctrl-C may have ended the command at the same moment.
+                // Signals come first, because a shutdown or Ctrl-C may have ended the command at the same moment.
                 signal = self.signals.next() => {
                     self.interruption = Some(signal);
                     job.pass_on(signal);
@@ -171,7 +171,7 @@ impl HeldSession {
         }
     }
 
-    /// Stops a command before anybody else can have what was held: kindly while there is time for that.
+    /// Stops a command before another session can get the grant. Uses SIGTERM while there is time, then SIGKILL.
     async fn stop(&self, job: &mut Job, loss: &Loss) {
         if *loss == Loss::Silent {
             job.signal(Signal::TERM);
@@ -188,7 +188,7 @@ impl HeldSession {
         let Self { session, .. } = self;
         let left = humantime::format_duration(session.ttl()).to_string();
         match timeout(CLOSING, session.close()).await {
-            // One that is over is closed.
+            // A session that has already ended counts as closed.
             Ok(Ok(()) | Err(Error::Refused(_))) => {}
             Ok(Err(_)) | Err(_) => {
                 hint(&format!("no agent answers: everything this session held is free after {left}"))
@@ -201,7 +201,7 @@ fn lost(what: &str, loss: &Loss, then: &str) -> Failure {
     Failure::Lost(format!("{what} was lost: {loss}{then}"))
 }
 
-/// Says something to whoever looks on.
+/// Prints a hint on standard error, if that is a terminal.
 fn hint(text: &str) {
     let mut stderr = io::stderr();
     if stderr.is_terminal() {
@@ -209,11 +209,11 @@ fn hint(text: &str) {
     }
 }
 
-/// What was granted, and how a command and a person are told.
+/// A grant, and its presentation to the command and the user.
 pub struct Grant<'a> {
     /// "held", "leading" or "bound".
     pub event: &'static str,
-    /// The variable of the environment that has the path.
+    /// Environment variable that receives the path.
     pub variable: &'static str,
     pub path: &'a str,
     pub token: Option<v1::Token>,
@@ -221,7 +221,7 @@ pub struct Grant<'a> {
 }
 
 impl HeldSession {
-    /// Runs the command under a grant; without one says what is held, and waits until Ctrl-C.
+    /// Runs the command under a grant. Without a command, prints the grant and waits until Ctrl-C.
     pub async fn keep(
         &mut self,
         app: &mut App,

@@ -1,4 +1,4 @@
-//! `quorate history`.
+//! `quorate history`: lists the history records of the cluster database.
 
 use std::time::SystemTime;
 

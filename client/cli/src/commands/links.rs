@@ -1,4 +1,4 @@
-//! `quorate links`, once or again and again.
+//! `quorate links`: shows the links to peers, once or continuously.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +72,7 @@ async fn watch(mut app: App, args: LinksArgs) -> Result<(), Failure> {
     }
 }
 
-/// JSON is written only while the picture is up to date; a person is told that it is not.
+/// Shows the links. JSON is written only while the data is up to date; text output marks outdated data.
 fn show(out: &mut Output, picture: &Picture, status: &WatchStatus, first: bool) -> Result<(), Failure> {
     let connected = matches!(status, WatchStatus::Connected { .. });
     if out.is_json() {

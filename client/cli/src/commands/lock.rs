@@ -1,4 +1,4 @@
-//! `quorate lock`.
+//! `quorate lock`: acquires or shows a lock.
 
 use std::time::Duration;
 
@@ -55,7 +55,7 @@ fn claim(args: &LockArgs) -> v1::LockClaim {
     }
 }
 
-/// That somebody else has it is what `--no-wait` asks about.
+/// Turns the error for a held lock into `Failure::Taken`, which is an expected result of `--no-wait`.
 fn refused(failure: Failure) -> Failure {
     match failure {
         Failure::Call(error) if matches!(error.reason(), Some(Reason::NameHeld | Reason::NameDelayed)) => {

@@ -1,4 +1,4 @@
-//! `quorate service logs`.
+//! `quorate service logs`: prints the output of a service.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::signals::until_interrupted;
 use crate::words::clean;
 use crate::{json, text::services as text};
 
-/// How long one call waits for more.
+/// Time for which one call waits for more output.
 const WAIT: Duration = Duration::from_secs(10);
-/// Lines that are shown with the reasons why a service does not run.
+/// Number of lines shown with the reasons why a service does not run.
 const FEW: u32 = 5;
 
 pub async fn run(app: App, args: LogsArgs) -> Result<(), Failure> {
@@ -50,7 +50,7 @@ fn warn(silent: &[String]) {
     }
 }
 
-/// The last few lines; none when they cannot be had.
+/// Returns the last few lines of output; empty if the call fails.
 pub async fn last(app: &App, service: &str) -> Vec<v1::OutputLine> {
     let request = v1::ReadServiceOutputRequest { service: service.to_owned(), lines: Some(FEW), ..Default::default() };
     app.client.service_output(request).await.map(|answer| answer.lines).unwrap_or_default()

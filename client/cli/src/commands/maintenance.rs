@@ -1,4 +1,4 @@
-//! `quorate maintenance`.
+//! `quorate maintenance`: starts and ends maintenance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
@@ -15,7 +15,7 @@ use crate::json::Decision;
 use crate::text::services as text;
 use crate::words::clean;
 
-/// How long it may take until services run on without their agents: only then agents can be stopped.
+/// Timeout until services run on without their agents. Only then can the agents be stopped.
 const LONGEST: Duration = Duration::from_secs(30);
 
 pub async fn run(app: App, action: MaintenanceAction) -> Result<(), Failure> {
@@ -62,7 +62,7 @@ async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs, yes: bool) -> Res
     app.report(&decision("maintenance-off", scope).answered(&answer, recovery.as_ref()), &said)
 }
 
-/// Describes the end of a maintenance, and those that remain.
+/// Describes the end of a maintenance, and the maintenances that remain.
 fn outcome(scope: &ScopeArgs, listed: v1::ListServicesResponse, recovery: &v1::Recovery) -> String {
     let name = text::scope(&scope.node, &scope.service);
     let services: Vec<_> = listed.services.into_iter().filter_map(|one| one.service).collect();
@@ -111,7 +111,8 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
     })
 }
 
-/// Returns the commands in groups that may require fencing. With a device, any resource may be storage that does so by default.
+/// Returns the commands in groups that may require fencing. With a fence device, any resource may be storage that
+/// requires it by default.
 fn fenced_commands<'a>(services: &[&'a v1::Service], has_device: bool) -> Vec<&'a str> {
     let earlier: BTreeMap<_, _> =
         services.iter().filter_map(|one| Some((&one.name, &one.placement.as_ref()?.with))).collect();

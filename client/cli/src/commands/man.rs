@@ -1,4 +1,4 @@
-//! `quorate man`.
+//! `quorate man`: generates manual pages.
 
 use std::fs;
 use std::io::{self, Write};
@@ -9,7 +9,7 @@ use clap::CommandFactory;
 use crate::args::Cli;
 use crate::failure::Failure;
 
-/// Prints the page of the whole, or writes one for each command into a folder.
+/// Prints the main manual page, or writes a page for each command into a folder.
 pub fn run(folder: Option<&Path>) -> Result<(), Failure> {
     if let Some(folder) = folder {
         let write = || fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Cli::command(), folder));

@@ -1,4 +1,4 @@
-//! `quorate members`.
+//! `quorate members`: lists the members of the current view.
 
 use crate::app::App;
 use crate::failure::Failure;

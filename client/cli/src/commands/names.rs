@@ -1,4 +1,4 @@
-//! `quorate names`, `bind` and `watch`.
+//! `quorate names`, `bind` and `watch`: list, bind and watch names.
 
 use futures_util::StreamExt;
 use quorate::NameWatchOptions;
@@ -40,7 +40,7 @@ async fn hold(app: &mut App, held: &mut HeldSession, args: &BindArgs) -> Result<
     held.keep(app, &what, grant, &args.command).await
 }
 
-/// Shows the bindings there are, then each change.
+/// Shows the existing bindings, then each change.
 pub async fn watch(app: App, args: PrefixArgs) -> Result<(), Failure> {
     until_interrupted(follow(app, args.prefix)).await
 }

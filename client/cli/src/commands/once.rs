@@ -1,4 +1,4 @@
-//! `quorate once`.
+//! `quorate once`: runs a job on only one machine in each period.
 
 mod record;
 mod retry;
@@ -18,19 +18,19 @@ use crate::signals::Signals;
 use crate::text::values as text;
 use crate::words::clean;
 
-/// Variable of the command's environment that has the name of the job.
+/// Environment variable that passes the job's name to the command.
 const VARIABLE: &str = "QUORATE_ONCE";
 /// Prefix of the values that record jobs.
 pub const PREFIX: &str = "once/";
 /// Suffix of the value that marks a job as unfinished.
 pub const MARKER: &str = "/.pending";
-/// Most writes of one claim. The job also runs in a cluster whose responses are always late.
+/// Maximum number of writes of one claim, so that the job also runs in a cluster whose responses are always late.
 const MAX_CLAIMS: usize = 3;
 /// The lengths of `1month` and `1year` on the command line.
 const MONTH_SECONDS: u64 = 2_630_016;
 const YEAR_SECONDS: u64 = 31_557_600;
 
-/// Runs the command when nobody else has in this period.
+/// Runs the command if no other machine has run it in this period.
 pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
     if let Some(warning) = period_warning(args.every) {
         app.out.warn("period", warning);
@@ -76,7 +76,7 @@ async fn claim(client: &Client, path: &str, who: &str, period: Duration) -> Resu
     Ok(true)
 }
 
-/// These periods are rarely meant, but released scripts may use them.
+/// Returns a warning for a period that is rarely intended. Released scripts may use such periods.
 fn period_warning(period: Duration) -> Option<&'static str> {
     match period.as_secs() {
         0 => Some("with a period below 1s, every machine may run the job"),

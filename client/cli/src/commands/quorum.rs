@@ -1,4 +1,4 @@
-//! `quorate quorum`.
+//! `quorate quorum`: shows the quorum status.
 
 use crate::app::App;
 use crate::failure::Failure;

@@ -1,4 +1,4 @@
-//! Waiting until everything is recovered and stays up, and telling what happens meanwhile.
+//! Waits until recovery is complete and services stay up, and prints the progress.
 
 mod goal;
 
@@ -19,16 +19,17 @@ use crate::text::recovery as text;
 use crate::text::services::scope;
 use crate::words::{clean, short_duration};
 
-/// For how long instances must stay as they are to be believed: many programs are ready for a moment and then end.
+/// Time for which instances must keep their state to count as stable. Many programs are ready for a moment and then
+/// exit.
 const STEADY: Duration = Duration::from_secs(1);
 
-/// From one line to the next while nothing changes.
+/// Interval between progress lines while nothing changes.
 const REMINDER: Duration = Duration::from_secs(10);
 
-/// What is said while nobody leads.
+/// Message for the time in which recovery has no leader.
 pub const NOBODY: &str = "recovery has no leader: there is no quorum, or the cluster is changing";
 
-/// Waits as the flags say; none when they do not.
+/// Waits for the goal if the flags ask for a wait; otherwise returns none.
 pub async fn follow(app: &App, flags: FollowArgs, goal: Goal<'_>) -> Result<Option<v1::Recovery>, Failure> {
     let follows_change = goal.decided.is_some() || goal.unattended.is_some();
     match wait(app, flags, goal).await {
@@ -103,10 +104,10 @@ pub fn covered_group(name: &str, services: &[v1::Service], recovery: &v1::Recove
     chain(name).chain(others).map(|one| one.name.clone()).collect()
 }
 
-/// Watches until the goal is reached; what happens is told to people.
+/// Watches recovery until the goal is reached, and prints the progress for the user.
 async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> Result<v1::Recovery, Failure> {
     let mut watch = app.client.watch_recovery();
-    // When that which is now has lasted for long enough.
+    // Time at which the current state counts as stable.
     let mut due: Option<Instant> = None;
     let mut remind_at = Instant::now() + REMINDER;
     loop {
@@ -174,13 +175,13 @@ pub async fn returning_nodes(app: &App, recovery: &v1::Recovery) -> BTreeSet<Str
     view.members.into_iter().map(|member| member.node_name).filter(|name| absent.contains(name)).collect()
 }
 
-/// An error that says what of that which has to stay up does not.
+/// Fails with a description if a service that must stay up does not run.
 pub async fn check(app: &App, up: &Up<'_>, recovery: &v1::Recovery) -> Result<(), Failure> {
     let defined = app.client.services().await?.services;
     unsound(up, &defined, recovery).map_or(Ok(()), |what| Err(Failure::Unsound(what)))
 }
 
-/// Returns the services that have a ready instance before a change, if the flags ask to wait for it.
+/// Returns the services that have a ready instance before a change, if the flags ask to wait for the change.
 pub async fn running(app: &App, flags: FollowArgs) -> Result<BTreeSet<String>, Failure> {
     let recovery = if flags.wait.is_some() { app.client.recovery().await?.recovery } else { None };
     Ok(recovery.as_ref().map(ready_services).unwrap_or_default())
@@ -216,7 +217,7 @@ fn unsound(up: &Up<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery)
     Some(clean(&format!("{cause}{more}; see `quorate service why {first}`")))
 }
 
-/// Tells people what is still waited for.
+/// Prints the condition that the command still waits for.
 fn remind(app: &App, goal: &Goal<'_>, last: Option<&v1::Recovery>) {
     if !app.out.is_json() {
         let what = last.map_or_else(|| NOBODY.to_owned(), |last| format!("still waiting for {}", goal.waits_for(last)));
@@ -241,7 +242,7 @@ fn late(limit: Duration, goal: &Goal<'_>, last: Option<&v1::Recovery>) -> String
     }
 }
 
-/// A line with the time by this machine's clock.
+/// Prefixes a line with the time of this machine's clock.
 pub fn timed(line: &str) -> String {
     format!("{}  {}", humantime::format_rfc3339_millis(SystemTime::now()), crate::hints::qualified(line))
 }
@@ -288,7 +289,7 @@ mod tests {
             "not recovered within 30.0 s: recovery is at level 0 and waits for web/1 on n2 (starts) and 1 other"
         );
         assert!(late(limit, &goal, None).contains("no leader"));
-        // Removed, and it does not end.
+        // The instance of a removed service does not stop.
         last = stands(RecoveryStage::Recovered, "n2");
         let left = &mut last.instances[0];
         (left.wanted, left.state, left.reason) = (false, InstanceState::Stopping.into(), "disk busy".to_owned());

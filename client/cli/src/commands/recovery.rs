@@ -1,4 +1,4 @@
-//! `quorate recovery`, `drain` and `undrain`.
+//! `quorate recovery`, `drain` and `undrain`: show recovery, and move services off a node or allow them back.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::signals::until_interrupted;
 use crate::text::recovery as text;
 use crate::words::{clean, short_duration};
 
-/// How often the screen is drawn again while nothing happens.
+/// Interval at which the screen is redrawn while nothing changes.
 const REFRESH: Duration = Duration::from_secs(1);
 
 pub async fn run(mut app: App, args: RecoveryArgs) -> Result<(), Failure> {
@@ -53,7 +53,8 @@ async fn what_if(mut app: App, args: WhatIfArgs) -> Result<(), Failure> {
     Ok(app.out.show(&json::Shifts::from(&answer), |paint| text::shifts(&all, paint))?)
 }
 
-/// Shows it whenever it changes: in place for a person, else what has changed, or all of it as JSON.
+/// Shows each change of recovery. JSON output has the full state, a terminal is redrawn, and other text output lists
+/// the differences.
 async fn watch(mut app: App) -> Result<(), Failure> {
     let mut watch = app.client.watch_recovery();
     let mut ticks = tokio::time::interval(REFRESH);
@@ -74,20 +75,20 @@ async fn watch(mut app: App) -> Result<(), Failure> {
     }
 }
 
-/// What the watch has told.
+/// The latest state that the watch has reported.
 #[derive(Default)]
 struct Seen {
     header: Option<v1::ResponseHeader>,
-    /// None while nobody leads.
+    /// The current state; none while recovery has no leader.
     now: Option<v1::Recovery>,
-    /// What was shown before.
+    /// The previous state.
     before: Option<v1::Recovery>,
-    /// When it was told last.
+    /// Time at which the current state arrived.
     at: Option<Instant>,
 }
 
 impl Seen {
-    /// Takes note of a message; whether there is something to show.
+    /// Records a message. Returns whether there is something to show.
     fn take(&mut self, told: v1::WatchRecoveryResponse) -> bool {
         self.header = told.header;
         match told.message {
@@ -136,14 +137,14 @@ impl Seen {
     }
 }
 
-/// The same so much later, when nothing has changed.
+/// Returns the same state with its age increased by `by`.
 fn aged(recovery: &v1::Recovery, by: Duration) -> v1::Recovery {
     let since = recovery.since.and_then(|since| Duration::try_from(since).ok());
     let since = since.and_then(|since| (since + by).try_into().ok());
     v1::Recovery { since: since.or(recovery.since), ..recovery.clone() }
 }
 
-/// Has no service run on a node.
+/// Drains a node, so that no service runs on it.
 pub async fn drain(mut app: App, args: DrainArgs) -> Result<(), Failure> {
     let before = running(&app, args.follow).await?;
     let answer = app.client.drain_node(&args.node, &args.reason).await?;

@@ -1,4 +1,4 @@
-//! `quorate restore`. It sends a backup in pieces, for that can have more bytes than the machine has memory.
+//! `quorate restore`: sends a backup in chunks, because a backup can be larger than the machine's memory.
 
 use std::fs::File;
 use std::future::pending;
@@ -20,19 +20,20 @@ use crate::files::{self, unusable};
 use crate::json;
 use crate::text::{backup as text, history};
 
-/// Largest file that can be a backup.
+/// Maximum size of a backup file, in bytes.
 const MOST: u64 = 3 * 1024 * 1024 * 1024;
-/// Bytes of a backup that are sent at once.
+/// Size of one chunk, in bytes.
 const PIECE: usize = 256 * 1024;
 
 pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     let file = Arc::new(open(&args.file).map_err(|why| unusable(&args.file, why))?);
     let checked = quorate_backup::verify(&*file);
-    // The agent judges first: it may know a later format, and its refusal has a reason for programs.
+    // The agent's check takes precedence: the agent may know a later format, and its refusal has a machine-readable
+    // reason.
     let mut answer = send(&app.client, &file, &args, true).await?;
     match checked {
         Ok(summary) => {
-            // Agents before 0.4.0 do not set it.
+            // Agents before 0.4.0 do not set this field.
             answer.values_kept |= summary.value_count.is_none();
             if summary.stale {
                 app.out.warn("stale_backup", text::STALE);
@@ -57,7 +58,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
         .map_err(Failure::Unreported)
 }
 
-/// Opens a backup that is read several times. What comes from a pipe is copied to a temporary file, which has no name.
+/// Opens a backup for repeated reading. Input from a pipe is copied to an unnamed temporary file.
 fn open(path: &Path) -> io::Result<File> {
     let mut file = files::open(path)?;
     if files::is_standard(path) || !file.metadata()?.is_file() {
@@ -83,7 +84,8 @@ async fn send(
     }
 }
 
-/// The file in pieces. After an error the stream does not end, for then a part of the file would be taken for the whole.
+/// Streams the file in chunks. After an error the stream does not end, because the agent would take a part of the file
+/// for the whole.
 fn pieces(file: Arc<File>, unreadable: UnboundedSender<io::Error>) -> impl Stream<Item = Vec<u8>> + Send + 'static {
     stream::unfold((file, unreadable, 0), |(file, unreadable, from)| async move {
         let source = Arc::clone(&file);
@@ -102,7 +104,7 @@ fn pieces(file: Arc<File>, unreadable: UnboundedSender<io::Error>) -> impl Strea
     })
 }
 
-/// The next bytes from here on; none at the end of the file.
+/// Reads the chunk at offset `from`; empty at the end of the file.
 fn piece(file: &File, from: u64) -> io::Result<Vec<u8>> {
     let mut piece = vec![0; PIECE];
     let length = file.read_at(&mut piece, from)?;

@@ -8,11 +8,11 @@ use crate::args::EventsArgs;
 
 /// The events to list and to follow.
 pub struct Selection {
-    /// Where the history begins.
+    /// Start of the history to list.
     pub filter: v1::ListEventsRequest,
-    /// The kinds to show; all when there are none.
+    /// The kinds to show; empty means all.
     pub kinds: Vec<EventKind>,
-    /// What paths of names and barriers begin with.
+    /// Path prefix of the names and barriers to show.
     pub path_prefix: String,
 }
 
@@ -28,12 +28,12 @@ impl Selection {
         Self { filter, kinds, path_prefix: args.path_prefix.clone() }
     }
 
-    /// True when views are to be shown; nothing else is kept as history.
+    /// Whether views are selected. Only views are stored as history.
     pub fn has_views(&self) -> bool {
         self.has(EventKind::View)
     }
 
-    /// True when events of this kind are to be shown.
+    /// Whether events of this kind are selected.
     pub fn has(&self, kind: EventKind) -> bool {
         self.kinds.is_empty() || self.kinds.contains(&kind)
     }

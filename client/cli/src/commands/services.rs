@@ -1,4 +1,4 @@
-//! `quorate service`.
+//! `quorate service`: defines, controls and shows services.
 
 use std::collections::BTreeMap;
 
@@ -40,15 +40,15 @@ pub async fn run(app: App, action: ServiceAction) -> Result<(), Failure> {
     }
 }
 
-/// How many plans are made when other clients keep changing the definitions.
+/// Maximum number of plans while other clients keep changing the definitions.
 const TRIES: usize = 5;
 
-/// How a plan is carried out.
+/// Options for applying a plan.
 struct Manner {
     dry_run: bool,
     yes: bool,
     follow: FollowArgs,
-    /// Whether all that is applied has to stay up.
+    /// Whether all applied services must stay up.
     up: bool,
 }
 
@@ -64,7 +64,8 @@ async fn apply(mut app: App, args: ApplyArgs) -> Result<(), Failure> {
     let manner = Manner { dry_run: args.dry_run, yes: args.yes, follow: args.follow, up: true };
     for _ in 1..TRIES {
         match carry_out(&mut app, request.clone(), &manner).await {
-            // Whoever agrees to any plan agrees to the one that somebody else's change makes necessary; not to remove that.
+            // `--yes` also accepts the new plan after another client's change, unless `--prune` could remove that
+            // change.
             Err(Failure::Outdated(_)) if args.yes && !args.prune => {}
             done => return done,
         }
@@ -86,11 +87,11 @@ async fn remove(mut app: App, args: RemoveArgs) -> Result<(), Failure> {
     carry_out(&mut app, request, &manner).await
 }
 
-/// Shows the plan, asks, and applies exactly that.
+/// Shows the plan, asks for confirmation, and applies exactly that plan.
 async fn carry_out(app: &mut App, request: v1::ApplyServicesRequest, manner: &Manner) -> Result<(), Failure> {
     let look = v1::ApplyServicesRequest { dry_run: true, ..request.clone() };
     let plan = app.client.apply_services(look).await.map_err(outdated)?;
-    // If these are newer than the plan, the agent refuses it.
+    // If the definitions read here are newer than the plan, the agent refuses the plan.
     let has_change = plan.changes.iter().any(|one| one.kind() == ChangeKind::Changed);
     let known = if has_change { app.client.services().await?.services } else { Vec::new() };
     show_plan(app, &plan, &request.services, &known, manner)?;
@@ -103,7 +104,7 @@ async fn carry_out(app: &mut App, request: v1::ApplyServicesRequest, manner: &Ma
         let planned = std::mem::take(&mut answer.changes);
         answer = app.client.apply_services(request).await.map_err(outdated)?;
         if answer.changes.is_empty() {
-            // An attempt whose answer was lost had been carried out.
+            // An earlier attempt applied the plan, but its response was lost.
             answer.changes = planned;
         }
     }
@@ -130,7 +131,8 @@ async fn check_unchanged(app: &App, applied: &[v1::Service]) -> Result<(), Failu
     })
 }
 
-/// Standard output has one document of JSON, so the plan that a person is asked about goes elsewhere then.
+/// Prints the plan. With JSON, standard output has only one document, so a plan that needs confirmation goes to
+/// standard error.
 fn show_plan(
     app: &mut App,
     plan: &v1::ApplyServicesResponse,
@@ -239,18 +241,19 @@ fn unknown(services: &[v1::DefinedService], name: &str) -> Failure {
     Failure::NotFound(format!("there is no service {name:?}{meant}"))
 }
 
-/// What is to become of services.
+/// Action to apply to services.
 #[derive(Debug, Clone, Copy)]
 enum Wish<'a> {
     Start,
     Stop,
-    /// On this node only, if one is named.
+    /// Restarts on the given node only, if a node is named.
     Restart(Option<&'a str>),
     RollBack,
     Enable,
 }
 
-/// Decides one after the other; a failure ends that, and is told after what was done.
+/// Applies the action to one service after another. A failure ends the loop, and is reported after the completed
+/// actions.
 async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Failure> {
     let about = Up::These(args.names.iter().filter_map(|name| name.split('/').next()).collect());
     let rollback = if matches!(wish, Wish::RollBack) { roll_back(&app, &args.names).await? } else { <_>::default() };
@@ -360,7 +363,7 @@ async fn relocate(mut app: App, args: MoveArgs) -> Result<(), Failure> {
     check_still_running(&before, recovery.as_ref())
 }
 
-/// The number of an instance when there is but one.
+/// Returns the index of a service's only instance. Fails if the service has several.
 async fn only_instance(app: &App, name: &str) -> Result<u32, Failure> {
     let answer = app.client.services().await?;
     let service = find(&answer.services, name)?.service.as_ref();

@@ -1,4 +1,4 @@
-//! `quorate sessions`.
+//! `quorate sessions`: lists sessions.
 
 use super::free::end_session;
 use crate::app::App;

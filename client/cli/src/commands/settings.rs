@@ -1,11 +1,11 @@
-//! `quorate settings`.
+//! `quorate settings`: lists and changes the cluster's settings.
 
 use crate::app::App;
 use crate::args::{SettingsArgs, SettingsChange};
 use crate::failure::Failure;
 use crate::{json, text};
 
-/// Lists the settings; after a change, as they are then.
+/// Applies the requested change, if any, and lists the settings.
 pub async fn run(mut app: App, args: SettingsArgs) -> Result<(), Failure> {
     match args.change {
         Some(SettingsChange::Set { value, .. }) if value.is_empty() => {

@@ -1,4 +1,4 @@
-//! `quorate shutdown`.
+//! `quorate shutdown`: stops all services and agents of the cluster.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use crate::standing::{failed_stop, has_unrecorded_end};
 use crate::text::recovery::changes;
 use crate::words::{clean, count};
 
-/// Time without news of the shutdown after which its result is unknown. It is longer than the time between two bookmarks.
+/// Time without an update after which the result of the shutdown is unknown. It is longer than the interval between
+/// bookmarks.
 const SILENCE: Duration = Duration::from_secs(30);
 /// Longest wait for the agents to exit after the services have stopped. A supervisor may start them again at once.
 const EXIT_TIME: Duration = Duration::from_secs(10);
@@ -47,7 +48,7 @@ pub async fn run(mut app: App, yes: bool, global: Global) -> Result<(), Failure>
             "{agents} will exit, but {instances} may still run on {name}, which is lost"
         ))));
     }
-    // A start of the agents has no effect on those that still run.
+    // Waits for the agents to exit, because starting an agent that still runs has no effect.
     let _ = timeout(EXIT_TIME, agents_are_gone(&app)).await;
     let decision = Decision { action: "shutdown", ..Decision::default() }.answered(&answer, None);
     app.report(&decision, "all services have stopped; the agents exit")
@@ -81,7 +82,7 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
                 {
                     return Some(now);
                 }
-                // The request is lost if the members change before they have it.
+                // The request is lost if the membership changes before the members receive it.
                 if !now.shutting_down && now.stage() != v1::RecoveryStage::Prepare {
                     let _ = app.client.shut_down_cluster().await;
                 }
@@ -99,7 +100,8 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
     }
 }
 
-/// Returns the effects of the shutdown on the cluster of clusters, each with its kind; none if that is unknown or does not answer.
+/// Returns the effects of the shutdown on the cluster of clusters, each with its kind; none if that cluster is unknown
+/// or does not answer.
 async fn site_warnings(app: &App, global: Global) -> Option<Vec<(&'static str, String)>> {
     let level = app.client.levels().await.ok()?.into_iter().nth(1)?;
     let above = App::without_warnings(&Global { at: Some(level.clone()), ..global }).ok()?.client;

@@ -1,11 +1,11 @@
-//! `quorate sites`.
+//! `quorate sites`: lists the sites of a cluster of clusters.
 
 use crate::app::App;
 use crate::args::Global;
 use crate::failure::Failure;
 use crate::{json, text};
 
-/// Asks the cluster of clusters that `--at` names, or the next one above the agents' cluster.
+/// Queries the cluster of clusters that `--at` names, or the next level above the agents' cluster.
 pub async fn run(mut app: App, global: Global) -> Result<(), Failure> {
     if global.at.is_none() {
         let levels = app.client.levels().await?;

@@ -1,4 +1,4 @@
-//! `quorate status`: every endpoint is asked, and what they say is put together.
+//! `quorate status`: queries every endpoint, and combines the responses.
 
 use std::collections::BTreeSet;
 
@@ -25,10 +25,10 @@ pub async fn run(mut app: App, args: StatusArgs, global: &Global) -> Result<(), 
     }
 }
 
-/// Asks every endpoint.
+/// Queries every endpoint.
 pub(super) async fn look(app: &App) -> Result<Health, Failure> {
     let mut health = Health::new(join_all(app.client.each().map(ask)).await)?;
-    // Nobody can say how services are without quorum.
+    // The status of services is unavailable without quorum.
     if health.best().has_quorum()
         && let Some(services) = services(&app.client).await
     {
@@ -37,7 +37,7 @@ pub(super) async fn look(app: &App) -> Result<Health, Failure> {
     Ok(health)
 }
 
-/// Asks every endpoint, and the clusters of clusters above.
+/// Queries every endpoint, and the clusters of clusters above.
 pub(super) async fn look_at_all_levels(app: &App, global: &Global) -> Result<Health, Failure> {
     let mut health = look(app).await?;
     // Silent endpoints must not delay each further call.
@@ -87,7 +87,7 @@ async fn services(client: &Client) -> Option<Services> {
     Some(Services { defined, recovery: recovery.recovery.unwrap_or_default() })
 }
 
-/// Asks one endpoint.
+/// Queries one endpoint.
 async fn ask(client: Client) -> Report {
     let endpoint = client.endpoints().next().unwrap_or_default().to_owned();
     Report { endpoint, result: agent_view(&client).await }
@@ -100,7 +100,7 @@ async fn agent_view(client: &Client) -> Result<AgentView, Error> {
         Err(error) if error.reason() == Some(&Reason::NoView) => None,
         Err(error) => return Err(error),
     };
-    // Without these the rest is still worth showing.
+    // The status is useful even if these calls fail.
     let (quorum, voters, agent) = tokio::join!(client.quorum(), client.voters(), client.agent());
     let quorum = quorum.ok().and_then(|answer| answer.quorum);
     let problems = agent.ok().and_then(|answer| answer.agent).unwrap_or_default().problems;

@@ -1,4 +1,4 @@
-//! `quorate top`: the cluster on one screen, which is shown again and again.
+//! `quorate top`: shows the cluster on one screen that refreshes periodically.
 
 use std::time::{Duration, SystemTime};
 
@@ -14,7 +14,7 @@ use crate::keyboard::Keyboard;
 use crate::signals::Signals;
 use crate::text;
 
-/// From when on the history is shown, and how many changes at most.
+/// Maximum age and maximum number of the changes shown.
 const RECENT: Duration = Duration::from_secs(24 * 60 * 60);
 const CHANGES: usize = 8;
 const SHORTEST: Duration = Duration::from_millis(100);
@@ -34,7 +34,7 @@ pub async fn run(app: App, args: TopArgs, global: &Global) -> Result<(), Failure
 async fn watch(mut app: App, interval: Duration, global: &Global) -> Result<(), Failure> {
     let mut first = true;
     loop {
-        // The cluster may come back: what is wrong is shown until then.
+        // The cluster may come back, so the error is shown until then.
         let screen = match screen(&app, global).await {
             Ok(screen) => screen,
             Err(failure @ Failure::Call(_)) => format!("{failure}\n"),
@@ -47,7 +47,7 @@ async fn watch(mut app: App, interval: Duration, global: &Global) -> Result<(), 
     }
 }
 
-/// Status, nodes, services and the last changes.
+/// Renders the status, nodes, services and latest changes.
 async fn screen(app: &App, global: &Global) -> Result<String, Failure> {
     let (health, paint) = (status::look_at_all_levels(app, global).await?, app.out.paint());
     let nodes = text::nodes::nodes(&health.best().nodes, &[], paint);

@@ -23,11 +23,11 @@ use crate::words::{clean, count, short_duration};
 const REASON: &str = "quorate upgrade";
 /// The lock that an upgrade holds while it runs.
 const TURN: &str = "quorate-upgrade";
-/// The TTL of its session. It outlasts the restart of the only endpoint.
+/// TTL of the lock's session. The session outlasts the restart of the only endpoint.
 const TURN_TTL: Duration = Duration::from_secs(15);
-/// Pause between two looks at the cluster.
+/// Pause between two checks of the cluster.
 const PAUSE: Duration = Duration::from_millis(200);
-/// How often the user hears what the upgrade waits for.
+/// Interval between messages about what the upgrade waits for.
 const REMINDER: Duration = Duration::from_secs(10);
 
 /// One line of the output of `--run`.
@@ -54,7 +54,7 @@ impl Baseline {
         }
     }
 
-    /// What is worse now.
+    /// Describes how the cluster's current state is worse than the baseline.
     fn shortfall(&self, health: &Health) -> Option<String> {
         let now = Self::of(health);
         let missing = || self.members.difference(&now.members).next().map(|name| format!("{name} is not a member"));
@@ -70,7 +70,7 @@ pub async fn run(mut app: App, args: UpgradeArgs, global: Global) -> Result<(), 
     let turn = if args.run && !args.end_quorum { take_turn(&app, args.wait).await? } else { None };
     let result = upgrade(&mut app, &args, global).await;
     if let Some(session) = turn {
-        // Otherwise it runs out.
+        // If the call fails, the session expires.
         let _ = session.close().await;
     }
     result
@@ -147,7 +147,7 @@ async fn upgrade(app: &mut App, args: &UpgradeArgs, global: Global) -> Result<()
     Ok(())
 }
 
-/// Returns what an upgrade has left behind that has stopped at a node, and what to do.
+/// Describes the state that an upgrade leaves behind when it stops at a node, and the next steps.
 async fn leftovers(app: &App, node: &str) -> String {
     let is_own = |one: &v1::Maintenance| one.reason == REASON && one.node_name == node;
     let state = match app.client.services().await.map(|answer| answer.maintenance.iter().any(is_own)) {
@@ -264,8 +264,8 @@ async fn restart(
     Ok(version)
 }
 
-/// A client of the cluster of clusters above this site, if that has a primary. Each restart in the leading site takes its
-/// primary away for some seconds, and restarts in a row must not add up.
+/// Returns a client of the cluster of clusters above this site, if that cluster has a primary. Each restart in the
+/// leading site removes the primary for some seconds, and the outages of consecutive restarts must not add up.
 async fn working_level_above(app: &App, global: Global) -> Result<Option<Client>, Failure> {
     let Some(level) = app.client.levels().await?.into_iter().nth(1) else { return Ok(None) };
     let above = App::without_warnings(&Global { at: Some(level), ..global })?.client;
@@ -294,7 +294,7 @@ async fn despite<T>(reason: Reason, limit: Duration, change: impl AsyncFn() -> R
     }
 }
 
-/// Whether an agent may have refused for this reason, which an unknown outcome of an earlier attempt replaces.
+/// Whether an agent may have refused for this reason. The unknown outcome of an earlier attempt can hide the reason.
 fn may_be_for(error: &Error, reason: &Reason) -> bool {
     match error {
         Error::Unavailable { tried } | Error::Deadline { tried, .. } => {
@@ -304,7 +304,7 @@ fn may_be_for(error: &Error, reason: &Reason) -> bool {
     }
 }
 
-/// Waits until a condition holds. Its error says why it does not.
+/// Waits until a condition holds. The condition's error says why it does not hold yet.
 async fn until<T>(app: &App, limit: Duration, condition: impl AsyncFn() -> Result<T, String>) -> Result<T, Failure> {
     let (begun, mut remind_after) = (Instant::now(), REMINDER);
     loop {

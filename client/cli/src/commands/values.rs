@@ -1,4 +1,4 @@
-//! `quorate value`.
+//! `quorate value`: reads and changes durable values.
 
 mod change;
 mod lease;

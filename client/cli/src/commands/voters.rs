@@ -1,4 +1,4 @@
-//! `quorate voters`.
+//! `quorate voters`: lists and changes the voters.
 
 use quorate::v1;
 
@@ -7,7 +7,7 @@ use crate::args::{VotersArgs, VotersChange};
 use crate::failure::Failure;
 use crate::{json, text};
 
-/// Lists the voters; after a change, as they are then: they change one set at a time.
+/// Applies the requested change, if any, and lists the current voters. The voters change one set at a time.
 pub async fn run(mut app: App, args: VotersArgs) -> Result<(), Failure> {
     if let Some(change) = args.change {
         app.client.set_voters(request(change)).await?;

@@ -1,11 +1,11 @@
-//! What is wrong with a text, where, and what may have been meant.
+//! Error messages for TOML input: the fault, its location, and a suggestion for a misspelled key.
 
 use toml::de::Error;
 
-/// How alike, from 0 to 1, a name must be to another one to be taken for it, mistyped.
+/// Minimum similarity, from 0 to 1, for a name to count as a misspelling of another name.
 const ALIKE: f64 = 0.6;
 
-/// The error with its place, on one line. A key that is not known is named with the one that is most like it.
+/// Formats the error and its location on one line. For an unknown key, suggests the most similar key.
 pub fn describe(source: &str, text: &str, error: &Error) -> String {
     let at = match error.span() {
         Some(span) => format!("{source}:{}", line(text, span.start)),
@@ -39,7 +39,7 @@ fn with_example(key: &str, message: &str) -> String {
     }
 }
 
-/// The one of these names that is most like what was written, if one is at all.
+/// Returns the name that is most similar to `written`, if any is similar enough.
 pub fn nearest<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let likeness = |name: &'a str| (strsim::normalized_damerau_levenshtein(&written.to_lowercase(), name), name);
     let best = names.into_iter().map(likeness).max_by(|a, b| a.0.total_cmp(&b.0))?;
@@ -54,7 +54,7 @@ fn unknown(key: &str, allowed: &[String]) -> String {
     }
 }
 
-/// What serde says of an unknown key: it puts it first, and those that are allowed after it, all in backticks.
+/// Parses serde's message for an unknown key. The message has the key, then the allowed keys, all in backticks.
 fn unknown_key(message: &str) -> Option<(String, Vec<String>)> {
     let rest = message.strip_prefix("unknown field `")?;
     let (key, rest) = rest.split_once('`')?;
@@ -62,7 +62,7 @@ fn unknown_key(message: &str) -> Option<(String, Vec<String>)> {
     Some((key.to_owned(), allowed))
 }
 
-/// The line, from 1, in which a byte of a text is.
+/// Returns the line number, from 1, of a byte offset in a text.
 pub fn line(text: &str, at: usize) -> usize {
     let before = text.as_bytes().get(..at).unwrap_or(text.as_bytes());
     before.iter().filter(|byte| **byte == b'\n').count() + 1

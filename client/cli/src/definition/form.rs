@@ -1,4 +1,4 @@
-//! The tables of a definition. Keys are the fields of the message `Service`, and a few short forms of them.
+//! The TOML tables of a service definition. The keys are the fields of the message `Service`, plus a few short forms.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ pub struct File {
 pub struct Ticket {
     #[serde(skip_serializing_if = "is_default")]
     pub description: String,
-    /// The sites that may have it, the best one first; all when there are none.
+    /// The sites that may hold the ticket, the best first; empty means all.
     #[serde(skip_serializing_if = "is_default")]
     pub sites: Vec<String>,
     pub failover: Option<Failover>,
@@ -61,7 +61,7 @@ impl From<Ticket> for Definition {
 }
 
 impl Definition {
-    /// The definition as a ticket, if a ticket can say all of it.
+    /// Returns the definition as a ticket, if a ticket can express all of it.
     pub fn to_ticket(&self) -> Option<Ticket> {
         let placement = self.placement.clone().unwrap_or_default();
         let ticket = Ticket {
@@ -84,7 +84,7 @@ pub struct SiteGroup {
     pub needs: Vec<String>,
 }
 
-/// Whether a value is the one of a key that is left out.
+/// Whether a value equals the default for an omitted key.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
@@ -183,7 +183,7 @@ pub struct Program {
     pub environment: BTreeMap<String, String>,
 }
 
-/// A unit of systemd: its name.
+/// The name of a systemd unit.
 #[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Systemd {
@@ -211,7 +211,7 @@ pub struct Ocf {
     pub parameters: BTreeMap<String, String>,
 }
 
-/// Where it runs.
+/// Placement of a service on nodes.
 #[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Placement {
@@ -237,7 +237,7 @@ pub struct Placement {
     pub selector: BTreeMap<String, String>,
 }
 
-/// What it does without quorum.
+/// Behavior of a service without quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WithoutQuorum {
@@ -283,7 +283,7 @@ pub struct FencingOptions {
     pub delay: Option<Span>,
 }
 
-/// What happens when its node is lost.
+/// Behavior of an instance when its node is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Failover {
@@ -291,7 +291,7 @@ pub enum Failover {
     Manual,
 }
 
-/// What it does while the cluster changes.
+/// Behavior of a service during a transition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum InTransition {
@@ -300,7 +300,7 @@ pub enum InTransition {
     Restart,
 }
 
-/// When it is ready.
+/// Readiness check of a service.
 #[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Readiness {
@@ -332,7 +332,7 @@ impl Short for Readiness {
     }
 }
 
-/// The health service of gRPC.
+/// A check through the gRPC health service.
 #[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Grpc {
@@ -353,11 +353,11 @@ impl Short for Grpc {
     }
 }
 
-/// Whether it is well.
+/// Health check of a service.
 #[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Health {
-    /// It says so itself, once in so long.
+    /// The service reports its own health at this interval.
     #[serde(skip_serializing_if = "is_default")]
     pub watchdog: Option<FlagOrSpan>,
     #[serde(skip_serializing_if = "is_default")]
@@ -376,7 +376,7 @@ pub struct Health {
     pub grpc: Option<TextOr<Grpc>>,
 }
 
-/// What happens when it fails.
+/// Restart policy after a failure.
 #[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Restart {
@@ -390,7 +390,7 @@ pub struct Restart {
     pub pause_max: Option<Span>,
 }
 
-/// How much of what it prints is kept.
+/// Limits for the stored output of a service.
 #[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Log {

@@ -1,4 +1,4 @@
-//! Between tables of TOML and messages of the schema.
+//! Converts between the TOML tables of a service and protobuf messages.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::form::{
 };
 use super::value::{Bytes, FlagOr, FlagOrSpan, Span, TextOr};
 
-/// What does not fit together, without the name of the service.
+/// Error text for an inconsistent definition, without the name of the service.
 type Misfit = String;
 
 pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, Misfit> {
@@ -58,7 +58,7 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, M
     })
 }
 
-/// How it is run. Exactly one way must be given.
+/// Returns the kind of a service. The definition must give exactly one kind.
 fn kind(from: &mut Definition) -> Result<Kind, Misfit> {
     let short = from.command.take().map(|command| Program {
         command,
@@ -162,7 +162,7 @@ fn health(from: Health, kind: &Kind) -> Result<v1::HealthCheck, Misfit> {
     Ok(v1::HealthCheck { check, interval: interval.map(span).transpose()?, failures })
 }
 
-/// The check of these, if there is one.
+/// Returns the check that these keys define, if any.
 fn check(
     of: &str,
     tcp: Option<String>,

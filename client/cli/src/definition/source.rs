@@ -1,4 +1,4 @@
-//! Definitions from files, folders and standard input, taken together.
+//! Reads and merges service definitions from files, folders and standard input.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use quorate::v1;
 
 use super::{Fault, devices, of_toml, to_message};
 
-/// Most bytes of a file: far more than all definitions of a cluster may have.
+/// Maximum size of a file in bytes: far more than all definitions of a cluster may have.
 const MOST: u64 = 16 * 1024 * 1024;
 
 /// The contents of all files.
@@ -20,8 +20,8 @@ pub struct Definitions {
     pub fencing: Option<v1::FencingConfig>,
 }
 
-/// Reads all services from files, folders with `*.toml`, and standard input (`-`), in the order of their names. All that is
-/// wrong with any of them is told at once.
+/// Reads all services from files, folders with `*.toml`, and standard input (`-`), sorted by name. Reports all errors
+/// at once.
 pub fn read(paths: &[PathBuf]) -> Result<Definitions, Fault> {
     let mut fencing = None;
     let (mut services, mut faults) = (BTreeMap::<String, (String, v1::Service)>::new(), Vec::new());
@@ -59,7 +59,7 @@ fn is_stdin(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// The files, those in a folder in the order of their names.
+/// Lists the files to read. The files of a folder are sorted by name.
 fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Fault> {
     let mut files = Vec::new();
     for path in paths {
@@ -119,7 +119,7 @@ mod tests {
         assert_eq!(names(std::slice::from_ref(&folder_path)), ["db", "web"]);
         assert_eq!(names(&[b.clone(), a.clone()]), ["db", "web"]);
 
-        // All that is wrong is told at once.
+        // All errors are reported at once.
         put("b.toml", "[services.web]\ncommand = [\"/bin/db\"]\n[services.db]\n");
         put("c.toml", "[services.x]\ncomand = []\n");
         let faults = read(&[folder_path]).unwrap_err();

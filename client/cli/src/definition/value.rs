@@ -1,4 +1,4 @@
-//! What a single value of a definition can be.
+//! Types of single values in a service definition: durations, sizes and short forms.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -84,12 +84,12 @@ impl<'de> Deserialize<'de> for Bytes {
     }
 }
 
-/// Yes, or more about it.
+/// A boolean, or a table with details.
 #[derive(Debug, Clone, PartialEq)]
 pub enum FlagOr<T> {
-    /// Just that, or not.
+    /// On or off, without details.
     Flag(bool),
-    /// More about it.
+    /// The details.
     Table(T),
 }
 
@@ -126,12 +126,12 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for FlagOr<T> {
     }
 }
 
-/// True, or how long.
+/// A boolean, or a duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FlagOrSpan {
-    /// Just that, or not.
+    /// On or off, without a duration.
     Flag(bool),
-    /// So long.
+    /// The duration.
     Span(Span),
 }
 
@@ -168,19 +168,19 @@ impl<'de> Deserialize<'de> for FlagOrSpan {
     }
 }
 
-/// What a table comes down to when only the most important of it is said.
+/// A table that has a short form as a single string.
 pub trait Short: Sized {
-    /// What a text is for it.
+    /// Description of the expected string, for error messages.
     const EXPECTED: &'static str;
 
-    /// The table for a text; none when the text means nothing.
+    /// Returns the table for a string; none if the string is invalid.
     fn of_text(text: &str) -> Option<Self>;
 
-    /// The text, when that is all there is to say.
+    /// Returns the string, if it expresses the whole table.
     fn as_text(&self) -> Option<&str>;
 }
 
-/// Something that is a text when nothing more is to be said, else a table.
+/// A value that is written as a string if its short form suffices, and otherwise as a table.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TextOr<T>(pub T);
 

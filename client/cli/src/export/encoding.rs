@@ -1,4 +1,4 @@
-//! Encodings in which editors and shells save text.
+//! Converts text to UTF-8 from the encodings that editors and shells write.
 
 use std::io::{self, BufReader, BufWriter, Read, Write};
 

@@ -31,7 +31,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Returns the next value; none at the end of a whole file.
+    /// Returns the next value; none at the end of a complete file.
     pub fn next(&mut self) -> Result<Option<v1::Value>, String> {
         let number = self.paths.len() + 1;
         match self.record()?.ok_or(r#"the file is cut short: its last line, {"end":true}, is missing"#)? {
@@ -66,7 +66,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Applies the agents' rules, so that an import does not stop half way for a path.
+    /// Checks a path by the agents' rules, so that an invalid path does not stop an import halfway.
     fn check_path(&mut self, path: &str) -> Result<(), String> {
         let is_valid = |segment: &str| (1..=255).contains(&segment.len()) && segment != "." && segment != "..";
         let problem = if path.len() > 1024 || path.contains(char::is_control) || !path.split('/').all(is_valid) {

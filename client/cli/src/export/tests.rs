@@ -1,4 +1,4 @@
-//! An export is read back exactly, or rejected with the cause.
+//! Tests that an export is read back exactly, or rejected with the cause.
 
 #![allow(clippy::unwrap_used)]
 

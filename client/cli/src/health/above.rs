@@ -1,4 +1,4 @@
-//! The clusters of clusters above a site, and what is wrong in them.
+//! Health of the clusters of clusters above a site.
 
 use quorate::v1::{self, NodeState};
 use serde::Serialize;
@@ -17,7 +17,7 @@ pub struct LevelView {
     pub voters: Vec<v1::Voter>,
     /// The tickets; none without quorum.
     pub tickets: Option<Services>,
-    /// The places of the tickets if their sites had to give them up.
+    /// The sites to which the tickets would move if their current sites gave them up.
     pub takeovers: Vec<v1::Shift>,
 }
 
@@ -25,7 +25,7 @@ pub struct LevelView {
 #[derive(Debug, Clone, Serialize)]
 pub struct Level {
     pub cluster_id: String,
-    /// None if it does not answer.
+    /// None if the cluster does not answer.
     pub quorum: Option<bool>,
     pub member_count: usize,
     pub tickets: Vec<Ticket>,
@@ -37,7 +37,7 @@ pub struct Ticket {
     pub name: String,
     pub state: &'static str,
     pub site_name: Option<String>,
-    /// The site that would take it over.
+    /// The site that would take over the ticket.
     pub standby: Option<String>,
 }
 
@@ -128,7 +128,7 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
     }
     for site in view.sites.iter().filter(|site| view.quorum.granted && is_member(site)) {
         let reported = site.report.iter().flat_map(|report| &report.problems);
-        // The own site's voters and services are known first-hand.
+        // The voters and services of the local site are already known from its agents.
         let is_news = |text: &&String| !site.is_self || !text.starts_with("voter ") && !text.starts_with("service ");
         found.extend(reported.filter(is_news).map(|text| above(format!("site {}: {text}", site.site_name), "sites")));
     }

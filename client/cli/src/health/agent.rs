@@ -1,26 +1,26 @@
-//! What one agent says of the cluster.
+//! The cluster status that a single agent reports.
 
 use quorate::{Error, v1};
 
 use crate::words::word;
 
-/// What one endpoint said.
+/// The response or error of one endpoint.
 pub struct Report {
     pub endpoint: String,
     pub result: Result<AgentView, Error>,
 }
 
-/// How one agent sees the cluster.
+/// The cluster as one agent sees it.
 #[derive(Clone, Default)]
 pub struct AgentView {
     /// Unset while the agent forms its first view.
     pub view: Option<v1::GetViewResponse>,
     pub nodes: v1::ListNodesResponse,
-    /// Unset when the agent did not say.
+    /// Unset if the agent did not report it.
     pub quorum: Option<v1::Quorum>,
-    /// Empty when there are none, or the agent did not say.
+    /// Empty if there are no voters, or the agent did not report them.
     pub voters: Vec<v1::Voter>,
-    /// What the agent says is wrong with itself.
+    /// The problems that the agent reports about itself.
     pub problems: Vec<v1::AgentProblem>,
 }
 
@@ -50,7 +50,7 @@ impl AgentView {
         self.nodes.header.as_ref().map_or("", |header| &header.cluster_id)
     }
 
-    /// Which cluster of its name it is; empty when it was never formed.
+    /// Returns the uid that distinguishes clusters of the same name; empty if the cluster was never formed.
     pub fn cluster_uid(&self) -> &str {
         self.quorum.as_ref().map_or("", |quorum| &quorum.cluster_uid)
     }
@@ -65,15 +65,15 @@ impl AgentView {
         members.iter().map(|member| member.node_name.as_str()).collect()
     }
 
-    /// The members that the answering node reaches, itself among them.
+    /// Returns the members that the answering node reaches, including itself.
     pub fn reachable_members(&self) -> Vec<String> {
         let reached = |node: &&v1::Node| node.is_self || node.link.as_ref().is_some_and(|link| link.trusted);
         let reached: Vec<&str> = self.nodes.nodes.iter().filter(reached).map(|node| node.node_name.as_str()).collect();
         self.members().into_iter().filter(|name| reached.contains(name)).map(str::to_owned).collect()
     }
 
-    /// Quorum comes first, of the highest epoch. Then views count, which are ordered by incarnation and by controller; having
-    /// one comes before having none.
+    /// Returns the sort key of a response. Quorum ranks first, by epoch. Views rank next, by incarnation and
+    /// controller; any view ranks above none.
     pub(super) fn rank(&self) -> (Option<u64>, Option<(u64, &str)>) {
         let epoch = self.quorum().filter(|quorum| quorum.granted).map(|quorum| quorum.epoch);
         let id = self.view().and_then(|view| view.id.as_ref());
@@ -86,7 +86,8 @@ pub(super) fn answers(reports: &[Report]) -> impl Iterator<Item = (&str, &AgentV
     reports.iter().filter_map(|report| Some((report.endpoint.as_str(), report.result.as_ref().ok()?)))
 }
 
-/// What to say when no endpoint answered: a fault of one agent first, else all causes together.
+/// Returns the error for the case that no endpoint answered: the fault of a single agent if there is one, otherwise all
+/// causes combined.
 pub(super) fn joined_error(reports: Vec<Report>) -> Error {
     let mut all = Vec::new();
     let mut deadline = None;

@@ -1,4 +1,4 @@
-//! Finds what is wrong with a cluster in what its agents answered.
+//! Finds the problems of a cluster in the responses of its agents.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::links;
 use super::problem::{Problem, ProblemKind, problem};
 use crate::words::{count, names, view_id};
 
-/// All problems, the worst first. `best` is the answer that speaks for the cluster.
+/// Returns all problems, the worst first. `best` is the authoritative response.
 pub(super) fn problems(endpoint: &str, best: &AgentView, reports: &[Report]) -> Vec<Problem> {
     let mut found = Vec::new();
     found.extend(no_quorum(endpoint, best));
@@ -38,7 +38,7 @@ fn no_quorum(endpoint: &str, best: &AgentView) -> Option<Problem> {
     let quorum = best.quorum().filter(|quorum| !quorum.granted)?;
     let command = match quorum.reason() {
         QuorumReason::NotFormed => "agent --config",
-        // It comes by itself; if not, the events tell what keeps happening.
+        // Quorum should return by itself. If it does not, the events show what keeps happening.
         QuorumReason::Transition | QuorumReason::Pending => "events --since 1m",
         QuorumReason::Leaving => "nodes",
         QuorumReason::Minority | QuorumReason::Unspecified => "explain",
@@ -47,7 +47,7 @@ fn no_quorum(endpoint: &str, best: &AgentView) -> Option<Problem> {
     Some(problem(ProblemKind::NoQuorum, format!("no quorum: {}", quorum.text), missing, command, endpoint))
 }
 
-/// Whether both were formed, but not together.
+/// Whether the two agents belong to clusters that were formed separately.
 fn is_another_cluster(best: &AgentView, other: &AgentView) -> bool {
     let (one, two) = (best.cluster_uid(), other.cluster_uid());
     !one.is_empty() && !two.is_empty() && one != two
@@ -78,7 +78,7 @@ fn two_clusters<'a>(
     clusters.into_iter().map(describe).collect()
 }
 
-/// Whether one of them is not in the view of the other. Two that are on their way from one view to the next are not apart.
+/// Whether one agent is missing from the view of the other. Two agents in a transition between views are not apart.
 fn is_apart(best: &AgentView, other: &AgentView) -> bool {
     if best.node() == other.node() || best.view().is_none() {
         return false;
@@ -114,7 +114,8 @@ fn split<'a>(endpoint: &str, best: &AgentView, others: impl Iterator<Item = (&'a
     sides.into_iter().map(describe).collect()
 }
 
-/// What agents say of themselves. What several say alike, as of a peer that all refuse, is told once.
+/// Returns the problems that agents report about themselves. Equal reports, such as about a peer that all agents
+/// refuse, are merged.
 fn told_by_agents<'a>(others: impl Iterator<Item = (&'a str, &'a AgentView)>) -> Vec<Problem> {
     let mut all: BTreeMap<&str, (&str, Vec<&str>)> = BTreeMap::new();
     for (at, agent) in others {
@@ -131,7 +132,7 @@ fn told_by_agents<'a>(others: impl Iterator<Item = (&'a str, &'a AgentView)>) ->
     all.into_iter().map(describe).collect()
 }
 
-/// Without quorum they are named there.
+/// Returns the problem of missing voters. Without quorum, the problem about quorum names them instead.
 fn missing_voters(endpoint: &str, best: &AgentView) -> Option<Problem> {
     let missing: Vec<&str> =
         best.voters.iter().filter(|voter| !voter.present).map(|voter| voter.node_name.as_str()).collect();

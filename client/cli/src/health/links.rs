@@ -1,4 +1,4 @@
-//! Links between members that are not as they should be.
+//! Finds faulty links between members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,17 +7,17 @@ use quorate::v1::{Channel, ChannelState, Link, LinkState, NodeState};
 use super::agent::AgentView;
 use super::problem::{Problem, ProblemKind, problem};
 
-/// From here on losses delay messages noticeably.
+/// Loss rate from which messages are noticeably delayed.
 const MUCH_LOSS: f64 = 0.05;
-/// Most pairs that are named; `quorate links` has all of them.
+/// Maximum number of node pairs to name; `quorate links` shows all of them.
 const MAX_PAIRS: usize = 5;
 
-/// What is wrong with a link. One fault of a network is one problem, however many pairs of nodes it concerns.
+/// Fault of a link. One fault of a network is one problem, however many pairs of nodes it concerns.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
     /// No message gets through.
     Down,
-    /// Another node passes the messages on.
+    /// Another node relays the messages.
     Relayed,
     /// One of several networks does not work.
     NetworkDown(String),
@@ -27,7 +27,7 @@ enum Fault {
     Lossy(String),
 }
 
-/// The bad links between members, as far as these agents see them.
+/// Returns the bad links between members, as far as these agents see them.
 pub(super) fn bad(agents: &[(&str, &AgentView)]) -> Vec<Problem> {
     let mut faults: BTreeMap<Fault, (&str, BTreeSet<[&str; 2]>)> = BTreeMap::new();
     for (endpoint, agent) in agents {
@@ -79,7 +79,7 @@ impl Fault {
     }
 }
 
-/// "n1 and n2, n1 and n3".
+/// Formats pairs of nodes, as in "n1 and n2, n1 and n3".
 fn between(pairs: &BTreeSet<[&str; 2]>) -> String {
     let named: Vec<String> = pairs.iter().take(MAX_PAIRS).map(|[one, two]| format!("{one} and {two}")).collect();
     let more = pairs.len().saturating_sub(MAX_PAIRS);

@@ -1,14 +1,14 @@
-//! What is wrong with a cluster, each with the next command to run.
+//! Problems of a cluster, each with the next command to run.
 
 use serde::Serialize;
 
-/// Something that is wrong.
+/// A problem of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Problem {
     pub kind: ProblemKind,
-    /// What is wrong, in one sentence.
+    /// Description in one sentence.
     pub text: String,
-    /// The nodes that it concerns.
+    /// The affected nodes.
     pub node_names: Vec<String>,
     /// The next command to run.
     pub command: String,
@@ -36,11 +36,11 @@ pub enum ProblemKind {
     Service,
     /// A lost node is not fenced, a fence device fails, or a service fails to stop.
     Fencing,
-    /// Something is wrong with one agent: its disk, its certificates, its addresses.
+    /// One agent has a problem with its disk, certificates or addresses.
     Agent,
     /// A program keeps recovery waiting.
     Participant,
-    /// Something is wrong in a cluster of clusters above: its quorum, a site, or the standby of a ticket.
+    /// A cluster of clusters above has a problem with its quorum, a site, or the standby of a ticket.
     Above,
 }
 

@@ -1,4 +1,4 @@
-//! Services that do not run although they are to.
+//! Finds services that should run but do not.
 
 use quorate::v1;
 
@@ -6,12 +6,13 @@ use super::problem::{Problem, ProblemKind, problem};
 use crate::standing::{Standing, awaits_operator, failed_stop, wait, why};
 use crate::words::{clean, count};
 
-/// Most services that are named one by one.
+/// Maximum number of services that are named individually.
 const NAMED: usize = 5;
 /// Seconds of recovery after which a participant is named.
 const PARTICIPANT_TIMEOUT: i64 = 5;
 
-/// Those that fail, suit no node, or wait for an operator. A first start, or a service that requires one of these, is none.
+/// Returns the services that fail, suit no node, or wait for an operator. First starts and dependents of these services
+/// do not count.
 pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
     let all = defined.iter().map(|one| Standing::new(one, recovery));
     let down: Vec<_> = all

@@ -1,4 +1,4 @@
-//! Problems as they follow from what agents answer.
+//! Tests of the problems that are derived from the responses of agents.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Callers, access rules, keys and refusals.
+//! JSON output for callers, access rules, keys and refusals.
 
 use quorate::v1;
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use super::common::some_text;
 use crate::rules::Rules;
 use crate::words::{time, word};
 
-/// Who made a call; null if nobody did.
+/// Returns the caller as JSON; null if there is no caller.
 pub fn caller(caller: Option<&v1::Caller>) -> Value {
     caller.map_or(Value::Null, |v1::Caller { account, credential, address, node_name }| {
         json!({ "account": account, "credential": some_text(credential), "address": address, "node_name": node_name })
@@ -26,7 +26,7 @@ pub fn whoami(answer: &v1::GetCallerResponse) -> Value {
     })
 }
 
-/// The commands that change the mode.
+/// Output of the commands that change the access mode.
 pub fn mode(revision: u64, mode: i32, trial_end: Option<&prost_types::Timestamp>) -> Value {
     json!({ "revision": revision, "mode": word::<v1::AccessMode>(mode), "trial_end_time": trial_end.and_then(time) })
 }

@@ -1,4 +1,4 @@
-//! Invitations, and the keys of the nodes.
+//! JSON output for invitations and node keys.
 
 use quorate::v1;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! What most answers have in common.
+//! Parts of the JSON output that most responses share.
 
 use quorate::v1;
 use serde::Serialize;
@@ -7,7 +7,7 @@ pub fn list<'a, T: 'a, U: From<&'a T>>(items: &'a [T]) -> Vec<U> {
     items.iter().map(U::from).collect()
 }
 
-/// A text that is empty when there is none.
+/// Returns the text, or none if it is empty.
 pub fn some_text(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
@@ -25,7 +25,7 @@ impl From<&v1::ViewId> for ViewId {
     }
 }
 
-/// What an answer was true at.
+/// Response header: the state of the cluster at the time of the response.
 #[derive(Debug, Serialize)]
 pub struct Header {
     cluster_id: String,

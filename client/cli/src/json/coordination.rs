@@ -1,4 +1,4 @@
-//! Sessions, names, locks, elections and barriers.
+//! JSON output for sessions, names, locks, elections and barriers.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -24,14 +24,14 @@ impl From<&v1::Token> for Token {
     }
 }
 
-/// A name as one session has it.
+/// The binding of a name by one session.
 #[derive(Debug, Serialize)]
 pub struct Binding {
     path: String,
     kind: String,
     mode: String,
     session_id: String,
-    /// As text; null when it is none.
+    /// The value as text; null if it is not text.
     value: Option<String>,
     value_base64: String,
     token: Option<Token>,
@@ -104,11 +104,11 @@ impl From<&v1::GetLockResponse> for Lock {
 /// `free` and `sessions end`.
 #[derive(Debug, Default, Serialize)]
 pub struct Freed {
-    /// The name; none for a session, and for all that was reserved.
+    /// The name; none when a session was ended, or all reserved names were freed.
     pub path: Option<String>,
     /// The sessions that were ended.
     pub ended_session_ids: Vec<String>,
-    /// How long what they held stays reserved.
+    /// Time for which the names of those sessions stay reserved.
     pub reserved_seconds: Option<f64>,
 }
 
@@ -137,7 +137,7 @@ pub struct NameChange<'a> {
     /// "snapshot", "bound" or "unbound".
     pub event: &'static str,
     pub cursor: &'a str,
-    /// Why a snapshot was sent, or a name unbound.
+    /// The reason for a snapshot, or for the unbinding of a name.
     pub reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bindings: Option<Vec<Binding>>,
@@ -179,7 +179,7 @@ impl From<&v1::Session> for Session {
 #[derive(Debug, Serialize)]
 pub struct SessionChange {
     revision: u64,
-    /// "opened", or why it is over.
+    /// "opened", or the reason why the session ended.
     change: String,
     session_id: String,
     label: Option<String>,
@@ -200,7 +200,7 @@ impl From<&v1::SessionChange> for SessionChange {
 #[derive(Debug, Serialize)]
 pub struct NameEvent {
     revision: u64,
-    /// "bound", or why it is no more.
+    /// "bound", or the reason why the binding ended.
     change: String,
     binding: Option<Binding>,
 }
@@ -272,7 +272,7 @@ pub struct Barrier {
     past: Vec<PastGeneration>,
 }
 
-/// How a generation ended.
+/// The outcome of a past generation.
 #[derive(Debug, Serialize)]
 struct PastGeneration {
     generation: u64,
@@ -325,7 +325,7 @@ pub struct Closed<'a> {
     pub open: bool,
 }
 
-/// What `lock`, `elect`, `bind` and `barrier enter` say without a command.
+/// Output of `lock`, `elect`, `bind` and `barrier enter` without a command.
 #[derive(Debug, Serialize)]
 pub struct Held<'a> {
     /// "held", "leading", "bound" or "passed".

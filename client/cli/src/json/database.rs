@@ -1,4 +1,4 @@
-//! What the cluster database remembers, and what operators do to it.
+//! JSON output for the cluster database: history, settings, backups, restores and forced clusters.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -20,7 +20,7 @@ pub struct HistoryRecord {
     what: What,
 }
 
-/// What happened.
+/// The content of a history record.
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum What {
@@ -76,7 +76,7 @@ pub struct Settings {
 #[derive(Debug, Serialize)]
 struct Setting {
     name: String,
-    /// Null when each agent does as it is configured.
+    /// Null when each agent uses its own configuration.
     value: Option<String>,
     allowed: String,
     description: String,
@@ -142,7 +142,7 @@ impl From<quorate_backup::Summary> for VerifiedBackup {
 #[derive(Debug, Serialize)]
 pub struct Restored {
     header: Option<Header>,
-    /// Whether it was restored; otherwise it would have been.
+    /// Whether the backup was restored; false for a dry run.
     restored: bool,
     made_time: Option<String>,
     cluster_uid: String,
@@ -173,7 +173,7 @@ impl Restored {
 #[derive(Debug, Serialize)]
 pub struct Forced {
     header: Option<Header>,
-    /// Whether it was done; otherwise it would have been.
+    /// Whether the cluster was forced; false for a preview.
     forced: bool,
     cluster_uid: String,
     members: Vec<String>,

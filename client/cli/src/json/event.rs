@@ -1,4 +1,4 @@
-//! Events, and the gaps between them.
+//! JSON output for events, and for gaps in the event stream.
 
 use quorate::v1;
 use serde::Serialize;
@@ -19,7 +19,7 @@ pub struct Event {
     observed_time: Option<String>,
 }
 
-/// What happened.
+/// The content of an event.
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum What {
@@ -66,26 +66,26 @@ impl From<&v1::Event> for Event {
 }
 
 impl Event {
-    /// The history before the first event listed is gone.
+    /// Returns the gap marker for dropped history before the first listed event.
     pub fn history_dropped() -> Self {
         let what = What::Gap { reason: "history_dropped".to_owned(), view: None, state: None };
         Self { what, cursor: None, observed_time: None }
     }
 
-    /// Changes of sessions, names and barriers are missing before this snapshot.
+    /// Returns the gap marker for changes of sessions, names and barriers that are missing before this snapshot.
     pub fn coordination_gap(cursor: &str, snapshot: &v1::CoordinationSnapshot) -> Self {
         let reason = word::<v1::SnapshotReason>(snapshot.reason);
         let what = What::CoordinationGap { reason, revision: snapshot.revision };
         Self { what, cursor: some_text(cursor), observed_time: None }
     }
 
-    /// Changes of services and their recovery may be missing before this snapshot.
+    /// Returns the gap marker for changes of services and their recovery that may be missing before this snapshot.
     pub fn recovery_gap(cursor: &str, snapshot: &v1::RecoverySnapshot) -> Self {
         let what = What::RecoveryGap { recovery: snapshot.recovery.as_ref().map(Recovery::from) };
         Self { what, cursor: some_text(cursor), observed_time: None }
     }
 
-    /// Events are missing before this snapshot.
+    /// Returns the gap marker for events that are missing before this snapshot.
     pub fn gap(cursor: &str, snapshot: &v1::EventSnapshot) -> Self {
         let what = What::Gap {
             reason: word::<v1::SnapshotReason>(snapshot.reason),

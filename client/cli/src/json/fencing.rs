@@ -1,4 +1,4 @@
-//! The status of fencing.
+//! JSON output for the status of fencing.
 
 use quorate::v1;
 use serde::Serialize;

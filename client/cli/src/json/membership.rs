@@ -1,4 +1,4 @@
-//! Views, nodes, links and agents.
+//! JSON output for views, nodes, links and agents.
 
 use quorate::v1;
 use serde::Serialize;
@@ -50,7 +50,7 @@ impl From<&v1::Member> for Member {
     }
 }
 
-/// The way from one view to the next.
+/// The change from one view to the next.
 #[derive(Debug, Serialize)]
 pub struct Transition {
     summary: String,
@@ -72,7 +72,7 @@ impl From<&v1::Transition> for Transition {
     }
 }
 
-/// Why a node came or went.
+/// The reason why a node joined or left.
 #[derive(Debug, Serialize)]
 pub struct Cause {
     kind: String,
@@ -92,7 +92,7 @@ impl From<&v1::Cause> for Cause {
     }
 }
 
-/// What one node saw of another.
+/// One node's observation of another node.
 #[derive(Debug, Serialize)]
 pub struct Observation {
     observer: String,
@@ -242,7 +242,7 @@ impl From<&v1::GetViewResponse> for Members {
 pub struct Nodes {
     header: Option<Header>,
     nodes: Vec<Node>,
-    /// What is wrong with the agent that answered.
+    /// The problems of the agent that answered.
     problems: Vec<AgentProblem>,
 }
 
@@ -301,7 +301,7 @@ pub struct Agent {
     config_toml: String,
 }
 
-/// Something that is wrong with an agent.
+/// A problem of an agent.
 #[derive(Debug, Serialize)]
 struct AgentProblem {
     subject: String,
@@ -342,7 +342,7 @@ impl From<&v1::AgentProblem> for AgentProblem {
 /// `leave`, `evict` and `readmit`.
 #[derive(Debug, Serialize)]
 pub struct Change {
-    /// What was done: `leave`, `evict` or `readmit`.
+    /// The action: `leave`, `evict` or `readmit`.
     pub action: &'static str,
     pub node_name: String,
     pub header: Option<Header>,

@@ -1,4 +1,4 @@
-//! Quorum and who votes.
+//! JSON output for quorum and voters.
 
 use quorate::v1;
 use serde::Serialize;
@@ -13,7 +13,7 @@ pub struct Quorum {
     epoch: u64,
     view_id: Option<ViewId>,
     valid_seconds: Option<f64>,
-    /// Why not; null with quorum.
+    /// The reason for the lack of quorum; null with quorum.
     reason: Option<String>,
     text: Option<String>,
     missing_voters: Vec<String>,

@@ -1,4 +1,4 @@
-//! Recovery, its plans and its forecasts.
+//! JSON output for recovery, its plans and its forecasts.
 
 use std::collections::BTreeMap;
 
@@ -93,7 +93,7 @@ impl From<&v1::RecoveryNode> for RecoveryNode {
     }
 }
 
-/// A program that takes part.
+/// A program that takes part in recovery.
 #[derive(Debug, Serialize)]
 pub struct Participant {
     name: String,
@@ -163,7 +163,7 @@ impl From<&v1::UnplacedInstance> for Unplaced {
     }
 }
 
-/// Why it does not run on a node.
+/// The reason why an instance does not run on a node.
 #[derive(Debug, Serialize)]
 pub struct Obstacle {
     node_name: String,
@@ -189,7 +189,7 @@ impl From<&v1::BlockedService> for Blocked {
     }
 }
 
-/// What an event says of a service, or of recovery.
+/// An event about a service, or about recovery.
 #[derive(Debug, Serialize)]
 pub struct RecoveryChange {
     epoch: u64,
@@ -197,7 +197,7 @@ pub struct RecoveryChange {
     what: Changed,
 }
 
-/// What.
+/// The subject of the change.
 #[derive(Debug, Serialize)]
 #[serde(tag = "change", rename_all = "snake_case")]
 enum Changed {
@@ -234,7 +234,7 @@ impl From<&v1::RecoveryChange> for RecoveryChange {
     }
 }
 
-/// What the present stage waits for.
+/// An item that the current stage waits for.
 #[derive(Debug, Serialize)]
 pub struct Wait {
     node_name: String,
@@ -252,7 +252,7 @@ impl From<&v1::RecoveryWait> for Wait {
 #[derive(Debug, Serialize)]
 pub struct RecoveryAnswer {
     header: Option<Header>,
-    /// Null while nobody leads it.
+    /// Null while recovery has no leader.
     recovery: Option<Recovery>,
 }
 
@@ -262,7 +262,7 @@ impl RecoveryAnswer {
     }
 }
 
-/// An instance that runs elsewhere.
+/// An instance that moves to another node.
 #[derive(Debug, Serialize)]
 pub struct Shift {
     service: String,
@@ -302,7 +302,7 @@ impl From<&v1::ExplainRecoveryResponse> for Shifts {
     }
 }
 
-/// How a definition changes.
+/// The change of one definition.
 #[derive(Debug, Serialize)]
 pub struct Change {
     name: String,
@@ -352,7 +352,7 @@ impl Plan {
     }
 }
 
-/// What an operator decided.
+/// An operator's decision.
 #[derive(Debug, Default, Serialize)]
 pub struct Decision {
     pub action: &'static str,
@@ -365,7 +365,7 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// The same with the answer, and the state of recovery after a wait.
+    /// Adds the response, and the state of recovery after a wait.
     pub fn answered(self, answer: &v1::ControlServiceResponse, recovery: Option<&v1::Recovery>) -> Self {
         let header = answer.header.as_ref().map(Header::from);
         Self { header, revision: answer.revision, recovery: recovery.map(Recovery::from), ..self }

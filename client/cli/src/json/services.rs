@@ -1,4 +1,4 @@
-//! Services, their resource agents and their output.
+//! JSON output for services, their resource agents and their logs.
 
 use quorate::v1;
 use serde::Serialize;
@@ -42,7 +42,7 @@ impl From<&Standing<'_>> for ServiceRow {
     }
 }
 
-/// A node on which no service is to run.
+/// A drained node, on which no service may run.
 #[derive(Debug, Serialize)]
 pub struct Drained {
     node_name: String,
@@ -121,7 +121,7 @@ pub struct WhyAnswer {
     wanted: usize,
     reasons: Vec<Cause>,
     advice: Vec<String>,
-    /// The last lines that it has printed, when it does not run.
+    /// The last lines of the service's output, if it does not run.
     output: Vec<OutputLine>,
 }
 
@@ -240,7 +240,7 @@ impl From<&v1::OutputLine> for OutputLine {
 pub struct ServiceShown {
     header: Option<Header>,
     service: ServiceRow,
-    /// The table of TOML that defines it.
+    /// The TOML table that defines the service.
     definition: Definition,
     instances: Vec<Instance>,
     reasons: Vec<Cause>,

@@ -1,4 +1,4 @@
-//! The sites of a cluster of clusters.
+//! JSON output for the sites of a cluster of clusters.
 
 use quorate::v1;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! The shape of `status`.
+//! JSON output of `quorate status`.
 
 use serde::Serialize;
 
@@ -17,19 +17,19 @@ pub struct Status {
     state: String,
     view: Option<View>,
     member_count: usize,
-    /// The members that the answering node reaches, itself among them.
+    /// The members that the answering node reaches, including itself.
     reachable_members: Vec<String>,
     agents: Vec<AgentStatus>,
     quorum: Option<Quorum>,
     problems: Vec<Problem>,
     drained: Vec<Drained>,
     maintenance: Vec<Maintained>,
-    /// The clusters of clusters above, the next one first.
+    /// The clusters of clusters above, the nearest first.
     above: Vec<Level>,
     access_trial_end_time: Option<String>,
 }
 
-/// What the agent behind one endpoint says; `error` alone when it says nothing.
+/// The response of the agent at one endpoint; only `error` if the agent does not answer.
 #[derive(Debug, Serialize)]
 struct AgentStatus {
     endpoint: String,

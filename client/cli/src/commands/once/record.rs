@@ -1,4 +1,4 @@
-//! Writes to the record of a job.
+//! Writes the record of a `quorate once` job, with retries.
 
 use std::time::Duration;
 
@@ -7,12 +7,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 /// Pause between two calls while the values are not served.
 pub const PAUSE: Duration = Duration::from_millis(250);
-/// Time for which a call waits at a limit. The machines of a job start together, and share the rate of their account.
+/// Time for which a call retries at a limit. The machines of a job start together, and share the rate limit of their
+/// account.
 pub const LIMIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after the first attempt within which a write is repeated. The cluster keeps its outcome for longer (C2).
 const RETRY_WINDOW: Duration = Duration::from_secs(45);
 
-/// Returns the revision of a change; none if its condition does not hold.
+/// Applies a change and returns its revision; none if its condition does not hold.
 ///
 /// A change with an unknown outcome is repeated under its id. Otherwise a period could be claimed by a machine that runs nothing.
 pub async fn change(

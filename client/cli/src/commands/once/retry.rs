@@ -21,7 +21,7 @@ use crate::signals::Signals;
 use crate::words::{clean, system_time};
 use crate::{fences, guard};
 
-/// Beginning of a marker's content. The claim of a job named `NAME/.pending` has the same path, and lacks it.
+/// Prefix of a marker's content. The claim of a job named `NAME/.pending` has the same path, but lacks this prefix.
 const DUE: &str = "due since ";
 /// Time for which a machine still tries to record its success after a signal.
 const LAST_ATTEMPT: Duration = Duration::from_secs(2);
@@ -59,18 +59,19 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) 
             "--retry needs the value '{path}', which another job uses: rename one of them"
         )));
     }
-    // So must options that the agent may refuse.
+    // Session options that the agent may refuse must also fail before the claim.
     if args.session.tied || args.session.label.is_some() || !SESSION_TTL.contains(&args.session.ttl) {
         match with_session(client.clone(), &args.session, "", None, async |_| Ok(())).await {
             Err(Failure::Call(error)) if is_outage(&error) || error.reason() == Some(&Reason::LimitReached) => {}
             checked => checked?,
         }
     }
-    // The content tells the markers of two periods apart.
+    // The content distinguishes the markers of two periods.
     let due = format!("{DUE}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
     candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
     let Some(period) = outlast(async || candidate.pending().await).await? else { return Ok(false) };
-    // A machine that loses its session in the queue joins the queue again. Once the command has begun, no failure is that of a call.
+    // A machine that loses its session in the queue joins the queue again. Once the command has started, no failure is
+    // a `Failure::Call`.
     let mut last_served = Instant::now();
     loop {
         let mut had_session = false;
@@ -175,7 +176,8 @@ impl Candidate<'_> {
         }
     }
 
-    /// Returns the revision of the marker if the job is still due. A later period is left to the machines that started in it.
+    /// Returns the revision of the marker if the job is still due. A later period is left to the machines that started
+    /// in that period.
     async fn begin(&self, due: &[u8]) -> Result<Option<u64>, Error> {
         let pending = self.pending().await?.filter(|pending| pending.marker.value == due);
         let Some(Pending { claim, marker }) = pending else { return Ok(None) };
@@ -206,7 +208,7 @@ impl Candidate<'_> {
         let marker = self.read(&self.marker_path).await?.filter(|marker| marker.value.starts_with(DUE.as_bytes()));
         let pending = claim.zip(marker).map(|(claim, marker)| Pending { claim, marker });
         // A machine without --retry writes only the claim, and may leave the marker of an earlier period.
-        // A restore may give one of the two a new revision, but keeps their times.
+        // A restore may give the claim or the marker a new revision, but keeps their times.
         Ok(pending.filter(|Pending { claim, marker }| {
             marker.modified_revision >= claim.modified_revision || marker.modified_time == claim.modified_time
         }))

@@ -12,13 +12,13 @@ use crate::words::{clean, count};
 /// The conditions that end a wait, besides a complete recovery.
 #[derive(Debug, Default)]
 pub struct Goal<'a> {
-    /// The revision that recovery goes by, at least.
+    /// Minimum revision that recovery must use.
     revision: u64,
-    /// The services that something was decided about, if it was: what of them is not to run where it is has ended there, or failed.
+    /// The services that a decision concerns, if any. Their unwanted instances must have ended or failed.
     pub(super) decided: Option<Up<'a>>,
-    /// A node on which no instance is left, but for those that failed there.
+    /// A node that must have no instances left, except failed ones.
     empty: Option<&'a str>,
-    /// An instance that is ready on a node.
+    /// An instance that must be ready on a given node.
     there: Option<(&'a str, u32, &'a str)>,
     /// The scope of a maintenance. Each ready instance in it must run on without its agent.
     pub(super) unattended: Option<&'a ScopeArgs>,
@@ -26,23 +26,24 @@ pub struct Goal<'a> {
     pub(super) uncovered: Vec<String>,
     /// The services that the maintenance of a service covers.
     pub(super) group: Vec<String>,
-    /// The services that ran before the decision. Recovery does not wait for the start of one that has failed earlier.
+    /// The services that ran before the decision. Recovery does not wait for the start of a service that has failed
+    /// earlier.
     ran: Option<&'a BTreeSet<String>>,
-    /// The services of which each instance has to stop, for good or for a restart.
+    /// The services whose instances must all stop, permanently or for a restart.
     pub(super) stops: Vec<&'a str>,
     /// The services that must stay up.
     pub(super) up: Up<'a>,
 }
 
-/// Some of the services.
+/// A selection of services.
 #[derive(Debug, Clone, Default)]
 pub enum Up<'a> {
-    /// None.
+    /// No service.
     #[default]
     Nothing,
-    /// Those of these names.
+    /// The services with these names.
     These(Vec<&'a str>),
-    /// All that are to run.
+    /// All services that should run.
     All,
 }
 
@@ -62,22 +63,22 @@ impl<'a> Goal<'a> {
         Self { revision, decided: Some(about), ..Self::default() }
     }
 
-    /// The same, and no instance is left on a node.
+    /// Adds the condition that no instance is left on a node.
     pub fn empty(self, node: &'a str) -> Self {
         Self { empty: Some(node), ..self }
     }
 
-    /// The same, and an instance is ready on a node.
+    /// Adds the condition that an instance is ready on a node.
     pub fn there(self, service: &'a str, instance: u32, node: &'a str) -> Self {
         Self { there: Some((service, instance, node)), ..self }
     }
 
-    /// The same, and none of these services is about to start.
+    /// Adds the condition that none of these services is about to start.
     pub fn restarted(self, services: &'a BTreeSet<String>) -> Self {
         Self { ran: Some(services), ..self }
     }
 
-    /// The same, and all instances of these services have stopped once.
+    /// Adds the condition that all instances of these services have stopped once.
     pub fn stops(self, services: Vec<&'a str>) -> Self {
         Self { stops: services, ..self }
     }
@@ -87,12 +88,12 @@ impl<'a> Goal<'a> {
         Self { revision, unattended: Some(scope), ..Self::default() }
     }
 
-    /// The same, and these services have stayed as they are for a while: up, or failing.
+    /// Adds the condition that these services have been stable for a while: up, or failing.
     pub fn up(self, up: Up<'a>) -> Self {
         Self { up, ..self }
     }
 
-    /// The maintenance during which nothing is done that this goal waits for.
+    /// Returns the maintenance that blocks the changes that this goal waits for.
     pub(super) fn held_by<'m>(&self, maintenance: &'m [v1::Maintenance]) -> Option<&'m v1::Maintenance> {
         let is_about = |service: &str| {
             matches!(&self.up, Up::These(names) if names.contains(&service))
@@ -106,7 +107,7 @@ impl<'a> Goal<'a> {
         maintenance.iter().find(holds)
     }
 
-    /// The states of the instances that have to stay up; none while one of them may still start or fail.
+    /// Returns the states of the instances that must stay up; none while one of them may still start or fail.
     pub(super) fn decided<'r>(
         &self,
         recovery: &'r v1::Recovery,
@@ -115,7 +116,7 @@ impl<'a> Goal<'a> {
         up.map(|one| (one, one.state())).map(|(one, state)| (!is_open(state)).then_some((one, state))).collect()
     }
 
-    /// Whether an instance is to end where it is.
+    /// Whether an instance must end on its current node.
     fn must_end(&self, one: &v1::ServiceInstance) -> bool {
         let is_about = self.decided.as_ref().is_some_and(|about| about.has(&one.service));
         is_about && !one.wanted || self.empty == Some(one.node_name.as_str())
@@ -177,7 +178,8 @@ impl<'a> Goal<'a> {
         })
     }
 
-    /// Returns whether a dependent of a stopped service still runs. A finished task has no instance that would outlast it.
+    /// Returns whether a dependent of a stopped service still runs. A finished task has no instance that would outlast
+    /// the dependent.
     fn awaits_dependents(&self, recovery: &v1::Recovery) -> bool {
         let is_stopped = |name: &str| self.decided.as_ref().is_some_and(|all| all.has(name)) && !self.up.has(name);
         let runs = |name: &str| {
@@ -186,7 +188,7 @@ impl<'a> Goal<'a> {
         recovery.blocked.iter().any(|one| is_stopped(&one.requires) && runs(&one.service))
     }
 
-    /// Returns an instance that is to end, and the lost node on which it may still run.
+    /// Returns an instance that must end, and the lost node on which it may still run.
     fn unproven<'r>(&self, recovery: &'r v1::Recovery) -> Option<(&'r String, &'r v1::NodeFencing)> {
         let is_to_end = |service: &str| {
             self.there.is_none() && !self.up.has(service) && self.decided.as_ref().is_some_and(|all| all.has(service))
@@ -197,8 +199,8 @@ impl<'a> Goal<'a> {
         })
     }
 
-    /// Returns the reason why waiting is in vain: a proof needs an operator, or a rolling change has halted at an instance that keeps
-    /// failing or has no place.
+    /// Returns the reason why waiting is futile: a proof needs an operator, or a rolling change has halted at an
+    /// instance that keeps failing or fits no node.
     pub(super) fn halt(&self, recovery: &v1::Recovery) -> Option<String> {
         if let Some((instance, node)) = self.unproven(recovery)
             && node.stage() == v1::FenceStage::Blocked
@@ -271,13 +273,13 @@ impl<'a> Goal<'a> {
     }
 }
 
-/// Returns whether one of some services waits for a proof that needs no operator.
+/// Returns whether a selected service waits for a fencing proof that needs no operator.
 fn awaits_fencing(recovery: &v1::Recovery, selects: impl Fn(&str) -> bool) -> bool {
     let pending = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Pending);
     pending.flat_map(|node| &node.instances).filter_map(|instance| instance.split('/').next()).any(selects)
 }
 
-/// Whether it is about to become something else.
+/// Whether an instance state is transient.
 fn is_open(state: InstanceState) -> bool {
     matches!(
         state,

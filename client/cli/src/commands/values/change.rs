@@ -83,7 +83,7 @@ async fn require_leases(app: &App, lease: Option<u64>) -> Result<(), Error> {
         Err(Error::Refused(refusal)) if refusal.code == Code::Unimplemented => {
             Err(Error::Unsupported("nothing was changed, because --lease needs 0.4.0"))
         }
-        // The change itself is judged by its own rules.
+        // The request for the change is checked separately, under its own rules.
         Ok(_) | Err(Error::Refused(_)) => Ok(()),
         Err(error) => Err(error),
     }

@@ -1,4 +1,4 @@
-//! `quorate value lease`.
+//! `quorate value lease`: manages the leases of durable values.
 
 use crate::app::App;
 use crate::args::values::LeaseAction;

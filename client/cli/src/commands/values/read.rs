@@ -14,7 +14,7 @@ use crate::text::values as text;
 use crate::watch::with_warnings;
 use crate::words::{clean, word};
 
-/// Writes the bytes as they are: they may be a file.
+/// Writes the bytes of a value unchanged, because they may be the content of a file.
 pub async fn get(mut app: App, path: &str, options: ReadOptions) -> Result<(), Failure> {
     let found = app.client.value_with(path, options).await?.value;
     let found = found.ok_or_else(|| Failure::NotFound(format!("there is no value '{}'", clean(path))))?;

@@ -19,9 +19,9 @@ use crate::json::Transferred;
 use crate::words::count;
 use crate::{edits, files};
 
-/// Time for which a transaction waits at a limit.
+/// Time for which a transaction retries at a limit.
 const LIMIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Most edits of a transaction.
+/// Maximum number of edits in a transaction.
 const MAX_EDITS: usize = 128;
 
 pub async fn export(mut app: App, args: ExportArgs) -> Result<(), Failure> {
@@ -83,7 +83,7 @@ pub async fn import(mut app: App, args: ImportArgs) -> Result<(), Failure> {
     }
 }
 
-/// Copies the file, which may be a pipe, or change between its check and its use.
+/// Copies the file, because it may be a pipe, or may change between its check and its use.
 fn private_copy(path: &Path) -> io::Result<File> {
     files::temporary(|copy| copy_as_utf8(files::open(path)?, copy))
 }
