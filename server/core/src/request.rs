@@ -11,10 +11,10 @@ pub enum RequestError {
     /// The attempt may have taken effect, or may still do so.
     #[error("the outcome is unknown")]
     OutcomeUnknown,
-    /// Older access rules than this revision allowed the request. It had no effect.
+    /// The request was allowed only by access rules older than this revision. It had no effect.
     #[error("refused: the access rules are at revision {0}")]
     Refused(u64),
-    /// An agent has a fault that a retry does not cure.
+    /// An agent has a fault that a retry does not fix.
     #[error("{0}")]
     Internal(String),
 }
@@ -34,7 +34,7 @@ pub enum Obstacle {
     Stopping,
 }
 
-/// Knowledge about the effect of all attempts of one call.
+/// Whether any attempt of one call has taken effect, as far as known.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum Certainty {
     /// No attempt can have changed anything.
@@ -47,7 +47,7 @@ pub enum Certainty {
 }
 
 impl Certainty {
-    /// Adds a failed attempt of a change. A later refusal never removes an earlier doubt.
+    /// Adds a failed attempt of a change. A later refusal never clears an earlier unknown outcome.
     #[must_use]
     pub fn after(self, failure: &RequestError) -> Self {
         match failure {

@@ -10,8 +10,8 @@
 //!                     to be stored|stored: what waited for it may be carried out
 //! ```
 //!
-//! No layer of the node waits for the site. The [`Outlet`] holds back what leaves the node until the site has stored what
-//! that depends on.
+//! No layer of the node waits for the site. The [`Outlet`] holds back outgoing effects until the site has stored the
+//! state that they depend on.
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -25,7 +25,8 @@ use crate::{
     types::{Address, Duration, Epoch, NodeName, Now, Revision},
 };
 
-/// How long a seat waits for its agent to have the right to lead again, as between two grants. It does nothing meanwhile.
+/// Longest time that a seat waits for its agent to regain the right to lead, as between two grants. The seat does
+/// nothing meanwhile.
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
 /// Whether an agent that led under `before` keeps its seat when it leads under `now`: no other agent has led in between.
@@ -34,43 +35,44 @@ pub fn continues(before: Epoch, now: Epoch) -> bool {
     now == before || now == before.next()
 }
 
-/// The time between two equal reports of one among so many sites: 10 s for each ten sites. Every seat stores every report, and
-/// so has no more to store among more sites (H7).
+/// Returns the time between two equal reports of one site: 10 s for every ten `sites`. Every seat stores every report,
+/// so its load does not grow with the number of sites (H7).
 #[must_use]
 pub fn report_period(sites: usize) -> Duration {
     Duration::from_secs(10) * sites.div_ceil(10).clamp(1, 100) as u32
 }
 
-/// For how long the last report of a lost site is kept: three periods. After a loss of its state, the cluster above grants no
-/// name for the longest such time.
+/// Returns how long the last report of a lost site is kept: three periods. After a loss of its state, the cluster above
+/// grants no name for the longest such time.
 #[must_use]
 pub fn report_ttl(sites: usize) -> Duration {
     report_period(sites) * 3
 }
 
-/// The number of a new seat, from that of the `last` one and the `epoch` of the site. The site stores it before the seat
-/// starts. The epoch alone is not enough: a primary that was frozen may take the seat again under the same grant.
+/// Returns the number of a new seat, from the number of the `last` seat and the `epoch` of the site. The site stores it
+/// before the seat starts. The epoch alone is not enough: a primary that was frozen may take the seat again under the
+/// same grant.
 #[must_use]
 pub fn next_number(last: Epoch, epoch: Epoch) -> Epoch {
     epoch.max(Epoch(last.0.saturating_add(1)))
 }
 
-/// What a site stores of its seat.
+/// The state of a seat that its site stores.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Kept {
-    /// What every node makes durable.
+    /// The durable state that every node stores.
     pub durable: Durable,
     /// The seat never acts under this grant or an earlier one again.
     pub halted: Epoch,
     /// The log of sessions, names and barriers, as far as the seat has it.
     pub log: Option<SavedLog>,
-    /// The views, up to the one in which the seat is.
+    /// The views, up to the seat's current view.
     pub views: SavedViews,
-    /// Where other seats were found last. Nothing depends on it, but the next seat finds them sooner.
+    /// The last known addresses of other seats. Nothing depends on them, but the next seat finds its peers sooner.
     pub peers: BTreeMap<NodeName, Vec<Address>>,
 }
 
-/// What changes of it; the rest stays as it is.
+/// A change of the stored state. Fields that are none stay as they are.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Change {
     /// As in [`Kept`].
@@ -86,7 +88,7 @@ pub struct Change {
 }
 
 impl Kept {
-    /// Makes a change.
+    /// Applies a change.
     pub fn apply(&mut self, change: Change) {
         let Change { durable, halted, log, views, peers } = change;
         self.durable = durable.unwrap_or_else(|| core::mem::take(&mut self.durable));
@@ -99,24 +101,24 @@ impl Kept {
     }
 }
 
-/// What is to be done.
+/// An action that the outlet asks its caller to take.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Step {
-    /// Carry out this effect; never [`Effect::Persist`].
+    /// Execute this effect; never [`Effect::Persist`].
     Do(Effect),
-    /// Store this, in order and only while this seat is the site's, then call [`Outlet::on_stored`].
+    /// Store this change, in order and only while this seat is the site's seat. Then call [`Outlet::on_stored`].
     Store {
         /// Number of the write, rising.
         number: u64,
-        /// What changes.
+        /// The change to store.
         change: Change,
     },
 }
 
-/// Holds back what a seat tells others until its site has stored what that depends on.
+/// Holds back a seat's outgoing messages until its site has stored the state that they depend on.
 #[derive(Clone, Debug)]
 pub struct Outlet {
-    /// What is stored, or about to be.
+    /// The state that is stored, or about to be.
     halted: Epoch,
     view: ViewMark,
     log: Option<LogMark>,
@@ -124,20 +126,20 @@ pub struct Outlet {
     stored_log: Option<LogMark>,
     logs: VecDeque<(u64, Option<LogMark>)>,
     peers: BTreeMap<NodeName, Vec<Address>>,
-    /// Up to which news of other nodes their addresses were looked at.
+    /// The last update about other nodes whose addresses were checked.
     looked: u64,
-    /// The number of the last write, of the last one on which messages depend, and of the last that is stored.
+    /// The numbers of the last write, of the last write on which messages depend, and of the last stored write.
     written: u64,
     needed: u64,
     stored: u64,
-    /// Writes that the node itself waits for: their numbers here and there.
+    /// Writes that the node itself waits for, each with its number in the outlet and in the node.
     awaited: VecDeque<(u64, u64)>,
-    /// What waits for a write.
+    /// Effects that wait for a write.
     waiting: VecDeque<(u64, Effect)>,
 }
 
 impl Outlet {
-    /// The outlet of a seat that begins with what its site has stored.
+    /// Returns the outlet of a seat that starts from its site's stored state.
     #[must_use]
     pub fn new(kept: &Kept) -> Self {
         let log = kept.log.as_ref().and_then(SavedLog::mark);
@@ -147,7 +149,7 @@ impl Outlet {
         Self { halted, view, log, stored_log: log, logs, peers, looked, written, needed, stored, awaited, waiting }
     }
 
-    /// Takes the effects of one event.
+    /// Handles the effects of one event.
     pub fn pass(&mut self, now: Now, node: &Node, effects: Vec<Effect>, out: &mut Vec<Step>) {
         let mut change = self.commit(now, node);
         if change != Change::default() {
@@ -184,7 +186,7 @@ impl Outlet {
         }
     }
 
-    /// What the node has committed itself to since it was asked last.
+    /// Returns the commitments that the node has made since the last call.
     fn commit(&mut self, now: Now, node: &Node) -> Change {
         let mut change = Change::default();
         let (halted, view) = node.commitment();
@@ -204,15 +206,15 @@ impl Outlet {
         change
     }
 
-    /// Up to where the next seat will have the log of sessions, names and barriers, and the epoch with which that began.
-    /// Readers must not see more.
+    /// Returns the epoch with which the log of sessions, names and barriers began, and the revision up to which the
+    /// next seat will have it. Readers must not see more.
     #[must_use]
     pub fn stored_log(&self) -> Option<(Epoch, Revision)> {
         self.stored_log.map(|log| (log.origin, log.end))
     }
 
-    /// The write with this number is stored, and so are all before it. Adds what may be carried out now, and returns an
-    /// event for the node after that.
+    /// Handles the completion of the write with this number, and of all earlier writes. Adds the effects that may be
+    /// executed now, and returns an event to pass to the node afterwards.
     pub fn on_stored(&mut self, number: u64, out: &mut Vec<Effect>) -> Option<Event> {
         self.stored = self.stored.max(number);
         let logs = self.logs.partition_point(|(write, _)| *write <= self.stored);
@@ -226,7 +228,7 @@ impl Outlet {
     }
 }
 
-/// Whether others learn something from an effect that may depend on what the site stores.
+/// Whether an effect gives others information that may depend on the site's stored state.
 fn tells_others(effect: &Effect) -> bool {
     matches!(
         effect,
@@ -277,7 +279,7 @@ mod tests {
         let mut steps = Vec::new();
         outlet.pass(Now::default(), &node, vec![send()], &mut steps);
         assert_eq!(steps, [Step::Store { number: 1, change }]);
-        // What follows keeps its place.
+        // Later effects keep their order.
         steps.clear();
         outlet.pass(Now::default(), &node, vec![send()], &mut steps);
         assert_eq!(steps, []);

@@ -9,14 +9,14 @@ pub use limits::{Limits, MAX_VALUE};
 
 use crate::types::{Address, Duration, Epoch, Identity, Network, Profile, Secret, service::LossTimes};
 
-/// Most voters of a cluster.
+/// Maximum number of voters of a cluster.
 pub const MAX_VOTERS: usize = 7;
-/// How many bits count within one seat, in numbers that peers remember.
+/// Number of low bits that count up within one seat, in numbers that peers remember.
 const SEAT_NUMBERS: u32 = 24;
-/// Most labels of a node.
+/// Maximum number of labels of a node.
 pub const MAX_LABELS: usize = 16;
 
-/// How long voters that are missing may keep their place.
+/// Allowed range for the time that a missing voter keeps its place.
 pub const VOTER_GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(7 * 86_400);
 
 /// Everything a node needs to know at its start. [`Settings::check`] holds the ranges.
@@ -26,7 +26,7 @@ pub struct Settings {
     pub cluster: Arc<str>,
     /// The identity of this node.
     pub identity: Identity,
-    /// Where peers can reach it, one address a network, in order of preference.
+    /// Addresses at which peers can reach this node, one for each network, in order of preference.
     pub endpoints: Vec<(Network, Address)>,
     /// Time between heartbeats (10 ms to 10 s).
     pub heartbeat: Duration,
@@ -34,30 +34,30 @@ pub struct Settings {
     pub detect_timeout: Duration,
     /// How long the map must be steady before a transition starts (1 ms to 10 s).
     pub settle_time: Duration,
-    /// How long a map that keeps changing can put a transition off (`settle_time` to 60 s).
+    /// How long a map that keeps changing can delay a transition (`settle_time` to 60 s).
     pub settle_max: Duration,
-    /// How long a phase of a transition may take before it is given up (100 ms to 60 s).
+    /// Timeout of one phase of a transition (100 ms to 60 s).
     pub phase_timeout: Duration,
     /// How long a node looks for others before it forms a first view (0 to 60 s).
     pub form_time: Duration,
     /// How long a leaving node waits for the others to agree (0 to 60 s).
     pub leave_timeout: Duration,
-    /// Least time that a channel which fell silent must stay good before it counts again (0 to 10 min).
+    /// Minimum time that a channel which fell silent must stay healthy before it counts again (0 to 10 min).
     pub damping_min: Duration,
-    /// Most time that a channel which keeps failing must stay good before it counts again (`damping_min` to 1 h).
+    /// Maximum time that a channel which keeps failing must stay healthy before it counts again (`damping_min` to 1 h).
     pub damping_max: Duration,
     /// Longest pause between two attempts to reach an address (100 ms to 5 min).
     pub redial_max: Duration,
-    /// How long a right to act lasts that is not renewed (3 heartbeats to 60 s).
+    /// How long the right to act lasts without a renewal (3 heartbeats to 60 s).
     pub lease: Duration,
     /// How much longer than a lease a vote may be valid. A vote counts from a heartbeat that its receiver sent before,
     /// so it loses one round trip. This time is added.
     pub slack: Duration,
     /// How long a voter may be missing before another takes its place (1 s to 7 days).
     pub voter_grace: Duration,
-    /// How much clients may have of sessions, names and barriers.
+    /// Limits on the sessions, names and barriers of clients.
     pub limits: Limits,
-    /// Proves that this node's own session is its own. Each start uses a new value.
+    /// Proves the ownership of this node's own session. Each start uses a new value.
     pub secret: Secret,
     /// The profile of this node.
     pub profile: Arc<Profile>,
@@ -66,7 +66,7 @@ pub struct Settings {
     /// How many nodes may be known at once (2 to 10,000).
     pub max_nodes: usize,
     /// Set for a seat, the node that represents a site in a cluster of sites: its [number](crate::seat::next_number).
-    /// The next seat of the site continues under a higher one, with the same identity and secret.
+    /// The next seat of the site continues under a higher number, with the same identity and secret.
     pub seat: Option<Epoch>,
 }
 
@@ -76,7 +76,7 @@ pub struct Settings {
 pub struct SettingsError {
     /// Name of the setting.
     pub name: &'static str,
-    /// Its value.
+    /// The rejected value.
     pub value: String,
     /// The allowed range.
     pub allowed: String,
@@ -112,21 +112,21 @@ impl Settings {
         }
     }
 
-    /// Numbers that peers remember continue after this one. Those of a seat are higher than all that the site's earlier
-    /// seats have used.
+    /// Returns the starting point for numbers that peers remember. The numbers of a seat are higher than all that the
+    /// site's earlier seats have used.
     #[must_use]
     pub fn first_number(&self) -> u64 {
         self.seat.map_or(0, |epoch| epoch.0 << SEAT_NUMBERS)
     }
 
-    /// How long a channel may take to be opened and greeted. That takes several round trips, each of which may be as
-    /// long as a silence that is put up with.
+    /// Returns the timeout for opening a channel, including the handshake. That takes several round trips, each of
+    /// which may be as long as `detect_timeout`.
     #[must_use]
     pub fn open_timeout(&self) -> Duration {
         self.detect_timeout * 3
     }
 
-    /// How long services of this cluster may run on after their right is over.
+    /// Returns how long services of this cluster may keep running after their right has expired.
     #[must_use]
     pub fn loss_times(&self) -> LossTimes {
         self.seat.map_or(LossTimes::LOCAL, |_| LossTimes::of_sites(self.detect_timeout))

@@ -6,7 +6,7 @@ use crate::types::{
     Address, Duration, Identity, Incarnation, Network, NodeName, Profile, Suffrage, ViewId, ViewRecord,
 };
 
-/// How far a node has come towards acting on a view.
+/// Progress of a node towards acting on a view.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ViewState {
     /// No view since the start.
@@ -24,45 +24,45 @@ pub enum ViewState {
 pub struct ViewStatus {
     /// The view installed last.
     pub view: Option<Arc<ViewRecord>>,
-    /// How far the node has come with it.
+    /// Progress of the node with that view.
     pub state: ViewState,
 }
 
-/// Standing of a node in the eyes of another.
+/// Membership status of a node, as another node sees it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Standing {
     /// In the view installed last.
     Member,
     /// Seen, but not in that view.
     Outsider,
-    /// On its way out of its own will.
+    /// Leaving the cluster voluntarily.
     Leaving,
     /// Evicted by an operator.
     Evicted,
 }
 
-/// What a node knows about another node, or about itself.
+/// Status of another node or of this node, as known here.
 #[derive(Clone, PartialEq, Debug)]
 pub struct NodeStatus {
-    /// Its name.
+    /// Name of the node.
     pub name: NodeName,
-    /// Its identity, if it was ever seen.
+    /// Identity of the node, if it was ever seen.
     pub identity: Option<Identity>,
     /// The relation of the node to this cluster.
     pub standing: Standing,
-    /// Where it says it can be reached.
+    /// Addresses that the node advertises.
     pub endpoints: Vec<(Network, Address)>,
-    /// The link to it; none to itself.
+    /// The link to the node; none for this node itself.
     pub link: Option<LinkStatus>,
-    /// Incarnation with which its boot entered the cluster.
+    /// Incarnation with which the node's boot entered the cluster.
     pub since: Option<Incarnation>,
-    /// View it said it had installed last.
+    /// The view that the node last reported as installed.
     pub view: Option<ViewId>,
-    /// Whether it distrusts its own timers.
+    /// Whether the node distrusts its own timers.
     pub distrust: bool,
-    /// Its profile.
+    /// Profile of the node.
     pub profile: Arc<Profile>,
-    /// Whether it votes.
+    /// Voting role of the node.
     pub suffrage: Suffrage,
 }
 
@@ -85,12 +85,12 @@ pub enum LinkState {
     Up,
 }
 
-/// A link and its figures.
+/// Status and statistics of a link.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LinkStatus {
     /// Its state.
     pub state: LinkState,
-    /// How long it has been in that state.
+    /// How long the link has been in that state.
     pub age: Duration,
     /// Whether the peer counts as reached.
     pub trusted: bool,
@@ -119,7 +119,7 @@ pub enum ChannelState {
     Up,
 }
 
-/// A channel and its figures.
+/// Status and statistics of a channel.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ChannelStatus {
     /// The network; none for a relayed channel.
@@ -134,13 +134,13 @@ pub struct ChannelStatus {
     pub rtt: Option<Duration>,
     /// Share of recent heartbeats without an answer in time, 0 to 1.
     pub loss: f64,
-    /// Whether it carries the link's messages now.
+    /// Whether the channel carries the link's messages now.
     pub active: bool,
-    /// Whether it counts.
+    /// Whether the channel counts as working.
     pub trusted: bool,
-    /// How long it must still stay good before it counts.
+    /// How long the channel must still stay healthy before it counts.
     pub hold: Duration,
-    /// How often it has failed lately.
+    /// Number of recent failures.
     pub failures: u32,
     /// The reason of the last failure, as text.
     pub last_failure: Option<String>,

@@ -37,7 +37,7 @@ pub enum NotDirected {
     NoStart(String),
     /// The instance cannot run on the target node.
     Obstacle(Obstacle),
-    /// The instance would move back at once, because it is not sticky and prefers another node.
+    /// The instance would move back at once, because its placement lacks `keep` and prefers another node.
     WouldReturn,
     /// The instance stays with the first member of its group, which is this service.
     Follows(ServiceName),

@@ -9,11 +9,11 @@
 //! instances. The primary leads (`lead`), and every member executes its orders (`member`). The service definitions are
 //! in the cluster database (`database::catalog`). Only the agent knows how to run a program.
 //!
-//! **Single instances.** An exclusive name protects each one. The session that holds the name ends when a grant begins
-//! without its node. The name is free again only after the service's `grace` and `loss_timeout`, and the node stops the
-//! instance within this time, counted from the end of its right to act. The agent's runner does so even if the agent is
-//! frozen. So two copies never run at once. The program receives the token of the name, and can fence its writes with
-//! it.
+//! **Single instances.** An exclusive name protects each single instance. The session that holds the name ends when a
+//! grant begins without its node. The name is free again only after the service's `grace` and `loss_timeout`, and the
+//! node stops the instance within this time, counted from the end of its right to act. The agent's runner does so even
+//! if the agent is frozen. So two copies never run at once. The program receives the token of the name, and can fence
+//! its writes with it.
 
 mod claims;
 mod directive;
@@ -65,7 +65,7 @@ use lead::{Lead, Say};
 use member::Member;
 pub use member::{FenceFact, FenceWork};
 
-/// Most messages of a node to itself at one event.
+/// Maximum number of messages of a node to itself that are handled in one event.
 const OWN_MESSAGES: usize = 64;
 
 /// The recovery layer of a node.
@@ -73,23 +73,23 @@ const OWN_MESSAGES: usize = 64;
 pub struct Recovery {
     member: Member,
     lead: Option<Lead>,
-    /// The lead of an earlier grant, until this node leads again.
+    /// The primary's state from an earlier grant, kept until this node leads again.
     former_lead: Option<Lead>,
     /// The support for duties at the last heartbeat.
     duties: DutySupport,
     catalog: Arc<Catalog>,
     grant: Option<Grant>,
-    /// Messages that wait for the next event: there were too many at once.
+    /// Messages that wait for the next event, because there were too many at once.
     unsaid: VecDeque<(NodeName, RecoveryTalk)>,
     is_seat: bool,
     /// The first epoch after the last restore.
     least_epoch: Epoch,
-    /// What the seat of this cluster has said, while this node had it.
+    /// The ticket rights that the seat of this cluster has reported while it ran on this node.
     ticket_rights: TicketRights,
 }
 
 impl Recovery {
-    /// The layer of a node that has just started.
+    /// Returns the layer of a node that has just started.
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
         let (member, is_seat) = (Member::new(settings), settings.seat.is_some());
@@ -108,19 +108,19 @@ impl Recovery {
         }
     }
 
-    /// The members leave the old view.
+    /// Handles the start of a transition, in which the members leave the old view.
     pub fn on_transition(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_transition(now, out);
         self.speak(now, Say::new(), out);
     }
 
-    /// This node has a view: it takes orders of the grants of this one alone.
+    /// Handles a new view. This node then accepts orders only under grants for this view.
     pub fn on_view(&mut self, view: &ViewId) {
         self.member.on_view(view);
     }
 
-    /// Another grant is in force here, or none. When this node is its primary, `sites` are the members of its view,
-    /// with the grants before it.
+    /// Handles a change of the current grant; none means that no grant is in force. If this node is the primary,
+    /// `sites` has the members of the grant's view, and the earlier grants.
     pub fn on_grant(
         &mut self,
         now: Instant,
@@ -147,20 +147,21 @@ impl Recovery {
         }
     }
 
-    /// The epoch in which this node is the primary, if any. The lead of any other epoch ends.
+    /// Sets the epoch in which this node is the primary, if any. Leadership under any other epoch ends.
     pub fn on_held(&mut self, held: Option<Epoch>) {
         if self.lead.as_ref().is_some_and(|lead| Some(lead.epoch) != held) {
             self.former_lead = self.lead.take();
         }
     }
 
-    /// Sets the first epoch after the last restore. Nothing starts under an earlier grant, whose tokens may have been given before (D4).
+    /// Sets the first epoch after the last restore. Nothing starts under an earlier grant, whose tokens may have been
+    /// issued before (D4).
     pub fn set_least_epoch(&mut self, epoch: Epoch) {
         self.least_epoch = epoch;
         self.lead.iter_mut().for_each(|lead| lead.least_epoch = epoch);
     }
 
-    /// The cluster database has another catalog.
+    /// Handles a change of the catalog in the cluster database.
     pub fn on_catalog(&mut self, now: Instant, catalog: Arc<Catalog>, out: Out<'_>) {
         self.catalog = catalog.clone();
         if let Some(lead) = &mut self.lead {
@@ -169,41 +170,43 @@ impl Recovery {
         }
     }
 
-    /// A link is up. Earlier messages may be lost.
+    /// Handles a link that has come up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
         self.member.on_link_up(peer);
         let say = self.lead.as_mut().map(|lead| lead.on_link_up(peer)).unwrap_or_default();
         self.speak(now, say, out);
     }
 
-    /// The right to act lasts until then, by this grant; none says that there is none now.
+    /// Updates the right to act with its grant and its end; none means that this node has no right now.
     pub fn on_right(&mut self, right: Option<(Epoch, Instant)>) {
         self.member.on_right(right);
     }
 
-    /// All is known of names here up to the beginning of this grant: whatever an earlier one ended was told.
+    /// Notes that this node knows the state of all names up to the beginning of this grant: all ends of names under
+    /// earlier grants were reported.
     pub fn on_named(&mut self, now: Instant, epoch: Epoch, right: Option<(Epoch, Instant)>, out: Out<'_>) {
         self.member.on_named(now, epoch, right, out);
         self.speak(now, Say::new(), out);
     }
 
-    /// This node is a seat, and continues with the session and the names that an earlier one had by the log of this grant.
-    /// What its site runs is told as [`ProcessFactKind::Adopted`] next, before anything that peers say.
+    /// Resumes the session and the names of an earlier seat, from the log of this grant. The instances that the site
+    /// runs must follow as [`ProcessFactKind::Adopted`], before any message from peers.
     pub fn resume(&mut self, epoch: Epoch, holdings: &Holdings) {
         self.member.resume(epoch, holdings);
     }
 
-    /// The session of this node has these names.
+    /// Handles the list of names that this node's session has.
     pub fn on_holdings(&mut self, holdings: &Holdings) {
         self.member.on_holdings(holdings);
     }
 
-    /// Whether names are reserved for former holders, as known here. With manual failover an operator must free them.
+    /// Notes which names are reserved for former holders, as known here. With manual failover an operator must free
+    /// them.
     pub fn note_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
         self.member.note_reserved(is_reserved);
     }
 
-    /// The cluster has these tickets in the cluster above.
+    /// Handles an update of the tickets that this cluster holds in the cluster above.
     pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets, out: Out<'_>) {
         let say = self.lead.as_mut().map(|lead| lead.on_tickets(now, tickets)).unwrap_or_default();
         if !say.is_empty() {
@@ -211,17 +214,17 @@ impl Recovery {
         }
     }
 
-    /// The seat on this node has these rights from the cluster above, and no others.
+    /// Replaces the ticket rights that the seat on this node has from the cluster above.
     pub fn on_ticket_rights(&mut self, rights: TicketRights) {
         self.ticket_rights = rights;
     }
 
-    /// Sets the state of the site that this seat represents. The next report has it.
+    /// Sets the state of the site that this seat represents. The next report includes it.
     pub fn set_site_state(&mut self, state: SiteState) {
         self.member.set_site_state(state);
     }
 
-    /// Sets that state, and reports it at once.
+    /// Sets the state of the site, and reports it at once.
     pub fn on_site_state(&mut self, now: Instant, state: SiteState, out: Out<'_>) {
         self.set_site_state(state);
         self.speak(now, Say::new(), out);
@@ -234,21 +237,21 @@ impl Recovery {
         self.lead.as_ref()?.survey(now, has_name)
     }
 
-    /// The state of this node's networks.
+    /// Updates the state of this node's networks.
     pub fn on_networks(&mut self, now: Instant, networks: Networks, out: Out<'_>) {
         if self.member.on_networks(networks) {
             self.speak(now, Say::new(), out);
         }
     }
 
-    /// The right to act has expired. Other timers are checked with the next heartbeat, after the messages that waited
-    /// while this node was suspended, since those may show that everything happened in time.
+    /// Handles the expiry of the right to act. Other timers are checked with the next heartbeat, after the messages
+    /// that waited while this node was suspended. These messages may show that everything happened in time.
     pub fn on_lapse(&mut self, now: Instant, out: Out<'_>) {
         self.member.check_rights(now, out);
         self.speak(now, Say::new(), out);
     }
 
-    /// Comes once a heartbeat.
+    /// Does the periodic work of one heartbeat.
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_timer(now, out);
         self.speak(now, Say::new(), out);
@@ -260,7 +263,7 @@ impl Recovery {
         self.lead.as_ref().map(Lead::absences)
     }
 
-    /// Takes the conditions, once a heartbeat. With `can_record`, returns the next record of duties and proofs.
+    /// Updates the conditions, once a heartbeat. With `can_record`, returns the next record of duties and proofs.
     pub fn on_conditions(
         &mut self,
         now: Instant,
@@ -282,24 +285,25 @@ impl Recovery {
         self.member.fence_work(now)
     }
 
-    /// Takes a result of that work.
+    /// Handles a result of fencing work.
     pub fn on_fence_fact(&mut self, now: Instant, fact: FenceFact, out: Out<'_>) {
         self.member.on_fence_fact(fact);
         self.speak(now, Say::new(), out);
     }
 
-    /// Returns the fencing of all nodes; empty if this node is not the primary.
+    /// Returns the fencing status of all nodes; empty if this node is not the primary.
     #[must_use]
     pub fn fence_status(&self) -> Vec<NodeFencing> {
         self.lead.as_ref().map(Lead::fence_status).unwrap_or_default()
     }
 
-    /// Sets the number that agents share which see the same resources, and the former ids of the data folder.
+    /// Sets the machine number, which is equal for agents that see the same resources, and the former ids of the data
+    /// folder.
     pub fn set_machine(&mut self, machine: u64, former_ids: Vec<NodeId>) {
         self.member.set_machine(machine, former_ids);
     }
 
-    /// Stops the instances of a leaving node, since the cluster does not work.
+    /// Stops the instances of a leaving node when the cluster does not work.
     pub fn stop_alone(&mut self, now: Instant, out: Out<'_>) {
         self.member.stop_alone(now, out);
     }
@@ -310,7 +314,7 @@ impl Recovery {
         self.member.shutdown_time()
     }
 
-    /// This node is about to leave. Its services must move to other nodes.
+    /// Marks this node as leaving. Its services must move to other nodes.
     pub fn on_leave(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_leave();
         self.speak(now, Say::new(), out);
@@ -322,49 +326,49 @@ impl Recovery {
         self.member.patience()
     }
 
-    /// A message of a peer's recovery layer.
+    /// Handles a message from a peer's recovery layer.
     pub fn on_talk(&mut self, now: Instant, from: &NodeName, talk: RecoveryTalk, out: Out<'_>) {
         let say = self.hear(now, from, talk, out);
         self.speak(now, say, out);
     }
 
-    /// A reply from coordination to a request of this node.
+    /// Handles a reply from coordination to a request of this node.
     pub fn on_reply(&mut self, now: Instant, ticket: u64, reply: Reply, last: bool, out: Out<'_>) {
         self.member.on_reply(now, ticket, reply, last, out);
         self.speak(now, Say::new(), out);
     }
 
-    /// Something happened to processes.
+    /// Handles an event of an instance's processes.
     pub fn on_fact(&mut self, now: Instant, fact: ProcessFact, out: Out<'_>) {
         self.member.on_fact(now, fact, out);
         self.speak(now, Say::new(), out);
     }
 
-    /// A program takes part. Returns whether there is room.
+    /// Adds a participant. Returns whether there was room.
     pub fn on_join(&mut self, now: Instant, id: u64, about: About, out: Out<'_>) -> bool {
         let joined = self.member.join(now, id, about, out);
         self.speak(now, Say::new(), out);
         joined
     }
 
-    /// A participant has completed its order.
+    /// Handles a participant that has completed its order.
     pub fn on_done(&mut self, now: Instant, id: u64, epoch: Epoch, phase: Phase, out: Out<'_>) {
         let news = self.member.participants.on_done(id, epoch, phase);
         self.member.on_participant(news);
         self.speak(now, Say::new(), out);
     }
 
-    /// A participant leaves recovery.
+    /// Removes a participant from recovery.
     pub fn on_part(&mut self, now: Instant, id: u64, out: Out<'_>) {
         let news = self.member.participants.leave(id);
         self.member.on_participant(news);
         self.speak(now, Say::new(), out);
     }
 
-    /// An operator asks for something.
+    /// Executes the directive of an operator.
     ///
     /// # Errors
-    /// [`NotDirected`] says why it is not done.
+    /// [`NotDirected`] says why the directive is refused.
     pub fn direct(&mut self, now: Instant, directive: Directive, out: Out<'_>) -> Result<(), NotDirected> {
         let lead = self.lead.as_mut().ok_or(NotDirected::NotLeader)?;
         let check_start = |lead: &Lead, service: &ServiceName| {
@@ -384,7 +388,7 @@ impl Recovery {
                 lead.fencer.check_now();
                 lead.review(now)
             }
-            // A primary that gives no orders yet may be replaced, and would take the request with it.
+            // A primary that gives no orders yet may be replaced, and the request would be lost with it.
             Directive::ShutDown if lead.posts.values().any(|post| !post.reported) => {
                 return Err(NotDirected::NotLeader);
             }
@@ -419,7 +423,7 @@ impl Recovery {
     }
 
     /// Sends the messages of the primary and the report of this member. Messages to this node itself are handled at
-    /// once, up to a limit: decisions that contradict each other must not keep the node from everything else.
+    /// once, up to a limit: contradictory decisions must not block the node's other work.
     fn speak(&mut self, now: Instant, say: Say, out: Out<'_>) {
         let me = self.member.name().clone();
         let mut queue = core::mem::take(&mut self.unsaid);
@@ -438,14 +442,14 @@ impl Recovery {
         self.unsaid = queue;
     }
 
-    /// Until when each run may go on, if that is not renewed; without an end when none. Runs that are frozen, or end
-    /// because they lost their name, are left out.
+    /// Returns until when each run may continue without a renewal; none means no limit. Leaves out runs that are
+    /// frozen, or that end because they lost their name.
     pub fn rights(&self) -> impl Iterator<Item = (&Slot, u64, Option<Instant>)> {
         self.member.rights()
     }
 
-    /// The request that frees the name of an instance at once, for when both the instance and this agent have ended.
-    /// None when this node does not hold the name.
+    /// Returns the request that frees the name of an instance at once, for use after both the instance and this agent
+    /// have ended. Returns none if this node does not hold the name.
     #[must_use]
     pub fn ended(&self, slot: &Slot) -> Option<Request> {
         self.member.ended(slot)
@@ -493,7 +497,8 @@ impl Recovery {
         self.lead.as_ref().and_then(Lead::unrecorded)
     }
 
-    /// Rises whenever that changes; none if this node does not lead.
+    /// Returns the epoch, and a revision that rises with each change of the primary's status; none if this node is not
+    /// the primary.
     #[must_use]
     pub fn revision(&self) -> Option<(Epoch, u64)> {
         self.lead.as_ref().map(|lead| (lead.epoch, lead.revision))

@@ -1,4 +1,4 @@
-//! The participants of recovery at this node.
+//! Tracks the participants on this node: programs that take part in recovery, but that no agent starts.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -8,10 +8,10 @@ use crate::{
     wire::{ParticipantReport, Phase},
 };
 
-/// Most programs that take part at one node (L1).
+/// Maximum number of participants on one node (L1).
 pub const MAX_PARTICIPANTS: usize = 1000;
 
-/// The programs that take part at this node.
+/// The participants on this node.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Participants {
     known: BTreeMap<u64, Participant>,
@@ -23,7 +23,7 @@ struct Participant {
     epoch: Epoch,
     phase: Phase,
     done: bool,
-    /// When its time for the phase is over.
+    /// Deadline for the current phase.
     due: Instant,
     isolated: bool,
 }
@@ -37,7 +37,7 @@ impl Participant {
 }
 
 impl Participants {
-    /// One more takes part; it begins with the first phase. Returns whether there was room.
+    /// Adds a participant, which begins with the first phase. Returns whether there was room.
     pub fn join(&mut self, now: Instant, id: u64, epoch: Epoch, about: About, out: Out<'_>) -> bool {
         if self.known.len() >= MAX_PARTICIPANTS {
             return false;
@@ -49,12 +49,12 @@ impl Participants {
         true
     }
 
-    /// A participant leaves. Returns whether it existed.
+    /// Removes a participant. Returns whether it existed.
     pub fn leave(&mut self, id: u64) -> bool {
         self.known.remove(&id).is_some()
     }
 
-    /// A participant has completed its order. Returns whether this is news.
+    /// Notes that a participant has completed its order. Returns whether this changed its state.
     pub fn on_done(&mut self, id: u64, epoch: Epoch, phase: Phase) -> bool {
         let Some(known) = self.known.get_mut(&id) else { return false };
         let news = (known.epoch, known.phase) == (epoch, phase) && !known.done;
@@ -64,8 +64,8 @@ impl Participants {
         news
     }
 
-    /// A grant has ended: all participants must stop using shared resources. Those that have not completed an earlier
-    /// order to stop receive it again.
+    /// Orders all participants to stop using shared resources, after a grant has ended. Participants that have not
+    /// completed an earlier order to stop receive the order again.
     pub fn prepare(&mut self, now: Instant, epoch: Epoch, out: Out<'_>) {
         for (id, known) in &mut self.known {
             if known.phase != Phase::Prepare || !known.done && known.epoch < epoch {

@@ -25,19 +25,19 @@ use crate::{
 /// A member, as placement sees it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Site {
-    /// Its name.
+    /// Name of the node.
     pub name: NodeName,
-    /// Its labels, in order of their keys.
+    /// Labels of the node, sorted by key.
     pub labels: Vec<(String, String)>,
-    /// Whether it may run services at all: a witness does not.
+    /// Whether the node may run services at all: a witness does not.
     pub runs: bool,
-    /// Whether it is about to leave.
+    /// Whether the node is about to leave.
     pub leaving: bool,
-    /// The state of its networks.
+    /// The state of the node's networks.
     pub networks: Networks,
 }
 
-/// The instances of one service.
+/// Returns the instances of one service.
 pub(super) fn of_service<'a>(
     units: &'a Units,
     service: &'a ServiceName,
@@ -53,18 +53,18 @@ pub struct Facts {
     pub sites: Vec<Site>,
     /// Where instances run now. They stay if they may.
     pub running: Units,
-    /// Where services have failed too often: whether they did again after that, and a number that is higher the later it
-    /// was.
+    /// The nodes on which services have failed too often. Each entry says whether the service failed again after that,
+    /// and has a number that is higher for later failures.
     pub failed: BTreeMap<(ServiceName, NodeName), (bool, u64)>,
-    /// Those of them that are so recent that a group does not leave a node with the same failure for them.
+    /// The entries of `failed` that are recent. A group does not move to such a node from a node with the same failure.
     pub recent_failures: BTreeSet<(ServiceName, NodeName)>,
-    /// Instances that have failed too often where they are and were not ready since, also while they are tried again.
+    /// Instances that have failed too often on their nodes and have not been ready since, even during a retry.
     pub down: Units,
     /// Instances that have failed to stop.
     pub failed_stops: Units,
-    /// Where an operator wants instances.
+    /// The target nodes of operators' moves.
     pub moves: BTreeMap<Slot, NodeName>,
-    /// The tickets that this cluster has; none while that is not known. What runs then stays.
+    /// The tickets that this cluster has; none while that is not known. Running instances then stay.
     pub tickets: Option<BTreeSet<ServiceName>>,
     /// The sites that must not get a ticket, each with the reason.
     pub site_obstacles: BTreeMap<(ServiceName, NodeName), String>,
@@ -74,7 +74,7 @@ pub struct Facts {
     pub movable: Units,
     /// Instances that may still run on a lost node.
     pub unfenced: BTreeMap<Slot, NodeName>,
-    /// Running services that could start nowhere, with their nodes. They leave for no drain and no preference (U9).
+    /// Running services that could start nowhere, with their nodes. Neither a drain nor a preference moves them (U9).
     pub immobile: BTreeMap<ServiceName, NodeName>,
     /// Running services whose network has failed on their node, for less than their `grace`.
     pub in_grace: BTreeSet<(ServiceName, NodeName)>,
@@ -82,7 +82,7 @@ pub struct Facts {
     pub quorum_ends: bool,
 }
 
-/// Where everything runs.
+/// The result of placement: where each instance is to run.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Goal {
     /// Each instance that is to run, and where.
@@ -93,14 +93,14 @@ pub struct Goal {
 
 /// Decides where all instances run. Equal facts lead to equal goals.
 ///
-/// Services are placed in order of their levels, then of their names, so one that is to be `with` another finds that
-/// one placed. What requires a service that runs nowhere has no place, and takes none from others (U1). Of the nodes
-/// that suit, it takes the one with the lowest cost.
+/// Services are placed in order of their levels, then of their names, so a service that is to be `with` another is
+/// placed after it. A service whose requirement runs nowhere stays unplaced, and takes no place from others (U1). Each
+/// instance gets the suitable node with the lowest cost.
 #[must_use]
 pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Facts) -> Goal {
     let mut order: Vec<&Service> = catalog.services.values().map(AsRef::as_ref).collect();
     order.retain(|service| catalog.is_wanted(&service.name));
-    // In order of their names already.
+    // The services are already sorted by name.
     order.sort_by_cached_key(|service| levels.get(&service.name).copied().unwrap_or_default());
     let mut shunned: BTreeMap<&ServiceName, Vec<&ServiceName>> = BTreeMap::new();
     for service in catalog.services.values() {
@@ -125,24 +125,24 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Fac
     places.goal
 }
 
-/// Whether a node suits an instance in one way.
+/// One criterion for whether a node suits an instance.
 type Suits<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
 
 struct Places<'a> {
     catalog: &'a Catalog,
     facts: &'a Facts,
-    /// Which services are to be apart from each.
+    /// For each service, the services that are to be apart from it.
     shunned: BTreeMap<&'a ServiceName, Vec<&'a ServiceName>>,
-    /// Which services must be with each.
+    /// For each service, the services that must be with it.
     followers: BTreeMap<&'a ServiceName, Vec<&'a Service>>,
-    /// The services that are not placed yet, with their ranks. The one that is placed last has rank 0.
+    /// The services that are not placed yet, with their ranks. The service that is placed last has rank 0.
     pending: BTreeMap<&'a ServiceName, (usize, &'a Service)>,
     goal: Goal,
     /// Where the instances of each service are to run.
     hosts: BTreeMap<&'a ServiceName, BTreeSet<&'a NodeName>>,
     /// How many instances are to run on each node.
     load: BTreeMap<&'a NodeName, usize>,
-    /// Where each service is to run and cannot, though it can elsewhere.
+    /// For each service, the nodes where it is placed but cannot run, although it can run elsewhere.
     unable: BTreeMap<&'a ServiceName, BTreeSet<NodeName>>,
 }
 
@@ -171,8 +171,8 @@ impl<'a> Places<'a> {
         }
     }
 
-    /// Chooses the nodes first, and then the instance for each node. Present instances count together for their nodes,
-    /// or instances that do not stay could change places for ever.
+    /// Chooses the nodes first, and then the instance for each node. Running instances count together for their nodes.
+    /// Otherwise instances that need not stay could swap places for ever.
     fn place_some(&mut self, service: &'a Service, count: u32) {
         let held = self.hold(service, count);
         let slots = (0..count).map(|index| Slot { service: service.name.clone(), index });
@@ -198,7 +198,7 @@ impl<'a> Places<'a> {
         }
     }
 
-    /// Whether an instance stays on a node, whatever else there is: it runs there in maintenance, or may.
+    /// Whether an instance must stay on a node in any case, because it runs or may run there in maintenance.
     fn is_held(&self, slot: &Slot, node: &NodeName) -> bool {
         let at = (slot.clone(), node.clone());
         let is_maintained = self.catalog.is_maintained(&slot.service, node);
@@ -235,9 +235,8 @@ impl<'a> Places<'a> {
         slots
     }
 
-    /// Gives each of these nodes an instance: the one that an operator wants there, or one that runs there, or one that has
-    /// done its work there, or any.
-    /// Returns the instances without a node.
+    /// Assigns an instance to each of these nodes. In order of preference: the instance that an operator wants there,
+    /// that runs there, that has finished there, or any other. Returns the instances without a node.
     fn assign(&mut self, mut slots: Vec<Slot>, mut nodes: Vec<&'a NodeName>) -> Vec<Slot> {
         let facts = self.facts;
         let ways: [Suits<'_>; 4] = [
@@ -268,9 +267,9 @@ impl<'a> Places<'a> {
         self.goal.units.insert((slot.clone(), site.name.clone()));
     }
 
-    /// Notes where a service that has its place cannot run: it is down there, or something that it requires is.
+    /// Notes the nodes where a placed service cannot run, because it or one of its requirements is down there.
     fn note_unable(&mut self, service: &'a Service) {
-        // Services that require it continue if it may run in maintenance, so they do not move (U1).
+        // If the service may run in maintenance, the services that require it continue, so they do not move (U1).
         if of_service(&self.catalog.kept, &service.name).next().is_some() {
             return;
         }
@@ -280,13 +279,13 @@ impl<'a> Places<'a> {
         };
         let units = of_service(&self.goal.units, &service.name);
         let unable: BTreeSet<NodeName> = units.filter(is_unable).map(|(_, node)| node.clone()).collect();
-        // If it can run nowhere, services that require it gain nothing by moving.
+        // If the service can run nowhere, the services that require it gain nothing by moving.
         if unable.len() < of_service(&self.goal.units, &service.name).count() {
             self.unable.insert(&service.name, unable);
         }
     }
 
-    /// Whether something that a service requires is to run on a node and cannot, though it can elsewhere.
+    /// Whether a requirement of a service is placed on a node but cannot run there, although it can run elsewhere.
     fn misses(&self, service: &Service, node: &NodeName) -> bool {
         service.requires.iter().any(|on| self.unable.get(on).is_some_and(|nodes| nodes.contains(node)))
     }
@@ -299,7 +298,7 @@ impl<'a> Places<'a> {
         self.facts.immobile.get(&service.name) == Some(&site.name)
     }
 
-    /// Returns the services that must run apart from this one, whichever of the two says so.
+    /// Returns the services that must run apart from this service, whichever of the two definitions says so.
     fn rivals<'b>(&'b self, service: &'b Service) -> impl Iterator<Item = &'b ServiceName> {
         service.placement.apart.iter().chain(self.shunned.get(&service.name).into_iter().flatten().copied())
     }

@@ -1,4 +1,4 @@
-//! Status of recovery for the API: where instances run, what waits for what, why something cannot run.
+//! Status of recovery for the API: where instances run, what they wait for, and why they cannot run.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +20,7 @@ use crate::{
     wire::{ParticipantReport, Phase, Stage, Trouble, UnitReport, UnitState},
 };
 
-/// Most reported reasons why instances can run nowhere (L1).
+/// Maximum number of reported reasons why instances can run nowhere (L1).
 const MAX_OBSTACLES: usize = 10_000;
 
 /// The status of recovery.
@@ -28,9 +28,9 @@ const MAX_OBSTACLES: usize = 10_000;
 pub struct RecoveryStatus {
     /// The grant.
     pub epoch: Epoch,
-    /// How far recovery is.
+    /// The stage of recovery.
     pub stage: Stage,
-    /// Since when the grant recovers.
+    /// Time since recovery began under this grant.
     pub since: Duration,
     /// How long it took until recovery was complete for the first time.
     pub took: Option<Duration>,
@@ -42,19 +42,20 @@ pub struct RecoveryStatus {
     pub posts: Vec<Post>,
     /// Each instance that runs or is to run, and where.
     pub units: Vec<UnitStatus>,
-    /// Instances that can run nowhere, and why not on each node; of very many instances or nodes not all reasons.
+    /// Instances that can run nowhere, with the reason for each node. With very many instances or nodes, some reasons
+    /// are left out.
     pub unplaced: Vec<(Slot, Vec<(NodeName, Obstacle)>)>,
     /// Services whose ticket the cluster does not have: another site runs them.
     pub standby: BTreeSet<ServiceName>,
-    /// Services that cannot run, for these which they require do not.
+    /// Services that cannot run, each with a required service that does not run.
     pub blocked: Vec<(ServiceName, ServiceName)>,
-    /// What the present stage waits for.
+    /// The nodes, instances and participants that the current stage waits for.
     pub waits: Vec<Wait>,
     /// Ready instances that wait for their turn in a rolling change.
     pub queued: Units,
     /// The services whose rolling changes have halted.
     pub halted: BTreeSet<ServiceName>,
-    /// The fencing of nodes.
+    /// The fencing status of nodes.
     pub fencing: Vec<NodeFencing>,
     /// Warnings about storage without fencing.
     pub warnings: Vec<String>,
@@ -62,51 +63,51 @@ pub struct RecoveryStatus {
     pub shuts_down: bool,
 }
 
-/// A member.
+/// Status of a member.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Post {
-    /// Its name.
+    /// Name of the node.
     pub name: NodeName,
-    /// Why no service is to run there, if that is so.
+    /// The reason for the drain, if the node is drained.
     pub drained: Option<String>,
-    /// The programs that take part there.
+    /// The participants on the node.
     pub participants: Vec<ParticipantReport>,
 }
 
-/// An instance.
+/// Status of an instance.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnitStatus {
     /// The instance.
     pub slot: Slot,
     /// The node.
     pub node: NodeName,
-    /// Whether it is to run there.
+    /// Whether the instance is to run on this node.
     pub wanted: bool,
     /// The status of the instance; none if the node has not started it.
     pub report: Option<UnitReport>,
 }
 
-/// What the present stage waits for.
+/// A node, instance or participant that the current stage waits for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Wait {
-    /// The level; none before the first one.
+    /// The level; none before the first level.
     pub level: Option<u32>,
     /// The node.
     pub node: NodeName,
-    /// The instance, or the program that takes part; neither when the node itself has not answered.
+    /// The instance or participant; neither if the node itself has not answered.
     pub what: String,
     /// The current action, as text.
     pub why: String,
 }
 
-/// A hypothetical question.
+/// The assumptions of a forecast.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Question {
-    /// With these members gone.
+    /// Members that are assumed to be gone.
     pub gone: BTreeSet<NodeName>,
-    /// With these nodes drained.
+    /// Nodes that are assumed to be drained.
     pub drained: BTreeSet<NodeName>,
-    /// With this catalog.
+    /// The catalog that is assumed.
     pub catalog: Option<Catalog>,
 }
 
@@ -115,11 +116,11 @@ pub struct Question {
 pub struct Shift {
     /// The instance.
     pub slot: Slot,
-    /// Where it is to run now.
+    /// The node on which the instance is placed now.
     pub from: Option<NodeName>,
-    /// Where it would run; none when nowhere.
+    /// The node on which the instance would run; none if it would run nowhere.
     pub to: Option<NodeName>,
-    /// The reason why it restarts, waits, or can run nowhere.
+    /// The reason why the instance restarts, waits, or can run nowhere.
     pub why: String,
 }
 
@@ -157,7 +158,7 @@ impl Lead {
         }
     }
 
-    /// Whether another site is to run a service, or none.
+    /// Whether a service needs a ticket that this cluster lacks. Then another site runs the service, or no site does.
     pub(super) fn lacks_ticket(&self, service: &ServiceName) -> bool {
         let ticket = self.catalog.services.get(service).and_then(|service| service.ticket.as_ref());
         ticket.is_some_and(|ticket| !self.has_ticket(ticket))
@@ -250,7 +251,7 @@ impl Lead {
             state: UnitState::Ready,
             tries: 0,
             late: false,
-            // Nothing is left of it that needs its agent.
+            // Nothing is left of the task that needs its agent.
             kept: true,
             unattended: true,
             token: None,
@@ -341,7 +342,7 @@ impl Lead {
         Some(Wait { level, node: node.clone(), what: program.name.to_string(), why: String::from(why) })
     }
 
-    /// Whether an instance can be moved to a node, and would stay there.
+    /// Checks that an instance can be moved to a node, and would stay there.
     pub(super) fn check_move(&self, slot: &Slot, node: &NodeName) -> Result<(), NotDirected> {
         let service = self.catalog.services.get(&slot.service).ok_or(NotDirected::Unknown)?;
         if !self.posts.contains_key(node) {

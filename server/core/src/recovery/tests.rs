@@ -1,4 +1,5 @@
-//! A few nodes' recovery layers together, with names that are granted at once and processes that do as they are told.
+//! Test harness for recovery: the layers of a few nodes, with names that are granted at once and processes that follow
+//! all orders.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -37,34 +38,34 @@ mod seats;
 mod services;
 mod tickets;
 
-/// Nodes, the names that they hold, and what their processes did.
+/// Simulated nodes, the names that they hold, and a log of their processes.
 struct Cluster {
     now: Instant,
     epoch: Epoch,
     up: BTreeSet<NodeName>,
     nodes: BTreeMap<NodeName, Recovery>,
     catalog: Arc<Catalog>,
-    /// Who holds a name, and who queues for it, each with its ticket.
+    /// The holder and the queue of each name, each node with its ticket.
     names: BTreeMap<Path, VecDeque<(NodeName, u64)>>,
-    /// The tokens of those who hold them.
+    /// The tokens of the holders.
     tokens: BTreeMap<Path, Token>,
     revision: u64,
-    /// Runs that go on, and those that are ready.
+    /// The active runs, and whether each is ready.
     running: BTreeMap<(NodeName, Slot), (u64, bool)>,
-    /// What is not started: services that hang, or fail at once, on a node.
+    /// Services that do not start on a node: they hang, or fail at once.
     hangs: BTreeSet<(NodeName, String)>,
     fails: BTreeSet<(NodeName, String)>,
-    /// What is told to end, and takes its time.
+    /// Services that are slow to stop when ordered.
     lingers: BTreeSet<String>,
     /// The resources that probes find.
     strays: BTreeSet<(NodeName, Slot)>,
-    /// The nodes that receive messages, and whose own get lost.
+    /// The nodes that receive messages, but whose own messages are lost.
     mute: BTreeSet<NodeName>,
     log: Vec<String>,
-    /// What is to be carried out, in order.
+    /// Effects to execute, in order.
     queue: VecDeque<(NodeName, Effect)>,
     busy: bool,
-    /// How long the last instance had that was told to stop.
+    /// The time limit of the last order to stop.
     within: Duration,
 }
 
@@ -80,7 +81,7 @@ fn identity(name: &NodeName) -> Identity {
     Identity { name: name.clone(), id: NodeId::default(), boot: Boot::default() }
 }
 
-/// The layer of a node that has just started.
+/// Returns the layer of a node that has just started.
 fn fresh(name: &NodeName) -> Recovery {
     Recovery::new(&Settings::new("test", identity(name), vec![]))
 }
@@ -112,7 +113,7 @@ impl Cluster {
         cluster
     }
 
-    /// All that are up leave their view and have the next grant, which the first of them leads.
+    /// Moves all running nodes from their view to the next grant, with the first of them as the primary.
     fn form(&mut self) {
         for name in self.up.clone() {
             self.act(&name, |recovery, now, out| recovery.on_transition(now, out));
@@ -125,7 +126,7 @@ impl Cluster {
         let primary = self.up.first().unwrap().clone();
         let view = ViewId { incarnation: Incarnation(self.epoch.0), controller: primary.clone() };
         let grant = Grant { epoch: self.epoch, view, primary: identity(&primary) };
-        // Sessions of those that are gone are over.
+        // The sessions of lost nodes end.
         for path in self.names.keys().cloned().collect::<Vec<_>>() {
             self.prune(&path);
         }
@@ -173,7 +174,7 @@ impl Cluster {
         self.running.retain(|(name, _), _| *name != node(text));
     }
 
-    /// Time passes, with a heartbeat every 100 ms.
+    /// Advances time, with a heartbeat every 100 ms.
     fn pass(&mut self, millis: u64) {
         for _ in 0..millis / 100 {
             self.now = self.now + Duration::from_millis(100);
@@ -320,7 +321,7 @@ impl Cluster {
         }
     }
 
-    /// Nothing starts before what it requires is ready; no single instance is there twice.
+    /// Checks that no instance starts before its requirements are ready, and that no single instance runs twice.
     fn check_start(&self, slot: &Slot, service: &Service) {
         for on in &service.requires {
             let mut units = self.running.iter().filter(|((_, slot), _)| slot.service == *on);

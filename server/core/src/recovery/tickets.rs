@@ -15,7 +15,7 @@ pub use survey::{Survey, TicketSurvey};
 
 /// Prefix of the names of the tickets that a site has.
 pub const TICKETS: &str = "_quorate/tickets/";
-/// Prefix of the names of the tickets that a site gives back once their services have stopped.
+/// Prefix of the names of the tickets that a site returns once their services have stopped.
 pub const ENDING_TICKETS: &str = "_quorate/ending-tickets/";
 /// Name that a site has while another site lacks fencing, and would not wait for a proof. Its value is the name of that site.
 pub const OUTDATED_SITE: &str = "_quorate/outdated-site";

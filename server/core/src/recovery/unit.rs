@@ -1,4 +1,4 @@
-//! One instance on this node.
+//! State machine of one service instance on this node.
 //!
 //! ```text
 //!   Waiting --name needed--> Claiming --held--> Starting --ready--> Ready
@@ -16,14 +16,15 @@ use crate::{
     wire::{Guard, UnitReport, UnitSafety, UnitState},
 };
 
-/// Most bytes of the reason that is kept for an instance.
+/// Maximum length of the stored reason of an instance, in bytes.
 pub const MAX_WHY: usize = 256;
 /// The pause after the last of the tries that a definition allows; it doubles each time, up to [`RETRY_MAX`].
 const RETRY: Duration = Duration::from_secs(5);
-/// Longest pause: whatever was wrong, it runs again within a minute when that is over (U3).
+/// Longest pause. After the cause of a failure is gone, the instance runs again within a minute (U3).
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
-/// Time for which an instance must stay ready before a rolling change goes on: at its first attempt, and after a failure.
+/// Time for which an instance must stay ready before a rolling change continues: at its first attempt, and after a
+/// failure.
 const PROBATION: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 
 /// The state of a ticket whose services do not work.
@@ -34,100 +35,102 @@ const DEGRADED: State = State::Starting(Instant::from_nanos(u64::MAX));
 pub struct Unit {
     /// The service, when it is known.
     pub service: Arc<Service>,
-    /// Which restart that an operator asked for.
+    /// Counter of the restarts that operators have requested.
     pub generation: u64,
-    /// Its level, as ordered.
+    /// The level, as ordered.
     pub level: u32,
     /// The order for the instance.
     pub want: Want,
     /// The state of the instance.
     pub state: State,
-    /// Which start of it this is: rises.
+    /// Number of the current run. It rises with each start.
     pub run: u64,
-    /// Whether orders allow it to start.
+    /// Whether orders allow the instance to start.
     pub may_start: bool,
-    /// Whether it has left a working node for this one, and was never ready here. It gets one attempt, and the node remembers its failure.
+    /// Whether the instance has left a working node for this node, and was never ready here. It gets one attempt, and
+    /// the node remembers its failure.
     pub failback: bool,
-    /// How often it has failed since it last stayed ready for as long as its definition's window.
+    /// Number of failures since the instance last stayed ready for the window in its definition.
     pub tries: u32,
-    /// When it was ready first since it failed last: it may have been ended and started again since.
+    /// When the instance was first ready after its last failure. It may have been stopped and started again since.
     pub ready_since: Option<Instant>,
-    /// It has failed, or did not end in time, and was not ready since.
+    /// Whether the instance has failed, or did not end in time, and has not been ready since.
     pub late: bool,
-    /// It is to run on in maintenance, as ordered.
+    /// Whether the instance is ordered to keep running in maintenance.
     pub keep: bool,
-    /// Its runner was told so: nobody here looks after it.
+    /// Whether that order was sent to the runner. This node then does not supervise the instance.
     pub kept: bool,
-    /// Its runner knows, so it runs on, whatever becomes of the right to run and of the agent.
+    /// Whether the runner has confirmed that order. The instance then keeps running regardless of the right to run and
+    /// of the agent.
     pub unattended: bool,
-    /// What it waits for, or how it ended last.
+    /// Reason why the instance waits, or why it ended last.
     pub why: String,
-    /// The last result of its readiness check since its start.
+    /// The last result of the readiness check since the instance started.
     pub unready: String,
-    /// An earlier seat of this site has started it, and it still has the right to run that it got there. Only its runner
-    /// knows how long that lasts.
+    /// Whether an earlier seat of this site has started the instance, which still has the right to run from that seat.
+    /// Only its runner knows how long that right lasts.
     pub inherits: bool,
-    /// The conditions of its last order.
+    /// The conditions of the last order.
     pub guard: Guard,
     /// Details for the primary.
     pub safety: UnitSafety,
-    /// The time at which its readiness stops being recent.
+    /// The time at which the instance no longer counts as recently ready.
     pub probation_end: Instant,
-    /// Whether its health check has yet to pass. Its readiness is recent until then.
+    /// Whether the health check has yet to pass. The instance counts as recently ready until then.
     pub awaits_health: bool,
-    /// A stop that waits for dependents: until when at most, and the time that the instance has then.
+    /// A stop that waits for dependents: the end of the wait, and the time that the instance then has to stop.
     pub deferred_stop: Option<(Instant, Duration)>,
-    /// The time after which its stop has failed.
+    /// The time after which the stop counts as failed.
     pub stop_deadline: Option<Instant>,
-    /// The number of reasons for its failed stop that the history has got after the first.
+    /// The number of further reasons, after the first, that the history has received for the failed stop.
     pub later_reasons: u8,
     /// On a leaving node: the time until which its dependencies wait for a retry of its failed stop.
     pub retry_end: Option<Instant>,
-    /// Whether its run began as the adoption of a stray resource.
+    /// Whether the run began as the adoption of a stray resource.
     pub is_adoption: bool,
-    /// The dependents that its runner knows.
+    /// The dependents that the runner knows.
     pub dependents: Vec<Slot>,
 }
 
 /// The order for an instance.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Want {
-    /// It runs on if it runs, and is not started: there are no orders.
+    /// No orders: the instance keeps running if it runs, and is not started.
     Hold,
-    /// It runs.
+    /// The instance is to run.
     Run,
-    /// It ends.
+    /// The instance is to stop.
     Stop,
 }
 
 /// The state of an instance.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum State {
-    /// It may not start yet.
+    /// The instance may not start yet.
     Waiting,
-    /// It waits for its name.
+    /// The instance waits for its name.
     Claiming,
-    /// A probe has found it running, and it has no runner.
+    /// A probe has found the instance running, and it has no runner.
     Stray,
-    /// It was started, and must be ready by then.
+    /// The instance was started, and must be ready by this time.
     Starting(Instant),
-    /// It is ready.
+    /// The instance is ready.
     Ready,
-    /// It failed, and is started again then.
+    /// The instance has failed, and is restarted at this time.
     Backoff(Instant),
-    /// It was told to end; when it has, it failed, or it did as it was told.
+    /// The instance was ordered to stop, either after a failure or as a regular stop.
     Stopping {
-        /// It failed.
+        /// Whether the instance has failed.
         failed: bool,
     },
-    /// It is stopped by a signal.
+    /// The instance is paused by a signal.
     Frozen,
-    /// It failed too often, and is tried again then if it has no better place.
+    /// The instance has failed too often. It is tried again at this time, unless it has a better node.
     Failed(Instant),
 }
 
 impl Unit {
-    /// An instance that does not run yet.
+    /// Returns an instance that does not run yet.
     pub fn new(service: Arc<Service>, generation: u64, level: u32) -> Self {
         Self {
             guard: Guard::default(),
@@ -160,38 +163,40 @@ impl Unit {
         }
     }
 
-    /// Whether something of it may be running.
+    /// Whether any part of the instance may be running.
     pub fn is_live(&self) -> bool {
         self.state.told().is_live()
     }
 
-    /// Whether it is meant to run on: it was started, and was not told to end.
+    /// Whether the instance is meant to keep running: it was started, and was not ordered to stop.
     pub fn is_up(&self) -> bool {
         matches!(self.state, State::Starting(_) | State::Ready)
     }
 
-    /// Takes back the readiness of a ticket. It runs on without a time limit, and recovery does not wait for it.
+    /// Revokes the readiness of a ticket. The ticket keeps running without a time limit, and recovery does not wait for
+    /// it.
     pub fn degrade(&mut self, why: &str) {
         (self.state, self.late) = (DEGRADED, true);
         self.say(why);
     }
 
-    /// Returns whether its readiness was taken back.
+    /// Returns whether the readiness was revoked.
     pub fn is_degraded(&self) -> bool {
         self.state == DEGRADED
     }
 
-    /// Returns whether the cluster database has its duty.
+    /// Returns whether the cluster database has the instance's duty.
     pub fn has_duty(&self) -> bool {
         self.safety.serial != 0 && self.guard.duty == self.safety.serial
     }
 
-    /// Returns the time for which it may wait for its dependents. Other nodes must know that time of a single instance.
+    /// Returns the time for which the instance may wait for its dependents. For a single instance, other nodes must
+    /// know that time.
     pub fn stop_delay(&self) -> Duration {
         if self.has_duty() || !self.service.is_exclusive() { self.guard.stop_delay } else { Duration::ZERO }
     }
 
-    /// It is ready.
+    /// Marks the instance as ready.
     pub fn become_ready(&mut self, now: Instant) {
         self.state = State::Ready;
         self.ready_since.get_or_insert(now);
@@ -203,7 +208,7 @@ impl Unit {
         self.say("");
     }
 
-    /// Why its start has failed, when that took too long.
+    /// Returns the failure reason for a start that took too long.
     pub fn late_start(&mut self) -> String {
         let last = match core::mem::take(&mut self.unready) {
             last if last.is_empty() => last,
@@ -212,13 +217,14 @@ impl Unit {
         format!("not ready within {:?}{last}", self.service.start_timeout)
     }
 
-    /// The instance failed. Determines when it starts again. Failures count until it has been ready for a while,
-    /// however long each attempt takes, since an instance that keeps failing here may work elsewhere.
+    /// Records a failure, and determines when the instance starts again. Failures count until the instance has been
+    /// ready for a while, however long each attempt takes, since an instance that keeps failing here may work
+    /// elsewhere.
     pub fn fail(&mut self, now: Instant, why: &str) {
         self.fail_after(if self.failback { 0 } else { self.service.restart.tries }, now, why);
     }
 
-    /// The same, for an instance that moves to another node after this many attempts.
+    /// Records a failure of an instance that moves to another node after `tries` attempts.
     pub fn fail_after(&mut self, tries: u32, now: Instant, why: &str) {
         let restart = self.service.restart;
         if self.ready_since.take().is_some_and(|since| now.since(since) >= restart.window) {
@@ -234,7 +240,7 @@ impl Unit {
         self.tries = self.tries.saturating_add(1);
     }
 
-    /// Notes a reason, as text.
+    /// Stores a reason, as text.
     pub fn say(&mut self, why: &str) {
         let mut end = why.len().min(MAX_WHY);
         while !why.is_char_boundary(end) {
@@ -253,7 +259,7 @@ impl Unit {
             state: self.state.told(),
             tries: self.tries,
             late: self.late,
-            // What its runner does not know yet does not count: the agent may be gone before that.
+            // An order that the runner has not received yet does not count: the agent may be gone before it arrives.
             kept: self.kept || self.unattended,
             unattended: self.kept && self.unattended && self.safety.watchdog.is_none(),
             token,
@@ -265,7 +271,7 @@ impl Unit {
 }
 
 impl State {
-    /// The same for others.
+    /// Returns the state as it is reported to other nodes.
     pub fn told(self) -> UnitState {
         match self {
             Self::Waiting => UnitState::Waiting,
@@ -297,7 +303,7 @@ mod tests {
         for pause in [100, 200, 400] {
             unit.fail(now, "exit code 1");
             assert_eq!(unit.state, State::Backoff(now + Duration::from_millis(pause)));
-            // However long each try takes.
+            // Failures count however long each attempt takes.
             now = now + Duration::from_secs(100);
         }
         for pause in [5, 10, 20, 30, 30] {
@@ -320,7 +326,7 @@ mod tests {
             unit.fail(at(0), "exit code 1");
         }
         unit.become_ready(at(1));
-        // A transition has ended it, which is no failure.
+        // A transition has ended the instance, which is not a failure.
         unit.become_ready(at(40));
         unit.fail(at(61), "killed");
         assert_eq!((unit.state, unit.tries), (State::Backoff(at(61) + Duration::from_millis(100)), 1));

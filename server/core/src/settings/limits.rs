@@ -1,22 +1,22 @@
-//! How much of sessions, names and barriers clients may have (L1).
+//! Limits on the sessions, names and barriers of clients (L1).
 
-/// Most bytes of the value of a name.
+/// Maximum size of the value of a name, in bytes.
 pub const MAX_VALUE: usize = 64 * 1024;
 
 /// Limits for clients. The primary refuses requests that exceed them; entries in the log are never refused.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Limits {
-    /// Sessions in all (1 to 1,000,000).
+    /// Total number of sessions (1 to 1,000,000).
     pub sessions: usize,
     /// Sessions of one client (1 to `sessions`).
     pub client_sessions: usize,
-    /// Names and barriers in all (1 to 1,000,000).
+    /// Total number of names and barriers (1 to 1,000,000).
     pub names: usize,
     /// Names, places in queues and barriers of one session (1 to 100,000).
     pub session_names: usize,
     /// Bytes of a value (0 to 65,536).
     pub value_bytes: usize,
-    /// Bytes of all that is kept, about (1 MiB to 4 GiB).
+    /// Approximate size of the whole state in bytes (1 MiB to 4 GiB).
     pub state_bytes: usize,
     /// Holders of one name (1 to 100,000).
     pub holders: usize,
@@ -24,7 +24,7 @@ pub struct Limits {
     pub queue: usize,
     /// Participants of one barrier (1 to 10,000).
     pub participants: usize,
-    /// Requests of this node under way (16 to 100,000).
+    /// Pending requests of this node (16 to 100,000).
     pub requests: usize,
 }
 

@@ -1,21 +1,21 @@
-//! The words of sessions, names and barriers.
+//! Basic types of sessions, names and barriers: revisions, fencing tokens, session ids and paths.
 
 use alloc::{string::String, sync::Arc};
 use core::fmt;
 
 use super::Epoch;
 
-/// Most bytes of a path.
+/// Maximum length of a path, in bytes.
 pub const MAX_PATH: usize = 1024;
-/// Most bytes of a text that clients give: the label of a session, a group, a request id.
+/// Maximum length in bytes of a text from a client: a session label, a group or a request id.
 pub const MAX_LABEL: usize = 128;
 
-/// A place in the log of coordination: rises by one with each change, and never falls.
+/// A position in the coordination log. It rises by one with each change, and never falls.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Revision(pub u64);
 
 impl Revision {
-    /// The next one.
+    /// Returns the next revision.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
@@ -44,14 +44,14 @@ pub struct Token {
 }
 
 impl Token {
-    /// Returns the token of an instance that runs under this token of a ticket. It rises with the ticket's token, and under
-    /// one ticket with the instance's `own` token in its site (D4).
+    /// Returns the token of an instance that runs under this ticket token. The result rises with the ticket's token,
+    /// and under one ticket with the instance's `own` token in its site (D4).
     #[must_use]
     pub fn nest(self, own: Option<Self>) -> Self {
         Self { epoch: Epoch(self.as_number()), counter: own.map_or(0, Self::as_number) }
     }
 
-    /// Returns whether a token is this one, or the result of [`nest`](Self::nest) with this one as `own`.
+    /// Returns whether `token` equals this token, or is the result of [`nest`](Self::nest) with this token as `own`.
     #[must_use]
     pub fn is_shown_by(self, token: Self) -> bool {
         token == self || token.epoch.0 >> u32::BITS != 0 && token.counter == self.as_number()
@@ -75,12 +75,12 @@ impl fmt::Debug for Token {
     }
 }
 
-/// A session: never given twice, for epochs rise.
+/// Id of a session. It is never issued twice, because epochs rise.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SessionId {
-    /// The epoch in which it was opened.
+    /// The epoch in which the session was opened.
     pub epoch: Epoch,
-    /// The revision at which it was.
+    /// The revision at which the session was opened.
     pub number: u64,
 }
 
@@ -106,12 +106,12 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// A hierarchical name: segments with `/` between them, each of 1 to 255 bytes of UTF-8 without control characters, and
-/// none of them `.` or `..`; 1,024 bytes in all at most.
+/// A hierarchical name of at most 1,024 bytes: segments separated by `/`. Each segment has 1 to 255 bytes of UTF-8
+/// without control characters, and is neither `.` nor `..`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Path(Arc<str>);
 
-/// A text that is no path.
+/// Error for a text that is not a valid path.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
     "{text:?} is not a valid path: use segments of 1 to 255 bytes with '/' between them, without control characters, '.' \
@@ -123,10 +123,10 @@ pub struct PathError {
 }
 
 impl Path {
-    /// Takes `text` as a path.
+    /// Parses `text` as a path.
     ///
     /// # Errors
-    /// [`PathError`] when it has not the form of one.
+    /// [`PathError`] if the text is not a valid path.
     pub fn new(text: &str) -> Result<Self, PathError> {
         let good = |segment: &str| (1..=255).contains(&segment.len()) && segment != "." && segment != "..";
         if text.len() <= MAX_PATH && !text.chars().any(char::is_control) && text.split('/').all(good) {

@@ -7,7 +7,7 @@ use core::{fmt, ops::BitOr};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Features(pub u64);
 
-/// The features of this release and their names. A bit and its name never change, and are never used again.
+/// The features of this release and their names. A bit and its name never change, and are never reused.
 const NAMED: [(Features, &str); 5] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
@@ -78,7 +78,7 @@ impl BitOr for Features {
     }
 }
 
-/// The names, with commas. A feature of a later release has its number instead, as in `feature-7`.
+/// Prints the names, separated by commas. A feature of a later release has its number instead, as in `feature-7`.
 impl fmt::Display for Features {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |one: Self| match NAMED.into_iter().find(|(feature, _)| *feature == one) {

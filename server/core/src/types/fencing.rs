@@ -11,7 +11,7 @@ use alloc::{
 
 use super::{DeviceName, Duration, NodeName};
 
-/// Most levels of a node, and most devices of a level.
+/// Maximum number of levels of a node, and of devices in a level.
 const MAX_LEVELS: usize = 8;
 
 /// Devices that must all be off for a node to be off.
@@ -22,13 +22,13 @@ pub type Level = Vec<DeviceName>;
 pub struct Device {
     /// The name.
     pub name: DeviceName,
-    /// Catalog revision of its last change.
+    /// Catalog revision of the device's last change.
     pub revision: u64,
     /// The nodes that it fences.
     pub nodes: BTreeSet<NodeName>,
-    /// Whether it is a watchdog in each of these nodes.
+    /// Whether the device is a watchdog in each of these nodes.
     pub is_watchdog: bool,
-    /// Whether it switches a node on again after the proof.
+    /// Whether the device switches a node on again after the proof.
     pub power_on: bool,
     /// Longest duration of one action.
     pub timeout: Duration,
@@ -43,7 +43,7 @@ pub struct FenceConfig {
     pub devices: BTreeMap<DeviceName, Arc<Device>>,
     /// The levels of nodes, in the order in which they are tried.
     pub levels: BTreeMap<NodeName, Vec<Level>>,
-    /// Least time that a lost node has to return before a device fences it.
+    /// Minimum time that a lost node has to return before a device fences it.
     pub delay: Duration,
 }
 
@@ -79,7 +79,7 @@ impl FenceConfig {
             if self.devices_of(node, true).len() > 1 {
                 faults.push(format!("{node} has more than one watchdog"));
             }
-            // One of two power supplies would pass for proof.
+            // Otherwise, switching off one of two power supplies would count as proof.
             if self.devices_of(node, false).len() > 1 && !self.levels.contains_key(node) {
                 faults
                     .push(format!("{node} has several devices: say in its levels which of them must be off together"));
@@ -103,10 +103,10 @@ impl FenceConfig {
     }
 }
 
-/// The promise of a watchdog to reset its node if an instance outlasts its time.
+/// The guarantee of a watchdog to reset its node if an instance outlasts its deadline.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct WatchdogTerm {
-    /// Revision of the device. The promise ends when the device changes.
+    /// Revision of the device. The guarantee ends when the device changes.
     pub revision: u64,
     /// Timeout of the hardware.
     pub timeout: Duration,

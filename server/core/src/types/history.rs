@@ -1,14 +1,14 @@
-//! The views a node knows of, as the graph that their parents make (V4, E1).
+//! History of the views that a node knows, as a graph in which each view points to its parents (V4, E1).
 //!
-//! Two sides of a partition go through different views; when they meet, the next view has both as parents, and from
-//! then on each side knows all views of the other. So what a reader has seen is not a number but a view: everything
-//! that leads to it. A cursor is therefore a view, and it means the same on every agent.
+//! The two sides of a partition go through different views. When they merge, the next view has both as parents, and
+//! from then on each side knows all views of the other. So the position of a reader is not a number but a view, which
+//! stands for all views that lead to it. A cursor is therefore a view, and it means the same on every agent.
 
 use alloc::{collections::BTreeMap, collections::BTreeSet, sync::Arc, vec::Vec};
 
 use super::{ViewId, ViewRecord};
 
-/// The views a node knows of, bounded.
+/// Bounded history of the views that a node knows.
 #[derive(Clone, Hash, Debug)]
 pub struct History {
     views: BTreeMap<ViewId, Arc<ViewRecord>>,
@@ -28,15 +28,15 @@ pub enum Resume {
 }
 
 impl History {
-    /// An empty history of at most `limit` views, and fewer when they are large: together they list at most 64 members
-    /// for each view allowed.
+    /// Returns an empty history of at most `limit` views. It keeps fewer if they are large: together they list at most
+    /// 64 times `limit` members.
     #[must_use]
     pub fn new(limit: usize) -> Self {
         assert!(limit > 0, "a history keeps at least one view");
         Self { views: BTreeMap::new(), limit, member_limit: limit * 64, members: 0, dropped: None }
     }
 
-    /// Takes in a view and drops the oldest beyond the limits. Returns whether it was new.
+    /// Adds a view, and drops the oldest views beyond the limits. Returns whether the view was new.
     pub fn insert(&mut self, view: Arc<ViewRecord>) -> bool {
         if self.is_settled(&view.id) {
             return false;
@@ -52,13 +52,13 @@ impl History {
         true
     }
 
-    /// Whether a view is here, or was here or is too old to have been kept: nothing is to be learned of it.
+    /// Whether a view need not be fetched: it is stored, was dropped, or is too old to be kept.
     #[must_use]
     pub fn is_settled(&self, id: &ViewId) -> bool {
         self.views.contains_key(id) || self.dropped.as_ref().is_some_and(|dropped| id <= dropped)
     }
 
-    /// The view, when it is kept.
+    /// Returns a view, if it is stored.
     #[must_use]
     pub fn get(&self, id: &ViewId) -> Option<&Arc<ViewRecord>> {
         self.views.get(id)
@@ -87,7 +87,7 @@ impl History {
         self.dropped.is_some()
     }
 
-    /// Everything kept that leads to `head`, itself included.
+    /// Returns all stored views that lead to `head`, including `head`.
     #[must_use]
     pub fn closure(&self, head: &ViewId) -> BTreeSet<ViewId> {
         let mut seen = BTreeSet::new();

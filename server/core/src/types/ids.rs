@@ -3,7 +3,7 @@
 use alloc::{string::String, sync::Arc};
 use core::{borrow::Borrow, fmt};
 
-/// A text that is no name.
+/// Error for a text that is not a valid name.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
     "{text:?} is not a valid name: use 1 to 63 characters of a-z, 0-9, '-' and '.', beginning and ending with a letter \
@@ -31,10 +31,10 @@ macro_rules! name {
         pub struct $name(Arc<str>);
 
         impl $name {
-            /// Takes `text` as a name.
+            /// Parses `text` as a name.
             ///
             /// # Errors
-            /// [`NameError`] when it has not the form of one.
+            /// [`NameError`] if the text is not a valid name.
             pub fn new(text: &str) -> Result<Self, NameError> {
                 checked(text).map(Self)
             }
@@ -68,12 +68,12 @@ macro_rules! name {
 
 name! {
     /// Stable, unique name of a node: 1 to 63 characters of `a-z`, `0-9`, `-` and `.`, beginning and ending with a
-    /// letter or digit, so that a DNS host name in lower case always is one.
+    /// letter or digit. So a DNS host name in lower case is always valid.
     NodeName
 }
 
 impl NodeName {
-    /// Precedes all names, and is not a name itself: the start of a range.
+    /// Returns a value that sorts before all names, for the start of a range. It is not a valid name.
     pub(crate) fn least() -> Self {
         Self(Arc::from(""))
     }
@@ -94,13 +94,13 @@ name! {
     DeviceName
 }
 
-/// One instance of a service: of a service that has a number of them, each has its own index, wherever it runs; of one
-/// that runs on every member, all have 0.
+/// Identifies one instance of a service. With a fixed number of instances, each has its own index, wherever it runs.
+/// For a service that runs on every member, all instances have index 0.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot {
     /// The service.
     pub service: ServiceName,
-    /// Which of its instances, from 0.
+    /// Index of the instance, from 0.
     pub index: u32,
 }
 
@@ -119,12 +119,12 @@ impl fmt::Debug for Slot {
     }
 }
 
-/// Where a peer may be reached, as `host:port`. Only the transport looks inside.
+/// Address of a peer, as `host:port`. Only the transport parses it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address(Arc<str>);
 
 impl Address {
-    /// Takes `text` as an address; whether it leads anywhere is seen when it is dialled.
+    /// Wraps `text` as an address. It is not checked until it is dialled.
     #[must_use]
     pub fn new(text: &str) -> Self {
         Self(Arc::from(text))
@@ -149,11 +149,11 @@ impl fmt::Debug for Address {
     }
 }
 
-/// Identity of a data folder: made once, kept with it.
+/// Identity of a data folder. It is created once, and stored in the folder.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct NodeId(pub [u8; 16]);
 
-/// One start of an agent on a data folder. Ordered: the later boot of a node is the greater one, also when the node has
+/// One start of an agent on a data folder. Boots are ordered: the later boot of a node is greater, even if the node has
 /// lost its folder and was given a new one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Boot {

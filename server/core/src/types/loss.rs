@@ -1,15 +1,16 @@
-//! How a channel was lost, as told to people and to other nodes.
+//! Reasons for the loss of a channel, as reported to operators and to other nodes.
 
 use core::fmt;
 
 use super::Duration;
 
-/// How a channel was lost.
+/// Reason for the loss of a channel.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Loss {
     /// No answer to a heartbeat within the limit.
     Silent(Duration),
-    /// The connection was reset or closed without a word: the process is gone, or something between cut it.
+    /// The connection was reset or closed without notice: the process is gone, or something in between cut the
+    /// connection.
     Reset,
     /// The connection was refused: nothing listens there.
     Refused,
@@ -17,19 +18,20 @@ pub enum Loss {
     Unreachable,
     /// A newer boot of the peer appeared.
     Restarted,
-    /// The peer said that it heard no answer.
+    /// The peer reported that it received no answer.
     PeerSilent,
-    /// The peer can be reached again, but has failed too lately to count.
+    /// The peer can be reached again, but has failed too recently to count.
     Damped,
     /// The peer refused the handshake.
     Rejected,
     /// The queue towards the peer was full.
     Overflow,
-    /// The peer said that it leaves.
+    /// The peer announced that it leaves.
     Left,
     /// Closed on purpose: the link is not needed, or another channel serves it.
     Closed,
-    /// It took a connection, but no heartbeat, the first of which is large: large packets are probably lost.
+    /// The peer accepted a connection, but answered no heartbeat. The first heartbeat is large, so large packets are
+    /// probably lost.
     Truncated,
 }
 

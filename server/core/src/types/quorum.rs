@@ -10,7 +10,7 @@ use super::{Identity, NodeId, NodeName, ViewId};
 pub struct Epoch(pub u64);
 
 impl Epoch {
-    /// The next one.
+    /// Returns the next epoch.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
@@ -35,7 +35,8 @@ impl fmt::Debug for Epoch {
 pub struct ClusterUid(pub [u8; 16]);
 
 impl ClusterUid {
-    /// Returns the uid of a forced cluster that replaces this one: 6 random bytes, a counter that rises by one, and 8 bytes that stay.
+    /// Returns the uid of a forced cluster that replaces this cluster: 6 random bytes, a counter that rises by one, and
+    /// 8 unchanged bytes.
     #[must_use]
     pub fn successor(self, random: Self) -> Self {
         let mut bytes = self.0;
@@ -94,10 +95,10 @@ pub struct Grant {
 /// the voters change.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct VoterSets {
-    /// Rises with each change within a grant: even where the primary made it, odd where another node did, since the log
-    /// has gone over to one of the sets.
+    /// Rises with each change within a grant. It is even if the primary made the change, and odd if another node did
+    /// because the log has switched to one of the sets.
     pub number: u64,
-    /// The place in the log of the voters that were in force then.
+    /// Log index of the voters that were in force at that change.
     pub index: u64,
     /// The sets, by the data folders of the voters.
     pub sets: Vec<BTreeSet<NodeId>>,
@@ -118,22 +119,22 @@ impl From<&Identity> for Voter {
     }
 }
 
-/// Whether a node votes. Lower values lead first.
+/// Voting role of a node. Lower values are preferred as leader.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Suffrage {
-    /// It votes.
+    /// The node votes.
     Voter,
-    /// It does not.
+    /// The node does not vote.
     #[default]
     NonVoter,
-    /// It votes and has no other task. It leads only if no other node can.
+    /// The node votes and has no other task. It leads only if no other node can.
     Witness,
 }
 
 /// Whether a node may be made a voter.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Candidacy {
-    /// When it is needed.
+    /// When the cluster needs it as a voter.
     #[default]
     Auto,
     /// Never.
@@ -147,7 +148,7 @@ pub enum Candidacy {
 pub enum VoterPolicy {
     /// Automatically: an odd number of nodes.
     Auto {
-        /// Most voters (1 to 7, odd).
+        /// Maximum number of voters (1 to 7, odd).
         most: u32,
     },
     /// The nodes with these names.
@@ -166,16 +167,16 @@ impl Default for VoterPolicy {
 /// Fixed properties of a node, from its start to its end.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Profile {
-    /// Whether it may vote.
+    /// Whether the node may vote.
     pub candidacy: Candidacy,
-    /// How many nodes that may vote must be in one view to form the cluster for the first time; 0 if the node never
-    /// does.
+    /// Number of nodes that may vote and must be in one view to form the cluster for the first time; 0 if this node
+    /// never forms a cluster.
     pub bootstrap_expect: u32,
     /// Labels, in order of their keys.
     pub labels: Vec<(String, String)>,
-    /// The features that it supports.
+    /// The features that the node supports.
     pub features: super::Features,
-    /// Whether it can represent its cluster in a cluster of clusters.
+    /// Whether the node can represent its cluster in a cluster of clusters.
     pub seat: SeatAbility,
 }
 
@@ -185,16 +186,16 @@ pub enum SeatAbility {
     /// The node runs an earlier release.
     #[default]
     Unknown,
-    /// It is not configured for a cluster of clusters.
+    /// The node is not configured for a cluster of clusters.
     Unconfigured,
-    /// It is configured, but could not use its files when it started.
+    /// The node is configured, but could not use its files when it started.
     Broken,
-    /// It is able. Nodes with the same number would be the same member above.
+    /// The node can hold the seat. Nodes with the same number would be the same member of the cluster above.
     Able(u64),
 }
 
 impl SeatAbility {
-    /// Returns whether the node is known to be unable.
+    /// Returns whether the node is known to be unable to hold the seat.
     #[must_use]
     pub fn is_lacking(self) -> bool {
         matches!(self, Self::Unconfigured | Self::Broken)

@@ -1,4 +1,5 @@
-//! The things that a service controls and opens. They can pass from one service to another, and must not be on two nodes (F8).
+//! Resources and storage that a service controls and opens. They can pass from one service to another, and must not be
+//! on two nodes (F8).
 
 use alloc::{string::String, vec::Vec};
 use core::hash::Hasher;
@@ -10,9 +11,10 @@ use siphasher::sip::SipHasher13;
 pub struct Resource {
     /// The identity of its command, unit or resource agent, with all parameters.
     pub fingerprint: Fingerprint,
-    /// The storage that it opens, as far as the definition tells.
+    /// The storage that the resource opens, as far as the definition shows.
     pub storage: Vec<Storage>,
-    /// The identity of the thing that its probe looks at, such as a mount point, if another service may have that on another node.
+    /// Identity of the probe's target, such as a mount point, if another service may have the same target on another
+    /// node.
     pub probe_target: Option<Fingerprint>,
 }
 
@@ -43,7 +45,7 @@ impl Fingerprint {
 }
 
 impl Storage {
-    /// Returns whether two nodes must not open the two at once.
+    /// Returns whether two nodes must not open this storage and `other` at the same time.
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
         self.name == other.name && !(self.is_part && other.is_part)

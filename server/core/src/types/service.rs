@@ -11,13 +11,13 @@ use core::ops::RangeInclusive;
 
 use super::{Duration, Network, NodeName, ServiceName, Slot, resource::Resource};
 
-/// Levels that may be given.
+/// Allowed range of levels.
 pub const LEVEL: RangeInclusive<u32> = 0..=1000;
-/// Most instances of a service with a fixed number of instances.
+/// Maximum number of instances of a service with a fixed number of instances.
 pub const MAX_INSTANCES: u32 = 1000;
-/// Most bytes of the description of how to run a service.
+/// Maximum size of the description of how to run a service, in bytes.
 pub const MAX_BODY: usize = 64 * 1024;
-/// Most names in one list of a service.
+/// Maximum number of names in one list of a service.
 pub const MAX_LIST: usize = 64;
 /// Allowed times for starting and stopping.
 pub const TIMEOUT: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_secs(3600);
@@ -27,30 +27,32 @@ pub const MAX_LOSS_TIME: Duration = Duration::from_secs(3600);
 /// The `grace` of a service that does not set it.
 pub const DEFAULT_GRACE: Duration = Duration::from_millis(500);
 
-/// How long a name stays reserved that only an operator may free: longer than any clock counts.
+/// Reservation time of a name that only an operator may free: longer than any clock counts.
 pub const UNTIL_FREED: Duration = Duration::from_nanos(u64::MAX);
 
 /// Instances, each with the node on which it runs.
 pub type Units = BTreeSet<(Slot, NodeName)>;
 
-/// Times that limit how long an instance runs on after its right is over. In a cluster of clusters an "instance" is a group
-/// of services in a whole site, which takes longer to stop, so there the times depend on how slowly failures are noticed.
+/// Times that limit how long an instance keeps running after its right has expired. In a cluster of clusters an
+/// "instance" is a group of services in a whole site, which takes longer to stop. There the times depend on the failure
+/// detection timeout.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct LossTimes {
     /// Longest `grace` and `loss_timeout` together that the reservation of a name covers. Longer times need a duty.
     pub most: Duration,
-    /// How much longer a name stays reserved than its instance may run on. Killing takes this long on a busy machine.
+    /// Time by which the reservation of a name outlasts the time for which its instance may keep running. Killing takes
+    /// this long on a busy machine.
     pub margin: Duration,
-    /// Time of the session that holds the names of a node's instances. It covers both.
+    /// TTL of the session that holds the names of a node's instances. It covers `most` and `margin`.
     pub ttl: Duration,
 }
 
 impl LossTimes {
-    /// Of a cluster of machines.
+    /// The times for a cluster of machines.
     pub const LOCAL: Self =
         Self { most: Duration::from_secs(4), margin: Duration::from_millis(250), ttl: Duration::from_secs(5) };
 
-    /// Of a cluster of clusters that notices the silence of a site after this time.
+    /// Returns the times for a cluster of clusters that detects a silent site after `detect_timeout`.
     #[must_use]
     pub fn of_sites(detect_timeout: Duration) -> Self {
         let Self { most, margin, ttl } = Self::LOCAL;
@@ -81,31 +83,31 @@ pub struct Service {
     pub level: u32,
     /// Runs only while this cluster has this ticket in the cluster above.
     pub ticket: Option<ServiceName>,
-    /// Of a ticket: the services that must be ready in a site before it gets the ticket.
+    /// For a ticket: the services that must be ready in a site before the site gets the ticket.
     pub site_needs: Vec<String>,
-    /// Where it runs.
+    /// Placement rules.
     pub placement: Placement,
-    /// What it does without quorum.
+    /// Behaviour without quorum.
     pub without_quorum: WithoutQuorum,
-    /// How long it runs on after quorum is lost, since quorum may return.
+    /// How long the service keeps running after quorum is lost, since quorum may return.
     pub grace: Duration,
     /// Time for an instance to stop after it lost its right to run. Then it is killed.
     pub loss_timeout: Duration,
-    /// What happens to a single instance when its node is lost.
+    /// Failover policy of a single instance whose node is lost.
     pub failover: Failover,
-    /// Protection of its resources.
+    /// Protection of the service's resources.
     pub safeguards: Safeguards,
-    /// The resource that it controls.
+    /// The resource that the service controls.
     pub resource: Resource,
-    /// What it does in a transition.
+    /// Behaviour in a transition.
     pub in_transition: InTransition,
     /// Time to become ready.
     pub start_timeout: Duration,
     /// Time to stop. Then the instance is killed.
     pub stop_timeout: Duration,
-    /// What happens when it fails.
+    /// Restart policy after a failure.
     pub restart: Restart,
-    /// How it is run. Only the agent decodes this.
+    /// Encoded description of how to run the service. Only the agent decodes it.
     pub body: Arc<[u8]>,
 }
 
@@ -114,18 +116,18 @@ pub struct Service {
 pub struct Safeguards {
     /// Whether a failover needs proof.
     pub fencing: Fencing,
-    /// Whether a member is fenced on which the instance fails to stop.
+    /// Whether to fence a member on which the instance fails to stop.
     pub fence_on_stop_failure: bool,
     /// Whether the service controls something that exists outside its processes: an OCF resource or a systemd unit.
     pub is_resource: bool,
-    /// Whether all members look for the resource before it starts.
+    /// Whether all members probe for the resource before it starts.
     pub probe: bool,
 }
 
-/// The need of a service for proof that its lost instance has ended.
+/// Whether a service needs proof that its lost instance has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum Fencing {
-    /// Time is enough.
+    /// A timeout is enough.
     #[default]
     None,
     /// The default for storage: required in a cluster that has a fence device.
@@ -134,10 +136,10 @@ pub enum Fencing {
     Required,
 }
 
-/// Where a service runs.
+/// Placement rules of a service.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Placement {
-    /// How many instances.
+    /// Number of instances.
     pub count: Count,
     /// Only nodes with these labels.
     pub selector: Vec<(String, String)>,
@@ -145,7 +147,7 @@ pub struct Placement {
     pub network: Option<Network>,
     /// Preferred nodes, in order.
     pub preferred: Vec<NodeName>,
-    /// Whether it runs on these only.
+    /// Whether the service runs only on the preferred nodes.
     pub only_preferred: bool,
     /// Spread evenly over the values of this label.
     pub spread: Option<String>,
@@ -157,7 +159,7 @@ pub struct Placement {
     pub apart: Vec<ServiceName>,
 }
 
-/// How many instances a service has.
+/// Number of instances of a service.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Count {
     /// One on each suitable node.
@@ -166,53 +168,54 @@ pub enum Count {
     Exactly(u32),
 }
 
-/// What a service does without quorum.
+/// Behaviour of a service without quorum.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum WithoutQuorum {
-    /// It stops.
+    /// The service stops.
     Stop,
-    /// It is paused by a signal, and continues later if it still belongs here.
+    /// The service is paused by a signal, and continues later if it is still placed on this node.
     Freeze,
-    /// It continues.
+    /// The service keeps running.
     CarryOn,
 }
 
-/// What happens to a single instance when its node is lost.
+/// Failover policy of a single instance whose node is lost.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Failover {
-    /// Another node starts it as soon as it has certainly ended.
+    /// Another node starts the instance as soon as it has certainly ended.
     #[default]
     Auto,
-    /// Another node starts it when an operator has freed its name. It does not move because it fails, either.
+    /// Another node starts the instance when an operator has freed its name. The instance does not move after its own
+    /// failures either.
     Manual,
 }
 
-/// What a service does in a transition.
+/// Behaviour of a service in a transition.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum InTransition {
-    /// It continues, and is not told.
+    /// The service keeps running, and is not notified.
     Keep,
-    /// It receives a signal.
+    /// The service receives a signal.
     Signal,
-    /// It stops at once, and starts again at its level.
+    /// The service stops at once, and starts again at its level.
     Restart,
 }
 
-/// What happens when an instance fails.
+/// Restart policy for a failed instance.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Restart {
-    /// How often it is started again within `window` before it moves to another node.
+    /// Number of restarts within `window` before the instance moves to another node.
     pub tries: u32,
     /// The time in which attempts count.
     pub window: Duration,
-    /// The pause before the first attempt. It doubles with each further one.
+    /// The pause before the first attempt. It doubles with each further attempt.
     pub pause: Duration,
     /// The longest pause.
     pub pause_max: Duration,
 }
 
 impl Service {
-    /// Returns whether it is storage: a known kind of it, or any service that requires fencing itself.
+    /// Returns whether the service is storage: a known kind of storage, or any service that requires fencing itself.
     #[must_use]
     pub fn is_storage(&self) -> bool {
         self.safeguards.fencing != Fencing::None
@@ -234,19 +237,19 @@ impl Service {
         *self == Self { version: self.version, revision: self.revision, ..other.clone() }
     }
 
-    /// Whether exclusive names protect its instances.
+    /// Whether exclusive names protect the service's instances.
     #[must_use]
     pub fn is_exclusive(&self) -> bool {
         matches!(self.placement.count, Count::Exactly(_))
     }
 
-    /// Returns whether its only instance opens storage that is made for one node.
+    /// Returns whether the service's only instance opens storage that is made for one node.
     #[must_use]
     pub fn is_exclusive_storage(&self) -> bool {
         self.is_single() && !self.resource.storage.is_empty()
     }
 
-    /// Returns whether it has exactly one instance.
+    /// Returns whether the service has exactly one instance.
     #[must_use]
     pub fn is_single(&self) -> bool {
         self.placement.count == Count::Exactly(1)
@@ -263,13 +266,13 @@ impl Service {
         self.requires.iter().chain(&self.after).chain(&self.placement.with)
     }
 
-    /// Returns the time within which an instance without dependents ends after its right to act.
+    /// Returns the time within which an instance without dependents ends after its right to act has expired.
     #[must_use]
     pub fn loss_time(&self) -> Duration {
         self.grace.saturating_add(self.loss_timeout)
     }
 
-    /// Returns whether changes take one instance after the other (U8).
+    /// Returns whether changes are rolled out one instance at a time (U8).
     #[must_use]
     pub fn rolls(&self) -> bool {
         !self.task && !self.is_single()

@@ -1,4 +1,4 @@
-//! Time as the core knows it: always an argument, never read.
+//! Time types of the core. The core receives the time as an argument, and never reads a clock.
 
 use core::{
     fmt,
@@ -63,8 +63,8 @@ pub struct WallTime(pub u64);
 /// Both clocks of a node at one moment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Now {
-    /// The monotonic clock, by which everything is decided.
+    /// The monotonic clock, on which all decisions are based.
     pub at: Instant,
-    /// The wall clock, which is only written down.
+    /// The wall clock, which is only recorded.
     pub wall: WallTime,
 }

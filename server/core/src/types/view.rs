@@ -1,16 +1,16 @@
-//! Views: their identity, their members, and why they came about.
+//! Types of views: their identity, their members, and the causes of their transitions.
 
 use alloc::{string::String, vec::Vec};
 use core::{fmt, ops::Deref};
 
 use super::{Duration, Identity, Loss, Network, NodeName, WallTime};
 
-/// Rises with every transition, and never falls, also across restarts (V2).
+/// Counter that rises with every transition, and never falls, even across restarts (V2).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Incarnation(pub u64);
 
 impl Incarnation {
-    /// The next one.
+    /// Returns the next incarnation.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
@@ -53,11 +53,11 @@ pub struct Member {
     pub since: Incarnation,
 }
 
-/// The members of a view, in rank order. Finds one by its name without looking at all.
+/// The members of a view, in rank order, with an index for look-up by name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Members {
     list: Vec<Member>,
-    /// Places in the list, in order of the names.
+    /// Positions in the list, sorted by name.
     by_name: Vec<u32>,
 }
 
@@ -107,7 +107,7 @@ impl fmt::Debug for Members {
     }
 }
 
-/// A view and how it came about. Immutable once committed, and shared.
+/// A view, with the causes and timings of its transition. Immutable once committed, and shared.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct ViewRecord {
     /// Identity of the view.
@@ -116,13 +116,13 @@ pub struct ViewRecord {
     pub members: Members,
     /// The views that its members had installed before, in order.
     pub parents: Vec<ViewId>,
-    /// Why it was needed.
+    /// The causes of the transition.
     pub causes: Vec<Cause>,
     /// Wall clock of the controller at the commit.
     pub committed: WallTime,
-    /// From the first sign of change until the controller's map was steady.
+    /// Time from the first sign of change until the controller's map was steady.
     pub settle: Duration,
-    /// From the start of the first phase until every member had left its old view.
+    /// Time from the start of the first phase until every member had left its old view.
     pub prepare: Duration,
     /// How many attempts the controller needed.
     pub attempts: u32,
@@ -135,7 +135,7 @@ impl ViewRecord {
         self.members.get(name)
     }
 
-    /// Whether this very boot is a member.
+    /// Whether exactly this boot is a member.
     #[must_use]
     pub fn contains(&self, identity: &Identity) -> bool {
         self.member(&identity.name).is_some_and(|member| member.identity == *identity)
@@ -144,14 +144,14 @@ impl ViewRecord {
 
 #[cfg(test)]
 impl ViewRecord {
-    /// A view without a story, for tests.
+    /// Returns a view without causes and timings, for tests.
     pub(crate) fn plain(id: ViewId, members: Members, parents: Vec<ViewId>) -> Self {
         let (settle, prepare) = (Duration::ZERO, Duration::ZERO);
         Self { id, members, parents, causes: Vec::new(), committed: WallTime(0), settle, prepare, attempts: 1 }
     }
 }
 
-/// Why a node came into a view or went out of it.
+/// Reason why a node entered or left a view.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Cause {
     /// The kind of the cause.
@@ -167,19 +167,19 @@ pub struct Cause {
 /// A cause of a transition.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum CauseKind {
-    /// It came in for the first time, or after it had left.
+    /// The node joined for the first time, or after it had left.
     Joined,
-    /// It came in with a new boot.
+    /// The node joined with a new boot.
     Restarted,
-    /// It returned with the same boot.
+    /// The node returned with the same boot.
     Returned,
-    /// The others lost contact with it.
+    /// The other members lost contact with the node.
     Lost,
-    /// It left of its own will.
+    /// The node left voluntarily.
     Left,
-    /// An operator evicted it.
+    /// An operator evicted the node.
     Evicted,
-    /// It could be reached but did not answer a transition in time.
+    /// The node could be reached, but did not answer a transition in time.
     Unresponsive,
     /// The same members had to agree again, because a transition was interrupted.
     Interrupted,
@@ -190,7 +190,7 @@ pub enum CauseKind {
 pub struct Sighting {
     /// The observer.
     pub observer: NodeName,
-    /// The network of the channel, when it was one.
+    /// The network of the channel, if it had one.
     pub network: Option<Network>,
     /// The observation.
     pub loss: Loss,

@@ -1,4 +1,5 @@
-//! The number and the bytes of the values that each account wrote last. A lease that was granted alone counts as an empty value.
+//! Usage per account: the number and the bytes of the values that each account wrote last. A lease that was granted
+//! without a value counts as an empty value.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

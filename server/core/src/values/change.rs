@@ -7,28 +7,28 @@ use crate::{
     types::{Duration, Epoch, Path, WallTime},
 };
 
-/// Most bytes of a value.
+/// Maximum size of a value, in bytes.
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
-/// Most values that one change sets or deletes, and most conditions.
+/// Maximum number of values that one change sets or deletes, and of its conditions.
 pub const MAX_EDITS: usize = 128;
-/// Most bytes of all paths and values of one change.
+/// Maximum size of all paths and values of one change, in bytes.
 pub const MAX_CHANGE_BYTES: usize = 2 * 1024 * 1024;
-/// Most values there are.
+/// Maximum number of values in the cluster.
 pub const MAX_VALUES: u64 = 1_000_000;
-/// Most bytes of all paths and values.
+/// Maximum size of all paths and values, in bytes.
 pub const MAX_VALUES_BYTES: u64 = 2 * 1024 * 1024 * 1024;
-/// Most leases.
+/// Maximum number of leases.
 pub const MAX_LEASES: u64 = 100_000;
-/// Most stored responses. The leader refuses further changes, since it must not forget one early.
+/// Maximum number of stored responses. Beyond it the leader refuses changes, since it must not forget a response early.
 pub const MAX_REQUESTS: u64 = 8_000_000;
 
-/// Sets and deletes values, all at once or none.
+/// An atomic change that sets and deletes values.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct ValuesChange {
-    /// The same for each attempt of one request: it is carried out once.
+    /// Request id. It is the same for all attempts of one request, so the request is executed once.
     pub id: Option<Arc<str>>,
-    /// The grant under which certain names were held when this was proposed: void once there is a later one. None when
-    /// no name has to be held.
+    /// The grant under which the required names were held when the change was proposed. The change is void once there
+    /// is a later grant. None if no name has to be held.
     pub fence: Option<Epoch>,
     /// The conditions.
     pub conditions: Vec<Condition>,
@@ -73,18 +73,18 @@ pub struct LeaseGrant {
 /// A condition on a value.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Condition {
-    /// It was last changed at this revision; with 0, there is none.
+    /// The value was last changed at this revision; 0 means that the value does not exist.
     Modified {
-        /// Its path.
+        /// Path of the value.
         path: Path,
         /// The revision.
         revision: u64,
     },
     /// The value does not exist, or its last change is at least this old.
     OlderThan {
-        /// Its path.
+        /// Path of the value.
         path: Path,
-        /// So long.
+        /// Minimum age.
         age: Duration,
         /// With history, in place of the age: the last change was in another period of this length.
         period: Option<Duration>,
@@ -94,47 +94,47 @@ pub enum Condition {
 /// Sets a value, or deletes it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Edit {
-    /// Its path.
+    /// Path of the value.
     pub path: Path,
     /// The value; none deletes it.
     pub value: Option<Arc<[u8]>>,
-    /// Its lease, or 0.
+    /// Lease of the value, or 0.
     pub lease: u64,
 }
 
 /// The metadata of a value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Mark {
-    /// The revision at which there was one again.
+    /// The revision at which the value was last created.
     pub created: u64,
-    /// The revision at which it was last changed.
+    /// The revision at which the value was last changed.
     pub modified: u64,
-    /// When, by the clock of the node that led.
+    /// Time of that change, by the clock of the leader at the time.
     pub time: WallTime,
-    /// Its lease, or 0.
+    /// Lease of the value, or 0.
     pub lease: u64,
 }
 
 /// The result of a change.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Outcome {
-    /// It was made.
+    /// The change was applied.
     Done {
-        /// At this revision; the newest one when nothing had to be changed.
+        /// Revision of the change; the newest revision if nothing had to be changed.
         revision: u64,
         /// How many values were set or deleted.
         changed: u32,
-        /// The lease that it granted, or 0.
+        /// The lease that the change granted, or 0.
         lease: u64,
     },
     /// A condition does not hold.
     Unmet {
-        /// Of this value.
+        /// Path of the value.
         path: Path,
-        /// When it was last changed; 0 when there is none.
+        /// Revision of the value's last change; 0 if the value does not exist.
         modified: u64,
     },
-    /// Whether the names are held has to be checked once more.
+    /// The required names must be checked again.
     Fenced,
     /// The id was used for another change.
     OtherRequest,
@@ -176,19 +176,19 @@ impl Limit {
 }
 
 impl ValuesChange {
-    /// Returns the bytes of all its paths and contents.
+    /// Returns the bytes of all paths and contents of the change.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.edits.iter().map(Edit::bytes).sum()
     }
 
-    /// Returns whether it stores anything new.
+    /// Returns whether the change stores anything new.
     #[must_use]
     pub fn adds_data(&self) -> bool {
         self.grant.is_some() || self.edits.iter().any(|edit| edit.value.is_some())
     }
 
-    /// Returns whether it needs the feature `value-history`.
+    /// Returns whether the change needs the feature `value-history`.
     #[must_use]
     pub fn needs_history(&self) -> bool {
         self.delete_range.is_some()
@@ -246,9 +246,10 @@ impl Condition {
     }
 }
 
-/// Periods begin early, since cron starts its jobs at their very beginning, by clocks that may be ahead. The least distance is for
-/// machines that start a job just before and just after a boundary. An earlier period counts only when the last time is so far
-/// in the future that its clock must have been wrong.
+/// Returns whether `last` and `now` are in different periods. Periods begin early, since cron starts its jobs right at
+/// a boundary, by clocks that may be ahead. A minimum distance covers machines that start a job just before and just
+/// after a boundary. An earlier period counts only if `last` is so far in the future that its clock must have been
+/// wrong.
 fn is_other_period(last: WallTime, now: WallTime, period: Duration) -> bool {
     let length = period.as_millis().max(1);
     let number = |time: WallTime| (u128::from(time.0) + (length / 10).min(30_000)) / length;

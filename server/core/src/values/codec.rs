@@ -1,4 +1,5 @@
-//! Fields of stored rows. Numbers have 8 bytes: little-endian in contents, and big-endian in keys.
+//! Encodes and decodes the fields of stored rows. Numbers have 8 bytes: little-endian in contents, and big-endian in
+//! keys.
 
 use alloc::{string::ToString, vec::Vec};
 
@@ -20,13 +21,13 @@ pub fn take<'a>(bytes: &mut &'a [u8], length: u64) -> Result<&'a [u8]> {
     bytes.split_off(..usize::try_from(length).unwrap_or(usize::MAX)).ok_or_else(|| damaged("a row is too short"))
 }
 
-/// Appends a field after its length.
+/// Appends a field with a length prefix.
 pub fn put_field(bytes: &mut Vec<u8>, field: &[u8]) {
     bytes.extend((field.len() as u64).to_le_bytes());
     bytes.extend_from_slice(field);
 }
 
-/// Takes such a field from the front.
+/// Takes a field with a length prefix from the front.
 pub fn field<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8]> {
     let [length] = numbers(bytes)?;
     take(bytes, length)

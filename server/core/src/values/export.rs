@@ -1,6 +1,7 @@
-//! The tables in pieces: for a peer that needs a copy, and for backups.
+//! Export and import of the tables in pieces: for a peer that needs a copy, and for backups.
 //!
-//! A piece has rows: a tag, and then the key and the content after their lengths. The head is the last row of all.
+//! A piece consists of rows. Each row has a tag, and then the key and the content, each with a length prefix. The head
+//! is the last row of the export.
 
 use alloc::vec::Vec;
 
@@ -13,7 +14,7 @@ use super::{
     tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
 };
 
-/// Bytes after which a piece gets no further row.
+/// Size in bytes after which a piece gets no further row.
 const PIECE_BYTES: usize = 256 * 1024;
 
 pub const VALUE_TAG: u8 = b'v';
@@ -59,7 +60,7 @@ impl Export {
     /// Returns the next piece, which is never empty.
     ///
     /// # Errors
-    /// Those of the tables.
+    /// Storage errors of the tables.
     pub fn next_piece(&mut self, tables: &dyn Tables) -> Result<Option<Vec<u8>>> {
         let (selection, mut piece) = (if self.is_backup { &TABLES[..2] } else { &TABLES[..] }, Vec::new());
         if self.table > selection.len() {
@@ -112,7 +113,7 @@ pub fn rows(mut piece: &[u8]) -> impl Iterator<Item = Result<(u8, &[u8], &[u8])>
 /// Writes a piece from a peer. Returns whether it was the last one.
 ///
 /// # Errors
-/// Those of the tables, and [`StorageError::Damaged`](super::StorageError::Damaged) for an invalid piece.
+/// Storage errors of the tables, and [`StorageError::Damaged`](super::StorageError::Damaged) for an invalid piece.
 pub fn import(tables: &mut dyn TablesMut, piece: &[u8]) -> Result<bool> {
     let mut is_last = false;
     for row in rows(piece) {
@@ -131,7 +132,7 @@ pub fn import(tables: &mut dyn TablesMut, piece: &[u8]) -> Result<bool> {
     Ok(is_last)
 }
 
-/// Checks a piece of a backup. Only such a piece may enter the log, since every voter must be able to apply it.
+/// Checks a piece of a backup. Only a valid piece may enter the log, since every voter must be able to apply it.
 ///
 /// # Errors
 /// [`StorageError::Damaged`](super::StorageError::Damaged).

@@ -1,7 +1,8 @@
-//! The messages of one watch: a snapshot, and then each change in order (C4).
+//! Produces the messages of one watch of durable values: a snapshot, and then each change in order (C4).
 //!
-//! A message has a cursor exactly if the messages up to it add up to the values of one revision. All pages of a snapshot show one revision
-//! if the history allows it. Otherwise the changes that a later page has already are left out, and cursors begin after them.
+//! A message has a cursor exactly if the messages up to it add up to the values of one revision. All pages of a
+//! snapshot show one revision if the history allows it. Otherwise the feed leaves out the changes that a later page
+//! already includes, and cursors begin after them.
 
 use alloc::{
     collections::VecDeque,
@@ -13,7 +14,7 @@ use alloc::{
 use super::{Changed, Page, PathRange, Query, Since};
 use crate::types::Path;
 
-/// Most values of a page.
+/// Maximum number of values in a page.
 const PAGE: u32 = 1000;
 
 /// A message of a watch.
@@ -42,7 +43,8 @@ pub struct Feed {
     at: u64,
     /// The next page of a snapshot or of a bulk deletion.
     query: Option<Query>,
-    /// The path before each page of the snapshot, and its revision, until the changes have reached all of these.
+    /// For each page of the snapshot: the path before it, and its revision. Kept until the changes have reached all
+    /// these revisions.
     pages: Vec<(String, u64)>,
     /// Whether the last message had no cursor.
     is_open: bool,
@@ -94,7 +96,7 @@ impl Feed {
         self.is_open
     }
 
-    /// Takes the visible values of [`Self::query`]; none if its revision is compacted.
+    /// Handles the visible values of [`Self::query`]; none if its revision is compacted.
     pub fn on_page(&mut self, page: Option<Page>) {
         let Some(query) = self.query.take() else { return };
         let page = match page {
@@ -120,7 +122,8 @@ impl Feed {
         }
     }
 
-    /// Takes the changes after `from`. No change up to `from` may concern the watch. With `is_quiet`, a bookmark is due.
+    /// Handles the changes after `from`. No change up to `from` may concern the watch. With `is_quiet`, a bookmark is
+    /// due.
     pub fn on_changes(&mut self, from: u64, since: Since, is_visible: impl Fn(&Path) -> bool, is_quiet: bool) {
         let changes = match since {
             Since::Changes(changes) => changes,

@@ -1,4 +1,4 @@
-//! The order between a fenced write and later requests, on the leader (S1).
+//! Orders fenced writes and later requests for the same values, on the leader (S1).
 //!
 //! The leader checks that a name is held before the write enters the log. If the name gets a new holder in between, that holder must see
 //! the write, or the write must fail. So a later request for the same values waits for its outcome.

@@ -1,4 +1,4 @@
-//! The counters of the values, in the table `Meta`.
+//! Counters of the value store, which are kept in the table `Meta`.
 
 use super::{
     codec::{encode, numbers},

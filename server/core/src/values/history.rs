@@ -1,4 +1,4 @@
-//! The history: an undo log. Each change keeps the version that it replaced.
+//! History of durable values, as an undo log. Each change keeps the version that it replaced.
 
 use alloc::vec::Vec;
 
@@ -10,9 +10,9 @@ use super::{
     tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
 };
 
-/// Most rows that one log entry compacts, where a chunk of 32 KiB counts as one.
+/// Maximum number of rows that one log entry compacts. A chunk of 32 KiB counts as one row.
 const STEP: u64 = 1024;
-/// Bytes that a change takes beside its paths and its content.
+/// Bytes that a change takes in addition to its paths and its content.
 const OVERHEAD: u64 = 96;
 /// Bytes after the path in a key of `Versions`.
 const SUFFIX: usize = 10;

@@ -1,4 +1,4 @@
-//! Durable leases, as they are stored. Only the leader knows their deadlines.
+//! Stored form of durable leases. Only the leader knows their deadlines.
 
 use alloc::vec::Vec;
 
@@ -14,9 +14,9 @@ const FIRST_ID: u64 = 1 << 52;
 #[derive(Clone, Debug)]
 pub struct Lease {
     pub ttl: Duration,
-    /// Whether the lease came with a value, and ends with its last one.
+    /// Whether the lease was granted with a value, and ends with its last value.
     pub is_implicit: bool,
-    /// Name of the account that got it, or empty.
+    /// Name of the account that was granted the lease, or empty.
     pub owner: Vec<u8>,
 }
 

@@ -1,4 +1,4 @@
-//! The state machine: it applies log entries to the tables.
+//! State machine of the durable values: applies log entries to the tables.
 
 use super::{
     Cleanup, Leadership, LeaseTimes, Limit, MAX_LEASES, MAX_VALUES, MAX_VALUES_BYTES, Outcome, Poll, Since,
@@ -32,9 +32,9 @@ pub struct Entry {
 /// The content of a log entry.
 #[derive(Clone, Copy, Debug)]
 pub enum Command<'a> {
-    /// Makes a change.
+    /// Applies a change.
     Change(&'a ValuesChange),
-    /// Removes what has outlived its time.
+    /// Removes expired history, stored responses and leases.
     Cleanup(&'a Cleanup),
     /// Stores a piece of a backup beside the values.
     Stage {
@@ -75,7 +75,7 @@ pub struct Usage {
     pub applied: u64,
 }
 
-/// The state in memory that belongs to one set of tables. All its errors are those of the tables.
+/// The state in memory that belongs to one set of tables. All its errors are storage errors of the tables.
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
     pub(super) head: Head,
@@ -90,7 +90,7 @@ pub struct Machine {
 
 #[allow(clippy::missing_errors_doc)]
 impl Machine {
-    /// Loads the state. The last changes may take `cache_bytes` of memory.
+    /// Loads the state. The cache of recent changes may take `cache_bytes` of memory.
     pub fn load(tables: &dyn Tables, cache_bytes: usize) -> Result<Self> {
         let head = Head::load(tables)?;
         let (accounts, [requests, retries]) = (Accounts::load(tables)?, Requests::load(tables, head.next_request)?);
@@ -140,7 +140,7 @@ impl Machine {
         self.recent.since(revision, bytes)
     }
 
-    /// Applies an entry. One that the tables have already changes nothing, and its outcome is [`Outcome::Forgotten`].
+    /// Applies an entry. An entry that was already applied changes nothing, and its outcome is [`Outcome::Forgotten`].
     pub fn apply(&mut self, tables: &mut dyn TablesMut, entry: Entry, command: Command<'_>) -> Result<Outcome> {
         if entry.index <= self.head.applied {
             return Ok(Outcome::Forgotten);
@@ -262,8 +262,8 @@ impl Machine {
         self.schedule.take().filter(|known| known.term == term).map_or_else(|| Schedule::load(tables, term), Ok)
     }
 
-    /// Returns the leader's next task. On a full disk the history is given up, so that deletions free space.
-    /// While there are leases, the leader must confirm its term before each call, as for a renewal.
+    /// Returns the leader's next task. On a full disk the history is dropped, so that deletions free space. While there
+    /// are leases, the leader must confirm its term before each call, as for a renewal.
     pub fn poll(
         &mut self,
         tables: &dyn Tables,
@@ -292,7 +292,7 @@ impl Machine {
     }
 }
 
-/// Returns whether a change would raise the count and the bytes of an account, or of all, above their limits.
+/// Returns whether a change would raise the count and the bytes of an account, or of the cluster, above their limits.
 fn excess(
     tables: &dyn Tables,
     change: &ValuesChange,

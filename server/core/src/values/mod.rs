@@ -45,5 +45,5 @@ pub use tables::{MemoryTables, Row, StorageError, Table, Tables, TablesMut};
 
 /// Prefix of the cluster's own values. They have no history, and only reads of exactly this prefix show them. No backup has them.
 pub const OWN: &str = "_quorate/";
-/// The first path after those.
+/// The first path after the cluster's own values.
 const AFTER_OWN: &str = "_quorate0";

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::types::Path;
 
-/// Most bytes of a page, unless its only value has more.
+/// Maximum size of a page in bytes, unless its only value is larger.
 const PAGE_BYTES: u64 = 1024 * 1024;
 
 /// A value.
@@ -34,7 +34,7 @@ pub struct Query {
     pub range: PathRange,
     /// The last path of the previous page, or empty.
     pub after: String,
-    /// Most values.
+    /// Maximum number of values.
     pub count: u32,
     /// Whether contents are left out.
     pub paths_only: bool,
@@ -55,7 +55,7 @@ pub struct Page {
     pub more: bool,
 }
 
-/// A revision is compacted, or in the future.
+/// Error for a revision that is compacted, or in the future.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RevisionUnavailable {
     /// The oldest revision that can be read.
@@ -64,10 +64,10 @@ pub struct RevisionUnavailable {
     pub newest: u64,
 }
 
-/// Receiver of versions, which returns whether it wants more.
+/// Callback that receives versions, and returns whether it wants more.
 type Visit<'a> = &'a mut dyn FnMut(&[u8], Record) -> Result<bool, StorageError>;
 
-/// Reader of tables that do not change meanwhile. All its errors are those of the tables.
+/// Reader of tables that do not change meanwhile. All its errors are storage errors of the tables.
 pub struct Reader<'a> {
     tables: &'a dyn Tables,
     head: Head,
@@ -121,7 +121,7 @@ impl<'a> Reader<'a> {
         history::version_at(self.tables, path, revision)
     }
 
-    /// Visits the paths that exist now, merged with those that exist only in the history.
+    /// Visits the paths that exist now, merged with the paths that exist only in the history.
     fn scan(&self, range: &PathRange, from: &[u8], revision: u64, visit: Visit<'_>) -> Result<(), StorageError> {
         let mut cursor = Cursor::new(Table::Values, from);
         let mut current = cursor.next(self.tables)?;
@@ -165,7 +165,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Returns whole revisions after this one: at least one if there is any, and no further one after `bytes`.
+    /// Returns whole revisions after `revision`: at least one if there is any, and no more once `bytes` is reached.
     pub fn since(&self, revision: u64, bytes: usize) -> Result<Since, StorageError> {
         if revision < self.head.oldest {
             return Ok(Since::Forgotten);

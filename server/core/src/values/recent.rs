@@ -5,9 +5,9 @@ use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use super::Value;
 use crate::types::Path;
 
-/// Most changes of a revision that are passed on at once. Only deletions of ranges and leases have more.
+/// Maximum number of changes of a revision that are passed on at once. Only deletions of ranges and leases have more.
 pub const MAX_CHANGES: usize = 1000;
-/// Bytes that a change takes beside its path and its content.
+/// Bytes that a change takes in addition to its path and its content.
 const OVERHEAD: usize = 192;
 
 /// A value was set or deleted.

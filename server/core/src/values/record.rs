@@ -1,11 +1,11 @@
-//! One version of a value, as it is stored.
+//! Stored form of one version of a value.
 //!
 //! ```text
 //!   CRC-32 | created | modified | time: 55 bits, extension: 1 bit, length of the writer: 8 bits | writer | extension | end of the content
 //!   extension = version | lease | number of the content | bytes in chunks
 //! ```
 //!
-//! A large content is in chunks. So a version moves into the history without a copy of its content.
+//! A large content is stored in chunks. So a version moves into the history without a copy of its content.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -26,7 +26,7 @@ pub struct Record {
     pub mark: Mark,
     /// Number of writes since the creation; 0 in format 1.
     pub version: u64,
-    /// Name of the account that wrote it, or empty.
+    /// Name of the account that wrote this version, or empty.
     pub writer: Vec<u8>,
     pub content_number: u64,
     pub chunk_bytes: u64,

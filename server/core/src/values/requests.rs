@@ -1,4 +1,5 @@
-//! The first responses to recent requests (C2). They are stored in their order, and memory has 8 bytes of index for each.
+//! Deduplication of retries: the first responses to recent requests (C2). They are stored in order, with 8 bytes of
+//! index in memory for each.
 //!
 //! ```text
 //!   time | digest | revision or limit | count: 32 bits, kind of outcome: 32 bits | unless the kind is 0: lease, account | id
@@ -18,13 +19,13 @@ use crate::types::{Duration, WallTime};
 
 /// Time after the first attempt within which a retry may make a change.
 pub const RETRY_WINDOW: Duration = Duration::from_secs(60);
-/// Most requests that one log entry forgets.
+/// Maximum number of requests that one log entry forgets.
 const STEP: u64 = 8192;
 /// Number of the first row for the outcomes of retries.
 const FIRST_RETRY: u64 = 1 << 63;
-/// Most outcomes of retries.
+/// Maximum number of stored outcomes of retries.
 const MAX_RETRIES: u64 = 50_000;
-/// Most requests that format 1 keeps.
+/// Maximum number of requests that format 1 keeps.
 const FORMAT_1_REQUESTS: u64 = 50_000;
 
 #[derive(Clone, Debug, Default)]
@@ -144,7 +145,7 @@ impl Requests {
             if response.digest == digest(change) {
                 return response.outcome(change).map(Some).ok_or_else(|| damaged("a request has an unknown outcome"));
             }
-            // Released programs may use the id of a failed request for the corrected one.
+            // Released programs may reuse the id of a failed request for the corrected request.
             if response.outcome.0 <= 1 && response.account == account {
                 return Ok(Some(Outcome::OtherRequest));
             }
@@ -152,7 +153,8 @@ impl Requests {
         Ok(None)
     }
 
-    /// Stores a final outcome. Failures count too: a delayed duplicate must not succeed after the client heard of a failure.
+    /// Stores a final outcome. Failures count too: a delayed duplicate must not succeed after the client has received a
+    /// failure.
     pub fn remember(
         &mut self,
         tables: &mut dyn TablesMut,
@@ -205,8 +207,9 @@ impl Requests {
     }
 }
 
-/// Returns whether an id has 128 random bits, as those of all SDKs: a UUID, or 26 digits of base 32.
-/// Its retry is found under any account, since the account of a caller can differ by endpoint, and change with the rules.
+/// Returns whether an id has 128 random bits, like the ids of all SDKs: a UUID, or 26 digits of base 32. The retry of
+/// such a request is found under any account, since the account of a caller can differ by endpoint, and change with the
+/// rules.
 fn is_unique(id: &[u8]) -> bool {
     match id.len() {
         26 => id.iter().all(|digit| matches!(digit, b'A'..=b'Z' | b'2'..=b'7')),
@@ -222,7 +225,7 @@ fn hash(account: &[u8], id: &[u8]) -> u32 {
     hasher.finish() as u32
 }
 
-/// Tells two requests with one id apart. The fields of release 0.3.0 keep their digest.
+/// Returns a digest that distinguishes two requests with the same id. The fields of release 0.3.0 keep their digest.
 fn digest(change: &ValuesChange) -> u64 {
     let mut hasher = SipHasher13::new();
     let mut add = |bytes: &[u8]| {

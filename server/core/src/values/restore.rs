@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{database::skip_numbers, types::WallTime};
 
-/// More revisions than a cluster gives in a second.
+/// Upper bound on the revisions that a cluster issues in a second.
 const REVISIONS_PER_SECOND: u64 = 1_000_000;
 /// Each staged table, and the table that it replaces.
 const STAGED: [(Table, Table); 3] =
@@ -86,7 +86,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Skips all revisions that another copy of these values may have given (D4).
+    /// Skips all revisions that another copy of these values may have issued (D4).
     pub fn skip_revisions(&mut self, time: WallTime) {
         self.continue_at(skip_numbers(self.head.revision, time, REVISIONS_PER_SECOND));
     }
@@ -98,7 +98,8 @@ impl Machine {
     }
 }
 
-/// Gives a staged value this revision if its own may stand for another content here. Both clusters have counted from 1 (D4).
+/// Assigns `revision` to each staged value whose own revision may stand for another content here. Both clusters have
+/// counted from 1 (D4).
 fn replace_ambiguous_revisions(tables: &mut dyn TablesMut, revision: u64) -> Result<()> {
     let mut cursor = Cursor::new(Table::StagedValues, &[]);
     while let Some((path, row)) = cursor.next(tables)? {

@@ -14,24 +14,24 @@ use super::{
 use crate::types::{Duration, Instant};
 
 const HISTORY_TIME: Duration = Duration::from_secs(3600);
-/// Bytes that the history may always have.
+/// Size in bytes that the history may always reach.
 const HISTORY_BYTES: u64 = 32 * 1024 * 1024;
-/// Time for which a response is stored. The margin is for a retry on its way.
+/// Time for which a response is stored. The margin is for a retry in flight.
 const REQUEST_TIME: Duration = RETRY_WINDOW.saturating_add(Duration::from_secs(30));
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between two polls while there are leases.
 const LEASE_TICK: Duration = Duration::from_millis(200);
-/// Most time that counts for leases between two calls. In a longer gap, the leader could not serve renewals (D6).
+/// Maximum time that counts for leases between two calls. In a longer gap, the leader could not serve renewals (D6).
 const MAX_LEASE_STEP: Duration = Duration::from_millis(500);
-/// Most leases that one log entry ends.
+/// Maximum number of leases that one log entry ends.
 const EXPIRIES: usize = 1000;
 
-/// A log entry that removes what has outlived its time. One entry may do only a part of the work.
+/// A log entry that removes expired history, stored responses and leases. One entry may do only a part of the work.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Cleanup {
     /// The revision up to which the history is compacted.
     pub revision: u64,
-    /// Most bytes of the remaining history.
+    /// Maximum size of the remaining history, in bytes.
     pub history_bytes: u64,
     /// Number of the first request that stays.
     pub request: u64,
@@ -66,7 +66,7 @@ pub struct LeaseTimes {
     pub remaining: Duration,
 }
 
-/// Samples of a rising number, which tell its value of some time ago.
+/// Samples of a rising number, which give its value of some time ago.
 #[derive(Clone, Debug, Default)]
 struct Delay {
     /// The time at which each sample is old enough.
@@ -92,7 +92,7 @@ impl Delay {
 #[derive(Clone, Debug, Default)]
 pub struct Schedule {
     pub term: u64,
-    /// Leases whose time starts at the next look at the clock.
+    /// Leases whose time starts when the clock is next read.
     new: BTreeMap<u64, Duration>,
     /// The time of the last call, and the clock of the leases then. Deadlines are times of that clock.
     last_call: Instant,

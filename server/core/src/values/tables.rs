@@ -1,4 +1,4 @@
-//! The storage under the values: tables of byte strings, ordered by key.
+//! Storage interface of the durable values: tables of byte strings, ordered by key.
 
 use alloc::{
     collections::BTreeMap,
@@ -10,7 +10,7 @@ pub(super) type Result<T> = core::result::Result<T, StorageError>;
 /// A key and its content.
 pub type Row = (Vec<u8>, Vec<u8>);
 
-/// Most rows that a cursor reads ahead.
+/// Maximum number of rows that a cursor reads ahead.
 const READ_AHEAD: usize = 256;
 
 /// A table. Numbers in keys have 8 bytes, and are big-endian.
@@ -38,7 +38,7 @@ pub enum Table {
     StagedLeases,
 }
 
-/// Failure of the storage. A machine that met one must be loaded again.
+/// Failure of the storage. The state machine must be loaded again after such a failure.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum StorageError {
     /// The data is not what was written.

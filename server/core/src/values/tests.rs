@@ -1,4 +1,4 @@
-//! Cases that the simulator does not meet: large numbers, format 1, periods and limits.
+//! Tests of cases that the simulator does not reach: large numbers, format 1, periods and limits.
 
 use alloc::{format, string::ToString, vec, vec::Vec};
 

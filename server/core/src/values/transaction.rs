@@ -1,4 +1,4 @@
-//! The writes of one revision, after its conditions were checked.
+//! Applies the writes of one revision, after its conditions were checked.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -13,7 +13,8 @@ use super::{
 };
 use crate::types::WallTime;
 
-/// Most bytes that one revision adds to the history. A larger deletion ends the history instead, so that it needs no disk space (D5).
+/// Maximum number of bytes that one revision adds to the history. A larger deletion ends the history instead, so that
+/// it needs no disk space (D5).
 const HISTORY_BYTES: u64 = 4 * 1024 * 1024;
 
 pub struct Transaction<'a> {

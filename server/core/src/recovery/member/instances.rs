@@ -1,4 +1,4 @@
-//! The life of the instances on this node: a member starts, stops, freezes and watches them, as ordered.
+//! Lifecycle of the instances on this node: a member starts, stops, freezes and monitors them, as ordered.
 
 use alloc::vec::Vec;
 
@@ -12,16 +12,16 @@ use crate::{
     wire::Stage,
 };
 
-/// For how long it is remembered that an instance has failed here, while it runs elsewhere: only then may it come back
-/// for a preference.
+/// Time for which a node remembers the failure of an instance that runs elsewhere. Only afterwards may the instance
+/// return for a preference.
 const FORGET: Duration = Duration::from_secs(600);
 /// Longest time for which a leaving node repeats a failed stop, before it stops the earlier members of the group.
 const MAX_RETRY_TIME: Duration = Duration::from_secs(30);
-/// Most reasons for one failed stop that the history gets after the first.
+/// Maximum number of further reasons, after the first, that the history gets for one failed stop.
 const MAX_LATER_REASONS: u8 = 3;
 
 impl Unit {
-    /// Whether it may run only with the right to act.
+    /// Whether the instance may run only with the right to act.
     pub(super) fn needs_right(&self) -> bool {
         self.service.without_quorum != WithoutQuorum::CarryOn && !self.kept
     }
@@ -33,7 +33,7 @@ impl Member {
         unit.needs_right() && !unit.inherits && self.deadline(unit) <= now
     }
 
-    /// When an instance must begin to stop, unless its right to act and its ticket are renewed.
+    /// Returns when an instance must begin to stop, unless its right to act and its ticket are renewed.
     pub(super) fn deadline(&self, unit: &Unit) -> Instant {
         let by_quorum = self.right_of(unit) + unit.service.grace + unit.stop_delay();
         self.leases.deadline(&unit.service).map_or(by_quorum, |by_ticket| by_ticket.min(by_quorum))
@@ -93,7 +93,8 @@ impl Member {
             (unit.safety.is_stray, unit.safety.is_from_probe) = (false, false);
         }
         let was_live = unit.is_live();
-        // A runner believes a `stop` that reports a wrong configuration after a failed start. A probe checks that (F1).
+        // After a failed start, a runner trusts a `stop` that reports a wrong configuration. A probe verifies the stop
+        // (F1).
         let needs_probe = matches!(kind, ProcessFactKind::Gone(_))
             && (unit.guard.watchdog || unit.service.is_storage())
             && matches!(unit.state, State::Starting(_) | State::Stopping { failed: true });
@@ -132,7 +133,7 @@ impl Member {
             ProcessFactKind::Stuck(why) => {
                 let before = unit.why.clone();
                 unit.say(&why);
-                // The first reason may only be a timeout, and a later one name the cause.
+                // The first reason may only be a timeout, while a later reason names the cause.
                 if unit.safety.is_stuck && unit.why != before && unit.later_reasons < MAX_LATER_REASONS {
                     unit.later_reasons += 1;
                     out.push(Effect::Publish(News::Failure(FailureKind::Stop, unit.report(&slot, None))));
@@ -141,7 +142,7 @@ impl Member {
                     .retry_end
                     .or(unit.stop_deadline.filter(|_| self.leaving).map(|end| end.min(now + MAX_RETRY_TIME)));
                 unit.late |= unit.retry_end.is_none();
-                // A runner also stops by itself: after a failed start, or when its right is over.
+                // A runner also stops the instance by itself: after a failed start, or when its right has expired.
                 unit.stop_deadline = Some(now);
             }
             ProcessFactKind::Killed => {
@@ -162,9 +163,9 @@ impl Member {
                     let why = unit.why.clone();
                     unit.fail(now, &why);
                 }
-                // Its runner noticed first that the right had expired. This is no failure.
+                // The runner noticed first that the right had expired. This is not a failure.
                 State::Starting(_) | State::Ready | State::Frozen if lapsed => unit.state = State::Waiting,
-                // It is of no use to try it again here.
+                // A retry on this node is useless.
                 _ if is_unfit => unit.fail_after(0, now, &why),
                 _ => unit.fail(now, &why),
             },
@@ -204,7 +205,7 @@ impl Member {
         self.update_serial(&slot);
     }
 
-    /// Gives back the names that an earlier seat has left, and that no instance here needs by the orders of the primary.
+    /// Releases the names inherited from an earlier seat that no instance here needs according to the primary's orders.
     pub(super) fn release_left(&mut self, out: Out<'_>) {
         if self.stage != Stage::Prepare {
             let unused: Vec<Slot> =
@@ -232,7 +233,7 @@ impl Member {
         let (want, state, exclusive) = (unit.want, unit.state, unit.service.is_exclusive());
         let idle = matches!(state, State::Stray | State::Waiting | State::Claiming | State::Backoff(_));
         if want == Want::Run && idle && !unit.may_start {
-            // The order was to keep it running, but the instance is gone. It starts again when its dependencies are
+            // The order was to keep the instance running, but it is gone. It starts again when its dependencies are
             // ready.
             return;
         }
@@ -275,8 +276,8 @@ impl Member {
         }
     }
 
-    /// An instance is in maintenance from now on, or comes out of it. Where it needs its name to run on it must hold it
-    /// first.
+    /// Moves an instance into or out of maintenance. An instance that needs its name to keep running must hold the name
+    /// before it comes out.
     fn maintain(&mut self, slot: &Slot, out: Out<'_>) {
         let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.want != Want::Hold) else { return };
         let is_named = !unit.service.is_exclusive() || self.claims.token(slot).is_some();
@@ -300,7 +301,7 @@ impl Member {
     fn start(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
         let Some(unit) = self.units.get(slot) else { return };
         if unit.needs_right() && !self.may_begin(unit, now) {
-            // It starts with the next heartbeat that brings the right.
+            // The instance starts with the next heartbeat that brings the right.
             return;
         }
         if unit.guard.needs_duty && !unit.has_duty() || self.probing.contains_key(&slot.service) {
@@ -311,7 +312,7 @@ impl Member {
         unit.is_adoption = unit.state == State::Stray;
         unit.dependents.clear();
         if self.is_seat {
-            // The reason of a ticket that starts says that its services do not work.
+            // For a starting ticket, a reason would mean that its services do not work.
             unit.say("");
         }
         (unit.inherits, unit.awaits_health) = (false, false);

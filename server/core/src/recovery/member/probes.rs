@@ -1,4 +1,5 @@
-//! Stray instances: resources that a probe finds, and instances that an earlier start of the agent has left.
+//! Probes and stray instances at a member: resources that a probe finds, and instances left by an earlier start of the
+//! agent.
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
@@ -59,7 +60,8 @@ impl Member {
         }
     }
 
-    /// Repeats the probes whose results an operator may have made untrue. A result holds while the next probe is under way.
+    /// Repeats the probes whose results an operator may have invalidated. A result stays valid while the next probe is
+    /// under way.
     pub(super) fn repeat_probes(&mut self, now: Instant, out: Out<'_>) {
         if !self.orders.in_maintenance && self.safety.not_installed.is_empty() {
             return;
@@ -121,7 +123,7 @@ impl Member {
 
     pub(super) fn on_leftover(&mut self, now: Instant, slot: Slot, mut unit: Unit) {
         self.runs = self.runs.max(unit.run);
-        // Its duty may name the watchdog.
+        // The duty of the instance may name the watchdog.
         unit.guard.watchdog = unit.service.safeguards.fencing != Fencing::None;
         // An instance without a definition may be in maintenance, so the primary decides when it ends.
         if unit.service.version == 0 {

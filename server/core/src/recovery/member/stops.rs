@@ -1,4 +1,4 @@
-//! The stops of instances on this node. Dependents stop first, also without orders of the primary (U7).
+//! Stops instances on this node. Dependents stop first, even without orders of the primary (U7).
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::iter::successors;
@@ -15,15 +15,15 @@ use crate::{
     },
 };
 
-/// Reason of an instance that stops without quorum. It holds until the next orders.
+/// Reason for an instance that stops without quorum. It stays until the next orders.
 pub(super) const NO_QUORUM: &str = "there is no quorum";
-/// Time beyond its limit after which a stop has failed.
+/// Time beyond the stop timeout after which a stop counts as failed.
 pub(super) const STOP_SLACK: Duration = Duration::from_secs(1);
 /// Time for which an agent stays after the last stop of a shutdown, so that clients see the result.
 const SHUTDOWN_LINGER: Duration = Duration::from_secs(1);
 
 impl Unit {
-    /// Returns whether the services that it depends on should wait for its end.
+    /// Returns whether the dependencies of this instance should wait for its end.
     fn holds_dependencies(&self) -> bool {
         (self.is_up() || matches!(self.state, State::Stopping { .. })) && !self.kept && !self.safety.is_stuck
     }
@@ -53,7 +53,8 @@ impl Member {
         successors(unit.service.placement.with.as_ref(), earlier).take(self.units.len())
     }
 
-    /// Returns whether a failed instance stays, because a later member of its group fails to stop. It needs its name and quorum for that.
+    /// Returns whether a failed instance keeps running, because a later member of its group fails to stop. This needs
+    /// the instance's name and quorum.
     fn is_pinned(&self, now: Instant, slot: &Slot) -> bool {
         let mut stuck =
             self.units.values().filter(|unit| unit.safety.is_stuck && !unit.service.safeguards.fence_on_stop_failure);
@@ -63,8 +64,9 @@ impl Member {
             && stuck.any(|unit| self.earlier_members(unit).any(|name| *name == slot.service))
     }
 
-    /// Stops an instance that has lost its name, within its `loss_timeout`. A duty keeps other nodes from starting it, so it may then also
-    /// use the rest of its `grace` (U7). Its runner gets no further right, and so keeps that limit.
+    /// Stops an instance that has lost its name, within its `loss_timeout`. A duty keeps other nodes from starting the
+    /// instance, so with a duty it may also use the rest of its `grace` (U7). Its runner gets no further right, and so
+    /// enforces that limit.
     pub(super) fn lose(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
         let has_dependents = self.dependents(slot).next().is_some();
         let has_duty = self.units.get(slot).filter(|unit| unit.has_duty());
@@ -97,7 +99,8 @@ impl Member {
         self.stop_after_dependents(now, slot, true, out);
     }
 
-    /// Stops an instance without an order. A ready one first waits for the dependents that the primary is going to stop.
+    /// Stops an instance without an order. A ready instance first waits for the dependents that the primary is going to
+    /// stop.
     pub(super) fn stop_after_dependents(&mut self, now: Instant, slot: &Slot, failed: bool, out: Out<'_>) {
         let delay = self.own_stop_time().filter(|_| self.awaits_dependents(slot) || self.is_pinned(now, slot));
         let Some(unit) = self.units.get_mut(slot) else { return };
@@ -111,7 +114,7 @@ impl Member {
         }
     }
 
-    /// Stops or pauses the instances whose right to run has expired, and those whose dependents have ended.
+    /// Stops or pauses the instances whose right to run has expired, and the instances whose dependents have ended.
     pub fn check_rights(&mut self, now: Instant, out: Out<'_>) {
         let is_due = |(slot, unit): &(&Slot, &Unit)| match unit.deferred_stop {
             Some((until, _)) => (until <= now || !self.awaits_dependents(slot)) && !self.is_pinned(now, slot),
@@ -162,11 +165,12 @@ impl Member {
         self.dirty.insert(slot.clone());
     }
 
-    /// Gives instances a longer `stop_timeout` of their service's present definition. It may be the cure for their failed stop.
+    /// Applies a longer `stop_timeout` from the current definition to live instances. The longer time may fix a failed
+    /// stop.
     pub(super) fn extend_stops(&mut self, out: Out<'_>) {
         for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| unit.is_live()) {
             let Some(&timeout) = self.orders.stop_timeouts.get(&slot.service) else { continue };
-            // A resource agent without the key may have less time than its definition tells.
+            // A resource agent without the `stop_timeout` key may have less time than its definition states.
             if timeout != unit.service.stop_timeout {
                 out.push(Effect::Order(ProcessOrder::StopTimeout { slot: slot.clone(), run: unit.run, timeout }));
             }
@@ -176,7 +180,7 @@ impl Member {
         }
     }
 
-    /// Shortens the stops of instances whose ticket is lost meanwhile.
+    /// Shortens the stops of instances whose ticket was lost during the stop.
     pub(super) fn hurry(&self, now: Instant, out: Out<'_>) {
         let ends = |unit: &Unit| matches!(unit.state, State::Stopping { .. }) && is_lost(&unit.service, &self.lost);
         for (slot, unit) in self.units.iter().filter(|(_, unit)| ends(unit)) {
@@ -185,7 +189,7 @@ impl Member {
         }
     }
 
-    /// Tells the runners which instances end before theirs when the agent is gone.
+    /// Tells each runner which instances must end before its own instance if the agent is gone.
     pub(super) fn tell_dependents(&mut self, out: Out<'_>) {
         let mut all: BTreeMap<ServiceName, Vec<Slot>> = BTreeMap::new();
         for (slot, unit) in self.units.iter().filter(|(_, unit)| unit.holds_dependencies() && unit.needs_right()) {
@@ -257,7 +261,8 @@ impl Member {
         self.own_stop_time().max(for_others).map(|time| time + STOP_SLACK * 2)
     }
 
-    /// Returns the time at which the agent leaves, if the cluster shuts down. It moves on while services stop.
+    /// Returns the time at which the agent leaves, if the cluster shuts down. The time is postponed while services
+    /// stop.
     pub fn shutdown_time(&self) -> Option<Instant> {
         self.shutdown.map(|last| last + SHUTDOWN_LINGER)
     }

@@ -1,4 +1,4 @@
-//! Costs: the choice among the nodes on which an instance can run.
+//! Placement costs, which decide among the nodes on which an instance can run.
 
 use alloc::vec::Vec;
 use core::{cmp::Reverse, hash::Hasher};
@@ -11,38 +11,40 @@ use crate::{
     wire::Trouble,
 };
 
-/// A failure as in [`Facts::failed`]. The default stands for none, and an earlier one is lower.
+/// A failure as in [`Facts::failed`]. The default means no failure, and an earlier failure ranks lower.
 type FailureRank = (bool, u64);
 
 /// The cost of a node for an instance. The first field that differs decides, and the lower value wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Cost {
-    /// Whether no operator wants it there.
+    /// Whether no operator wants the instance on this node.
     is_unwanted: bool,
-    /// The highest rank among the services that it would displace (U1).
+    /// The highest rank among the services that the instance would displace (U1).
     displaced_rank: Option<usize>,
-    /// Whether something that it requires is down there, directly or by way of others (U2).
+    /// Whether a direct or indirect requirement is down on this node (U2).
     misses_requirement: bool,
-    /// The state of a ticket's services in that site (H10).
+    /// The state of a ticket's services in this site (H10).
     health: SiteHealth,
-    /// Its own failure there.
+    /// The service's own failure on this node.
     failure: FailureRank,
     group: GroupCost,
-    /// Whether it would move, although its placement says `keep`.
+    /// Whether the instance would move, although its placement says `keep`.
     breaks_keep: bool,
     /// The position of the node among the preferred ones.
     preference: usize,
-    /// The number of its instances on nodes with the same value of the label to spread over.
+    /// The number of the service's instances on nodes with the same value of the `spread` label.
     in_domain: usize,
-    /// Whether it does not run there (U1).
+    /// Whether the instance does not run on this node yet (U1).
     is_move: bool,
-    /// The number of all instances there.
+    /// The number of all instances on this node.
     load: usize,
-    /// A hash of service and node, so that a node that comes or goes moves little (rendezvous hashing, Thaler and Ravishankar 1998).
+    /// A hash of service and node, so that few instances move when a node joins or leaves (rendezvous hashing, Thaler
+    /// and Ravishankar 1998).
     hash: u64,
 }
 
-/// The state of a ticket's services in a site. A move stops the working ones, so a ticket stays unless another site may do better (U9).
+/// The state of a ticket's services in a site. A move stops the working services, so a ticket stays unless another site
+/// may do better (U9).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum SiteHealth {
     Good,
@@ -54,11 +56,11 @@ enum SiteHealth {
 /// The cost of a node for the later members of a group (U2, U6).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct GroupCost {
-    /// The number that can run there.
+    /// The number of later members that can run on the node.
     members: Reverse<usize>,
-    /// Their latest failure there.
+    /// Their latest failure on the node.
     failure: FailureRank,
-    /// The number that have failed there.
+    /// The number of later members that have failed on the node.
     failed_members: usize,
 }
 
@@ -71,7 +73,8 @@ impl Places<'_> {
         candidates.into_iter().min_by_key(|(cost, _)| *cost).map(|(_, site)| site)
     }
 
-    /// Removes the nodes on which a group would only repeat the failures of its later members. A move restarts the working ones (U1).
+    /// Removes the nodes on which a group would only repeat the failures of its later members. A move restarts the
+    /// working members (U1).
     fn drop_vain_moves(&self, service: &Service, candidates: &mut Vec<(Cost, &Site)>) {
         let Facts { running, failed, recent_failures, .. } = self.facts;
         let runs = |site: &Site| of_service(running, &service.name).any(|(_, node)| *node == site.name);
@@ -124,8 +127,8 @@ impl Places<'_> {
         self.rivals(service).filter(is_there)
     }
 
-    /// Returns the highest rank among the services that would have to leave a node for this one. Where this one `runs` already,
-    /// only services without another place count.
+    /// Returns the highest rank among the services that would have to leave a node for this service. If this service
+    /// already `runs` there, only services without another place count.
     fn displaced_rank(&self, service: &Service, site: &Site, runs: bool) -> Option<usize> {
         // A rival that fails to stop makes no room.
         if self
@@ -141,9 +144,10 @@ impl Places<'_> {
         displaced.filter(|(_, other)| !runs || !has_other_place(other)).map(|(rank, _)| *rank).max()
     }
 
-    /// Counts the services that can follow this one to a node, directly or in a chain (U6), and those of them that have failed there.
-    /// Failures may pass, so they do not drive a group to a node where it can never run (U2). Where this service runs, `apart`
-    /// counts only for a member that it keeps down, or the group would move whenever other services come and go (U1).
+    /// Counts the services that can follow this service to a node, directly or in a chain (U6), and how many of them
+    /// have failed there. Failures may be temporary, so they do not drive a group to a node where it can never run
+    /// (U2). On a node where this service runs, `apart` counts only for a member that it keeps down. Otherwise the
+    /// group would move whenever other services come and go (U1).
     fn group_cost(&self, service: &ServiceName, site: &Site) -> GroupCost {
         let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
         let can_run = |other: &&Service| {
@@ -163,10 +167,11 @@ impl Places<'_> {
         GroupCost { members: Reverse(members), failure, failed_members: failures.len() }
     }
 
-    /// Returns whether a member that requires the one before it runs nowhere, and a rival of higher rank has this node.
+    /// Returns whether a group member that requires its predecessor runs nowhere, and a rival of higher rank occupies
+    /// this node.
     fn is_displaced(&self, member: &Service, site: &Site) -> bool {
         let rank = |name: &ServiceName| self.pending.get(name).map_or(usize::MAX, |(rank, _)| *rank);
-        // A rival in the same group would come along.
+        // A rival in the same group would move along with it.
         let first = |service: &Service| self.catalog.group_chain(service).last().map(|first| first.name.clone());
         let is_stranger =
             |name: &ServiceName| self.catalog.services.get(name).is_some_and(|rival| first(rival) != first(member));
@@ -175,7 +180,7 @@ impl Places<'_> {
             && self.conflicts(member, site).any(|rival| rank(rival) > rank(&member.name) && is_stranger(rival))
     }
 
-    /// How many instances are where a label has the value that it has on this node.
+    /// Returns the number of instances on nodes that have the same value of a label as this node.
     fn in_domain(&self, service: &Service, key: &str, site: &Site) -> usize {
         let value = |site: &Site| site.labels.iter().find(|(other, _)| other == key).map(|(_, value)| value.clone());
         let own = value(site);

@@ -9,7 +9,7 @@ use crate::types::{
     service::{Service, Units, WithoutQuorum},
 };
 
-/// Why an instance does not run on a node.
+/// Reason why an instance does not run on a node.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Obstacle {
     /// The node is a witness, and runs nothing.
@@ -18,35 +18,35 @@ pub enum Obstacle {
     Leaving,
     /// The node is drained.
     Drained,
-    /// It is in maintenance, and nothing is started.
+    /// Maintenance is active, so nothing is started.
     Maintenance,
-    /// It may still run there: it was in maintenance when the node went, and has not been seen since.
+    /// The instance may still run on the node: it was in maintenance when the node left, and has not been seen since.
     Kept,
-    /// It may still run there: the node is lost, and there is no proof yet.
+    /// The instance may still run on the node: the node is lost, and there is no proof yet.
     Unfenced,
     /// Quorum is about to end.
     QuorumEnds,
-    /// The node has not this label, or another value of it.
+    /// The node lacks this label, or has another value for it.
     Label(String),
     /// The node has no such network.
     NoNetwork(Network),
-    /// This network has no carrier there.
+    /// This network has no carrier on the node.
     NoCarrier(Network),
-    /// This network reaches no other node from there, and it does from others.
+    /// This network reaches no other node from this node, although it does from other nodes.
     CutOff(Network),
-    /// Another instance of it runs there.
+    /// Another instance of the service runs on the node.
     Occupied,
-    /// An instance of this service does not run there.
+    /// No instance of this other service runs on the node.
     Without(ServiceName),
-    /// This service runs there, and the two are to be apart.
+    /// This other service runs on the node, and the two must run apart.
     Apart(ServiceName),
-    /// This service, which it requires, runs nowhere.
+    /// This required service runs nowhere.
     Lacks(ServiceName),
-    /// This service, after which it starts, waits for a proof.
+    /// The instance starts after this service, which waits for a proof.
     After(ServiceName),
     /// This cluster does not have this ticket.
     Ticket(ServiceName),
-    /// It runs only on the nodes that its definition names.
+    /// The service runs only on the nodes that its definition lists.
     Unlisted,
     /// The site must not get the ticket, for this reason.
     Site(String),
@@ -84,7 +84,7 @@ impl fmt::Display for Obstacle {
 }
 
 impl Places<'_> {
-    /// Why none of these instances of a service can be on a node.
+    /// Returns the reason why none of these instances of a service can run on a node.
     pub(super) fn obstacle(&self, service: &Service, slots: &[Slot], site: &Site) -> Option<Obstacle> {
         let placement = &service.placement;
         if !site.runs {
@@ -141,7 +141,7 @@ impl Places<'_> {
             && self.catalog.group_chain(service).skip(1).any(is_kept)
     }
 
-    /// Returns the obstacle of a service that does not run, and starts after one that waits for a proof.
+    /// Returns the obstacle of a service that does not run, and starts after a service that waits for a proof.
     fn awaited_proof(&self, service: &Service) -> Option<Obstacle> {
         let waits = |on: &&ServiceName| {
             let obstacles = self.goal.unplaced.get(&Slot { service: (*on).clone(), index: 0 });
@@ -162,7 +162,7 @@ impl Places<'_> {
         label.map(|(key, _)| Obstacle::Label(key.clone())).or_else(|| self.obstacle_on(network?, site))
     }
 
-    /// Whether the cluster has the ticket of a service. While that is not known, what runs on a node stays.
+    /// Whether the cluster has the ticket of a service. While that is not known, running instances stay on their nodes.
     fn has_ticket(&self, service: &Service, ticket: &ServiceName, site: &Site) -> bool {
         match &self.facts.tickets {
             Some(tickets) => tickets.contains(ticket),
@@ -170,15 +170,16 @@ impl Places<'_> {
         }
     }
 
-    /// A required service that runs nowhere. If that service may run in maintenance, running instances continue.
+    /// Returns a required service that runs nowhere. If that service may run in maintenance, running instances
+    /// continue.
     fn lacks<'b>(&self, service: &'b Service) -> Option<&'b ServiceName> {
         let has = |units: &Units, name: &ServiceName| of_service(units, name).next().is_some();
         let may_run = |on: &ServiceName| has(&self.catalog.kept, on) && has(&self.facts.running, &service.name);
         service.requires.iter().find(|on| !self.hosts.contains_key(*on) && !may_run(on))
     }
 
-    /// Why a service that needs a network cannot be on a node. When no node reaches others over it, a carrier is
-    /// enough.
+    /// Returns the reason why a service that needs a network cannot run on a node. If no node reaches others over the
+    /// network, a carrier is enough.
     fn obstacle_on(&self, network: &Network, site: &Site) -> Option<Obstacle> {
         let reach = |site: &Site| site.networks.get(network).copied();
         match reach(site) {

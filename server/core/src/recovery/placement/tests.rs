@@ -1,4 +1,4 @@
-//! Where instances run in small clusters, also when services fail and nodes go.
+//! Tests of placement in small clusters, including failed services and lost nodes.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -336,7 +336,7 @@ fn what_is_in_maintenance_stays_and_nothing_is_started() {
     let goal = placed(&catalog, &facts);
     assert_eq!((hosts(&goal, "web"), hosts(&goal, "db").len()), (vec!["n1".into()], 1));
     assert_eq!(goal.unplaced.len(), 1, "the second one is not started");
-    // Its node is away, and maintenance is over: it may still run there.
+    // The node is absent, and maintenance is over: the instance may still run there.
     catalog.keep(at("web", 0, "n9"), true, None);
     catalog.apply([Edit::Maintain(Scope::Service(name("web")), None)]);
     let alone = Facts { running: BTreeSet::new(), ..facts };

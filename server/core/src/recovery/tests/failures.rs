@@ -1,4 +1,4 @@
-//! Services that fail: they are tried again, and placed elsewhere.
+//! Tests of failing services: retries, and placement on other nodes.
 
 use super::*;
 use crate::types::{Network, Reach};
@@ -27,7 +27,7 @@ fn u3_what_keeps_failing_is_tried_everywhere_for_ever() {
         let tries = log.iter().filter(|line| **line == alloc::format!("{name}: start db")).count();
         assert!((8..30).contains(&tries), "{tries} tries at {name}");
     }
-    // Whichever node is repaired.
+    // The service runs on the node that is repaired, whichever it is.
     cluster.fails.remove(&(node(&first), String::from("db")));
     cluster.pass(60_000);
     assert_eq!(cluster.host("db"), Some(first));
@@ -117,7 +117,7 @@ fn u2_what_cannot_run_on_a_node_goes_to_the_next_one_at_once() {
     assert!(cluster.host("web").is_some_and(|second| second != first), "{:?}", cluster.log);
 }
 
-/// Another instance of it has failed there before.
+/// Another instance of the service has failed on that node before.
 #[test]
 fn u2_what_fails_on_another_node_too_comes_back() {
     let mut web = service("web", &[]);
@@ -133,7 +133,7 @@ fn u2_what_fails_on_another_node_too_comes_back() {
     assert_eq!(cluster.running.len(), 2, "{:?}", cluster.log);
 }
 
-/// There is one on every node where the other one runs.
+/// The service has an instance on every node where the other service runs.
 #[test]
 fn u2_what_fails_goes_elsewhere_along_with_what_it_must_be_with() {
     let (vip, mut web) = (service("vip", &[]), service("web", &[]));
@@ -147,7 +147,7 @@ fn u2_what_fails_goes_elsewhere_along_with_what_it_must_be_with() {
     assert_eq!(cluster.host("vip"), second);
 }
 
-/// On one node, what it requires waits for something that hangs.
+/// On one node, a requirement of the service waits for a service that hangs.
 #[test]
 fn u1_u2_what_fails_goes_where_all_that_it_requires_can_run_and_stays_there() {
     let (mut net, mut log, mut web) = (service("net", &[]), service("log", &["net"]), service("web", &["log"]));
@@ -157,12 +157,12 @@ fn u1_u2_what_fails_goes_where_all_that_it_requires_can_run_and_stays_there() {
     let mut cluster = Cluster::of(&["n1", "n2", "n3"], vec![net, log, web]);
     cluster.hangs.insert((node("n2"), String::from("net")));
     cluster.end(&node("n2"), &slot("net"), "killed");
-    // It is tried again, and hangs.
+    // The service is tried again, and hangs.
     cluster.pass(6000);
     cluster.end(&node("n1"), &slot("web"), "killed");
     cluster.pass(500);
     assert_eq!(cluster.host("web").as_deref(), Some("n3"), "{:?}", cluster.log);
-    // Neither a transition nor further tries bring it to the node that it prefers.
+    // Neither a transition nor further attempts bring the service to its preferred node.
     cluster.take_log();
     cluster.form();
     cluster.pass(60_000);
@@ -170,7 +170,7 @@ fn u1_u2_what_fails_goes_where_all_that_it_requires_can_run_and_stays_there() {
     assert!(!log.iter().any(|line| line.contains("web")), "{log:?}");
 }
 
-/// A new service that never gets ready, and one whose stop hangs: neither has anything to do with the others.
+/// A new service never gets ready, and the stop of another service hangs. Neither is related to the other services.
 #[test]
 fn u1_u2_what_hangs_keeps_nothing_down_that_does_not_depend_on_it() {
     let mut cluster = Cluster::of(&["n1", "n2"], [chain(), vec![service("stuck", &[])]].concat());
@@ -185,7 +185,7 @@ fn u1_u2_what_hangs_keeps_nothing_down_that_does_not_depend_on_it() {
         cluster.pass(500);
         assert!(cluster.host("top").is_some(), "{crashed}: {:?}", cluster.log);
     }
-    // Nor does a transition wait for it.
+    // A transition does not wait for the hanging service either.
     let before = cluster.host("db").unwrap();
     cluster.kill(&before);
     cluster.form();

@@ -1,4 +1,4 @@
-//! Forecasts match what happens, and a preference costs one attempt at most (U9).
+//! Tests that forecasts match what happens, and that a preference costs one attempt at most (U9).
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! A resource that a probe finds is adopted or stopped, and never started a second time.
+//! Tests that a resource found by a probe is adopted or stopped, and never started a second time.
 
 use super::*;
 use crate::types::service::Fencing;

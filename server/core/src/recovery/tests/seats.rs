@@ -1,10 +1,11 @@
-//! Seats that move from one machine of their site to another.
+//! Tests of seats that move from one machine of their site to another.
 
 use super::*;
 use crate::coordination::Holdings;
 
 impl Cluster {
-    /// The next seat of a site continues: it has the names of the last one, and is told what runs in the site.
+    /// Starts the next seat of a site. It inherits the names of the last seat, and learns which instances run in the
+    /// site.
     fn move_seat(&mut self, name: &NodeName) {
         let settings = Settings { seat: Some(self.epoch), ..Settings::new("test", identity(name), vec![]) };
         self.nodes.insert(name.clone(), Recovery::new(&settings));
@@ -29,7 +30,7 @@ impl Cluster {
         }
     }
 
-    /// The links to a site are new ones.
+    /// Reports all links to a site as new.
     fn link(&mut self, name: &NodeName) {
         for other in self.up.clone().into_iter().filter(|other| other != name) {
             self.act(&other, |recovery, now, out| recovery.on_link_up(now, name, out));
@@ -40,7 +41,7 @@ impl Cluster {
     }
 }
 
-/// A chain of services on three sites, and one that runs it and does not lead.
+/// Returns three sites with a chain of services, and a site that runs the chain and is not the primary.
 fn sites() -> (Cluster, NodeName) {
     let mut services = chain();
     services[0].placement.preferred = vec![node("n2")];
@@ -54,7 +55,7 @@ fn sites() -> (Cluster, NodeName) {
 fn h2_what_a_site_runs_goes_on_when_its_seat_moves() {
     let (mut cluster, site) = sites();
     cluster.move_seat(&site);
-    // It has no right of its own yet.
+    // The new seat has no right of its own yet.
     cluster.pass(1000);
     assert_eq!(cluster.nodes[&site].rights().count(), 0);
     cluster.link(&site);
@@ -62,7 +63,7 @@ fn h2_what_a_site_runs_goes_on_when_its_seat_moves() {
     assert_eq!(cluster.take_log(), Vec::<String>::new());
     assert!(cluster.nodes[&site].rights().count() >= 2);
     assert_eq!(cluster.stage(), Stage::Recovered);
-    // A further change is followed as ever.
+    // A further change takes effect as usual.
     cluster.edit(vec![Edit::Intend(name("web"), Some(Intent::Stopped))]);
     assert!(cluster.take_log().contains(&String::from("n2: stop web")));
 }

@@ -1,4 +1,4 @@
-//! What services and programs do when things change or fail.
+//! Tests of how services and participants react to changes and failures.
 
 use super::*;
 
@@ -165,7 +165,7 @@ fn a_task_that_has_done_its_work_is_not_run_again() {
     assert_eq!(record(&cluster), None);
     assert!(cluster.host("top").is_some());
     cluster.take_log();
-    // Neither what it required matters any more, nor where it did its work.
+    // The finished task no longer depends on its requirement, or on the node where it ran.
     let at = cluster.host("db").unwrap();
     cluster.end(&node(&at), &slot("db"), "killed");
     cluster.pass(1000);
@@ -192,7 +192,7 @@ fn a_task_that_runs_is_not_reported_as_missing() {
     };
     cluster.edit([task, service("web", &[]), service("db", &[])].map(|service| Edit::Put(Arc::new(service))).to_vec());
     assert_eq!(not_ready(&cluster), ["db 0", "task 0", "web 1"]);
-    // Its first failures may have passing causes.
+    // The first failures of the task may have temporary causes.
     let fail = |cluster: &mut Cluster| {
         let at = cluster.host("task").unwrap();
         cluster.end(&node(&at), &slot("task"), "exit code 1");
@@ -207,7 +207,7 @@ fn a_task_that_runs_is_not_reported_as_missing() {
     assert_eq!(not_ready(&cluster)[1], "task 1", "it keeps failing");
 }
 
-/// The cluster database remembers what runs on in maintenance.
+/// Records the instances that keep running in maintenance, as the cluster database would.
 fn remember(cluster: &mut Cluster) {
     while let Some(news) = cluster.nodes[cluster.up.first().unwrap()].unrecorded() {
         let ChangeKind::Kept { unit, kept, origin } = news else { panic!("{news:?}") };
@@ -401,7 +401,7 @@ fn r1_programs_take_part_with_the_same_phases() {
     assert_eq!(log, ["n1: program 1 Prepare", "n2: program 2 Prepare"], "who has not stopped is told again");
 }
 
-/// The last program for which all wait is late just when the grant ends.
+/// The last participant for which all wait becomes late just when the grant ends.
 #[test]
 fn r1_who_led_by_a_grant_that_is_over_decides_nothing_more() {
     let mut cluster = Cluster::of(&["n1", "n2"], vec![]);

@@ -1,4 +1,4 @@
-//! Services that need a ticket of the cluster above.
+//! Tests of services that need a ticket of the cluster above.
 
 use super::*;
 use crate::{
@@ -13,7 +13,7 @@ fn shop() -> Service {
 }
 
 impl Cluster {
-    /// The primary knows that the cluster has these tickets, and gives back those.
+    /// Tells the primary that the cluster holds the tickets `held`, and is returning the tickets `ending`.
     fn tickets(&mut self, held: &[&str], ending: &[&str]) {
         let names = |texts: &[&str]| texts.iter().map(|text| name(text)).collect();
         let (tickets, primary) =
@@ -21,7 +21,7 @@ impl Cluster {
         self.act(&primary, |recovery, now, out| recovery.on_tickets(now, &tickets, out));
     }
 
-    /// The seat on the primary has the right to the ticket for so many seconds.
+    /// Gives the seat on the primary the right to the ticket for `seconds`.
     fn renew(&mut self, seconds: u64) {
         let right =
             TicketRight { until: self.now + Duration::from_secs(seconds), stop_within: STOP_WITHIN, token: None };
@@ -39,7 +39,7 @@ impl Cluster {
         cluster
     }
 
-    /// When the runner on n3 begins to stop the service by itself.
+    /// Returns when the runner on n3 begins to stop the service by itself.
     fn deadline(&self) -> Instant {
         self.nodes[&node("n3")].rights().find_map(|(_, _, until)| until).unwrap()
     }
@@ -141,7 +141,7 @@ fn h4_a_service_that_stops_slowly_begins_to_stop_earlier() {
 #[test]
 fn h3_a_late_answer_counts_from_its_question() {
     let (asked, left, mut leases) = (Instant::default(), Duration::from_secs(4), Leases::default());
-    // The question is repeated before the first one has its answer.
+    // The request is repeated before the first one has its response.
     for now in [asked, asked + Duration::from_secs(3)] {
         leases.need(now, &[&name("shop")]);
         assert!(leases.ask(now));

@@ -10,7 +10,7 @@ use crate::{
     wire::{SiteState, SiteTicket, Trouble},
 };
 
-/// Time for which a new seat keeps the names of the last one, until it has a right of its own.
+/// Time for which a new seat keeps the names of the last seat, until it has a right of its own.
 const INHERITED: Duration = Duration::from_secs(5);
 /// Time before the end of its right at which a ticket lapses.
 const MARGIN: Duration = Duration::from_millis(500);
@@ -20,7 +20,7 @@ const ENDLESS_LEASE: Duration = Duration::from_secs(5);
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for which the services of a ticket must be ready before their earlier failure is forgotten.
 const PROBATION: Duration = Duration::from_secs(10);
-/// Pause before a ticket returns to a site that it has left for a failure: at first, and at most. It doubles each time.
+/// Initial and maximum pause before a ticket returns to a site that it has left after a failure. It doubles each time.
 const RETURN_PAUSE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
 
 /// One grant of a ticket to this site. The next seat continues with it.
@@ -53,7 +53,7 @@ pub struct TicketHolder {
     tickets: BTreeMap<Slot, Ticket>,
     /// The last survey.
     survey: Option<Survey>,
-    /// The tickets that have left this site for a failure, and were not ready here since.
+    /// The tickets that have left this site after a failure, and have not been ready here since.
     failures: BTreeMap<ServiceName, Failure>,
     facts: Vec<ProcessFact>,
 }
@@ -62,27 +62,27 @@ pub struct TicketHolder {
 struct Ticket {
     run: TicketRun,
     stage: Stage,
-    /// The end of its right; none if it has no end.
+    /// The end of the ticket's right; none if the right has no end.
     until: Option<Instant>,
     /// Whether that end is a guess, because an earlier seat has started the run.
     is_inherited: bool,
-    /// The last fact about its health that the seat has.
+    /// The last health fact that was sent to the seat.
     health: Option<ProcessFactKind>,
-    /// The time since which one of its services has had no node.
+    /// The time since which one of the ticket's services has had no node.
     unplaced_since: Option<Instant>,
-    /// The time since which all its services have been ready.
+    /// The time since which all the ticket's services have been ready.
     ready_since: Option<Instant>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
-    /// Its right is too short to begin. The cluster above renews it or takes the ticket back.
+    /// The ticket's right is too short to begin. The cluster above renews the right or takes the ticket back.
     Waiting,
-    /// Its services run.
+    /// The ticket's services run.
     Held,
-    /// Its services stop within their `stop_timeout`.
+    /// The ticket's services stop within their `stop_timeout`.
     Ending,
-    /// Its services stop within the rest of its `stop_within`.
+    /// The ticket's services stop within the rest of its `stop_within`.
     Lapsed,
 }
 
@@ -100,7 +100,7 @@ impl Ticket {
         Self { run, stage, until, is_inherited: false, health: None, unplaced_since: None, ready_since: None }
     }
 
-    /// Returns the reason why its services do not work in this site.
+    /// Returns the reason why the ticket's services do not work in this site.
     fn trouble(&self, now: Instant, survey: &Survey) -> Option<(Trouble, String)> {
         let services = survey.tickets.get(&self.run.service.name)?;
         let has_waited = self.unplaced_since.is_some_and(|since| now.since(since) >= PLACEMENT_TIMEOUT);
@@ -127,7 +127,7 @@ impl TicketHolder {
         }
     }
 
-    /// Follows an order of the seat. `until` is the end of the right that comes with a launch.
+    /// Executes an order of the seat. `until` is the end of the right that comes with a launch.
     pub fn on_order(&mut self, now: Instant, order: ProcessOrder, until: Option<Instant>) {
         match order {
             ProcessOrder::Launch { slot, run, service, generation, level, token, .. } => {
@@ -197,7 +197,7 @@ impl TicketHolder {
         lapsed
     }
 
-    /// Takes the present state of the site, and tells the seat about the health and the end of its tickets.
+    /// Handles a new survey of the site, and reports the health and the end of its tickets to the seat.
     pub fn on_survey(&mut self, now: Instant, survey: Survey) {
         self.failures.retain(|name, failure| {
             survey.tickets.get(name).is_some_and(|services| services.generation == failure.generation)
@@ -213,7 +213,7 @@ impl TicketHolder {
                 (Stage::Lapsed, _) if is_free => Some(ProcessFactKind::Lapsed),
                 (Stage::Ending | Stage::Lapsed, _) if failed_stop.is_some() => failed_stop.map(ProcessFactKind::Stuck),
                 (Stage::Held, _) if failed_stop.is_some() => failed_stop.map(ProcessFactKind::Degraded),
-                // The next primary above may not know that the ticket ends.
+                // The next primary of the cluster above may not know that the ticket ends.
                 (Stage::Ending, _) => {
                     Some(ProcessFactKind::Degraded(String::from("its services have not stopped yet")))
                 }
@@ -249,7 +249,7 @@ impl TicketHolder {
         core::mem::take(&mut self.facts)
     }
 
-    /// Returns whether the site has no ticket, and waits for the end of none.
+    /// Returns whether the site has no ticket, not even one that is ending.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.tickets.is_empty()
@@ -263,7 +263,8 @@ impl TicketHolder {
             || self.survey.as_ref().is_some_and(|one| one.has_unknown_process || one.in_use.iter().any(is_left))
     }
 
-    /// Returns the rights for the leases of the site's members. A right that this seat has only taken over does not count.
+    /// Returns the rights for the leases of the site's members. A right that this seat has only inherited does not
+    /// count.
     #[must_use]
     pub fn rights(&self, now: Instant) -> TicketRights {
         let right = |ticket: &Ticket| TicketRight {

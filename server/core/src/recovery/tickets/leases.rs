@@ -5,8 +5,8 @@
 //!                                                     --how long each ticket still lasts-->
 //! ```
 //!
-//! The seat and the primary share one clock. A member counts from the moment of its question, so a late answer gives it less
-//! time, never more. No step extends a lease: only the cluster above does.
+//! The seat and the primary share one clock. A member counts from the moment of its request, so a late response gives
+//! it less time, never more. No step extends a lease: only the cluster above does.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -15,13 +15,13 @@ use crate::{
     wire::TicketLease,
 };
 
-/// Pause between two questions of a member whose leases last.
+/// Pause between two requests of a member whose leases are valid.
 const RENEWAL: Duration = Duration::from_millis(250);
 
 /// The right of a site to run the services of a ticket, by the clock of this node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct TicketRight {
-    /// The right ends then. No service starts later.
+    /// End of the right. No service starts later.
     pub until: Instant,
     /// The time after `until` within which all services must have stopped.
     pub stop_within: Duration,
@@ -29,10 +29,11 @@ pub struct TicketRight {
     pub token: Option<Token>,
 }
 
-/// The rights of tickets that a node knows.
+/// The ticket rights that a node knows.
 pub type TicketRights = BTreeMap<ServiceName, TicketRight>;
 
-/// The rights that last, as leases for a member. Each is 1/32 shorter, for clocks that differ by 1 % in each direction.
+/// Returns the valid rights as leases for a member. Each is 1/32 shorter, for clocks that differ by 1 % in each
+/// direction.
 pub fn leases(rights: &TicketRights, now: Instant) -> Vec<TicketLease> {
     let shortened = |span: Duration| span.saturating_sub(span / 32);
     let lease = |(ticket, right): (&ServiceName, &TicketRight)| TicketLease {
@@ -55,14 +56,14 @@ pub struct Leases {
 }
 
 impl Leases {
-    /// These tickets are needed now. The primary is asked if a lease is missing, or is due for renewal.
+    /// Sets the tickets that are needed now. The primary is asked if a lease is missing, or is due for renewal.
     pub fn need(&mut self, now: Instant, tickets: &[&ServiceName]) {
         self.rights.retain(|ticket, _| tickets.contains(&ticket));
         let is_missing = |ticket: &&ServiceName| self.right(ticket).until <= now;
         self.is_due = tickets.iter().any(is_missing) || !tickets.is_empty() && now.since(self.asked) >= RENEWAL;
     }
 
-    /// Whether to ask the primary. The question counts as sent.
+    /// Returns whether to ask the primary. If so, the request counts as sent.
     pub fn ask(&mut self, now: Instant) -> bool {
         if self.is_due {
             self.asked = now;
@@ -70,7 +71,7 @@ impl Leases {
         core::mem::take(&mut self.is_due)
     }
 
-    /// The answer to the question that was sent at `asked`.
+    /// Handles the response to the request that was sent at `asked`.
     pub fn on_answer(&mut self, asked: Instant, leases: Vec<TicketLease>) {
         let from = asked.min(self.asked);
         for TicketLease { ticket, left, stop_within, token } in leases {
@@ -78,12 +79,12 @@ impl Leases {
         }
     }
 
-    /// Until when a service may start, if it needs a ticket.
+    /// Returns the latest start time of a service, if it needs a ticket.
     pub fn last_start(&self, service: &Service) -> Option<Instant> {
         Some(self.right(service.ticket.as_ref()?).until.min(self.deadline(service)?))
     }
 
-    /// When a service must begin to stop, if it needs a ticket.
+    /// Returns when a service must begin to stop, if it needs a ticket.
     pub fn deadline(&self, service: &Service) -> Option<Instant> {
         let TicketRight { until, stop_within, .. } = self.right(service.ticket.as_ref()?);
         Some(until + stop_within - service.loss_timeout)
@@ -95,7 +96,7 @@ impl Leases {
         (service.loss_timeout + rest).min(service.stop_timeout.max(service.loss_timeout))
     }
 
-    /// Returns the token with which an instance starts: its `own` one, within that of its ticket.
+    /// Returns the token with which an instance starts: its `own` token, nested in the token of its ticket.
     pub fn token(&self, service: &Service, own: Option<Token>) -> Option<Token> {
         let ticket = service.ticket.as_ref().and_then(|ticket| self.right(ticket).token);
         ticket.map(|ticket| ticket.nest(own)).or(own)

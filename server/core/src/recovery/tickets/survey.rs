@@ -12,7 +12,7 @@ use crate::types::{Duration, ServiceName};
 pub struct Survey {
     /// The services that have a ready instance.
     pub ready: BTreeSet<ServiceName>,
-    /// The tickets that services name.
+    /// The tickets that service definitions refer to.
     pub tickets: BTreeMap<ServiceName, TicketSurvey>,
     /// The tickets under which a process may run or start, whatever the definitions say now.
     pub in_use: BTreeSet<ServiceName>,
@@ -29,17 +29,17 @@ pub struct Survey {
 pub struct TicketSurvey {
     /// The service with the longest `loss_timeout`, and that time.
     pub slowest: (ServiceName, Duration),
-    /// Whether all of them are ready or stopped.
+    /// Whether all services are ready or stopped.
     pub is_ready: bool,
     /// Whether all services are stopped or disabled.
     pub is_disabled: bool,
-    /// Whether one of them has `fencing = "required"`.
+    /// Whether one of the services has `fencing = "required"`.
     pub requires_fencing: bool,
     /// The failure of a service that has been tried on all its nodes.
     pub failure: Option<String>,
     /// The reason why a service can run on no node, even with the ticket.
     pub obstacle: Option<String>,
-    /// The text about a service that waits for the fencing of a lost node. No other site may take over for that.
+    /// Description of a service that waits for the fencing of a lost node. No other site may take over because of it.
     pub missing_proof: Option<String>,
     /// A number that changes when an operator changes or restarts one of the services.
     pub generation: u64,
